@@ -1,12 +1,15 @@
 // Packs what `node tools/whole.mjs` has written as `leastwise-VERSION.tgz`, without what only a clone needs: of scripts in such a file npm warns whoever installs it.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
 const root = resolve(import.meta.dirname, '..')
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 for (const part of ['devDependencies', 'scripts', 'workspaces']) delete manifest[part]
+
+// The README installs `leastwise-*.tgz`, so only one version may be here.
+for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rmSync(join(root, name))
 
 const stage = mkdtempSync(join(tmpdir(), 'leastwise-'))
 try {
