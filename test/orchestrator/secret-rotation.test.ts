@@ -7,7 +7,7 @@ import type { Parts } from '../../packages/cluster/src/manager/operator-server.t
 import { rotationOperations } from '../../packages/cluster/src/manager/receipts/rotation-operations.ts'
 import { reportOrders } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
 import { rotationOf, versionHolders } from '../../packages/cluster/src/manager/receipts/who-has.ts'
-import { secretOperations } from '../../packages/cluster/src/manager/secret-and-task-operations.ts'
+import { secretOperations } from '../../packages/cluster/src/manager/secret-operations.ts'
 import { openStore } from '../../packages/cluster/src/manager/store.ts'
 import { type RotateOptions, rotateSecret, rotationCalls } from '../../packages/cluster/src/rotate-secret.ts'
 import { createSecretWithId, nodeId, runTask } from './cluster-support.ts'

@@ -13,8 +13,9 @@ import { receiptOperations } from './receipts/receipt-operations.ts'
 import { rotationOperations } from './receipts/rotation-operations.ts'
 import { operatorOperations } from './remote/operator-operations.ts'
 import { rootOperations } from './root/root-operations.ts'
-import { secretOperations, taskOperations } from './secret-and-task-operations.ts'
+import { secretOperations } from './secret-operations.ts'
 import { bundleOperations } from './spiffe/bundle-operation.ts'
+import { taskOperations } from './task-operations.ts'
 
 /** What an unlocked manager does for operators. */
 export interface Operations {

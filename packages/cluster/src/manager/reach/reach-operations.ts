@@ -6,7 +6,7 @@ import { findNode } from '../membership/find-node.ts'
 import type { OperationContext } from '../operations.ts'
 import type { Operation } from '../operator-server.ts'
 import { receiptsIn } from '../receipts/receipt-book.ts'
-import { findSecret } from '../secret-and-task-operations.ts'
+import { findSecret } from '../secret-operations.ts'
 import { stepsAfterTheft } from './blast-radius.ts'
 import { readersOf } from './explain-secret.ts'
 

@@ -5,7 +5,7 @@ import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import { text, wholeNumberOrNull } from '../fields.ts'
 import type { OperationContext } from '../operations.ts'
 import type { Operation, Parts } from '../operator-server.ts'
-import { findSecret } from '../secret-and-task-operations.ts'
+import { findSecret } from '../secret-operations.ts'
 import { checkOwnValue } from '../sources/sourced-secrets.ts'
 import { rotationOf } from './who-has.ts'
 
