@@ -1,4 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises'
+import { systemClock } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { secretVersions } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
@@ -40,7 +41,12 @@ describe('with many tasks', () => {
         }),
     }
     const operations = { here: {}, find: () => undefined } as never
-    const { tasks } = managerCalls({ store: watched, operations, closed: new AbortController().signal })
+    const { tasks } = managerCalls({
+      store: watched,
+      operations,
+      clock: systemClock,
+      closed: new AbortController().signal,
+    })
     const waiting = numbers(count).map(async (at) => (await tasks.ended(`t${at}`)).state)
     for (const at of numbers(count)) {
       const facts = { id: `t${at}`, nodeId: nodeId(1), exitCode: 0, message: '', now: 1 }

@@ -1,4 +1,5 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/identity'
+import { deadlineOf } from './deadline.ts'
 import { ClusterError, codeOf } from './errors.ts'
 import type { Operations } from './manager/find-operation.ts'
 import type { OperatorRequest } from './manager/operator-server.ts'
@@ -100,10 +101,12 @@ const LOOK_MS = 250
 export function managerCalls({
   store,
   operations,
+  clock,
   closed,
 }: {
   readonly store: Store
   readonly operations: Operations
+  readonly clock: Clock
   readonly closed: AbortSignal
 }): ManagerCalls {
   const ask = async (path: string, request: OperatorRequest): Promise<unknown> => {
@@ -114,16 +117,20 @@ export function managerCalls({
     operations.here[path]?.(requestOf(body, new TextEncoder().encode(JSON.stringify(body))))
   /** Rejects when the node of a task has been away for so long. */
   const untilLost = async (task: string, lostAfterMs: number, until: AbortSignal): Promise<never> => {
-    for (let since: number | null = null; ; ) {
-      const { nodeState } = read('task/inspect', { task }) as AwaitedTask
-      since = nodeState === undefined ? null : (since ?? performance.now())
-      if (since !== null && performance.now() - since >= lostAfterMs)
-        throw new ClusterError('NODE_LOST', 'the node of the task is away; remove the task before you make it again')
-      await pause(Math.min(LOOK_MS, lostAfterMs), undefined, { signal: until })
+    const isAway = (): boolean => (read('task/inspect', { task }) as AwaitedTask).nodeState !== undefined
+    for (;;) {
+      while (!isAway()) await clock.sleep(LOOK_MS, { signal: until })
+      using lost = deadlineOf(until, lostAfterMs, clock)
+      while (isAway()) {
+        until.throwIfAborted()
+        if (lost.signal.aborted)
+          throw new ClusterError('NODE_LOST', 'the node of the task is away; remove the task before you make it again')
+        await clock.sleep(LOOK_MS, { signal: lost.signal }).catch(() => undefined)
+      }
     }
   }
   return {
-    secrets: secretCalls({ store, ask, read, closed }),
+    secrets: secretCalls({ store, ask, read, clock, closed }),
     tokens: {
       create: async (token) => {
         const {
@@ -170,16 +177,15 @@ export function managerCalls({
         const request = requestOf(taskRequest(task))
         // One of no zone would run anywhere.
         noneUndefined('tasks.create', task)
-        for (const latest = performance.now() + readyWithinMs; ; ) {
+        using deadline = deadlineOf(until, readyWithinMs, clock)
+        for (;;) {
           until.throwIfAborted()
+          const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
           try {
             return (await ask('task/run', request)) as TaskAnswer
           } catch (error) {
-            const leftMs = latest - performance.now()
-            if (codeOf(error) !== 'NO_NODE_READY' || leftMs <= 0) throw error
-            await pause(Math.min(LOOK_MS, leftMs), undefined, { signal: until }).catch(() => {
-              until.throwIfAborted()
-            })
+            if (codeOf(error) !== 'NO_NODE_READY' || isLastTry) throw error
+            await clock.sleep(LOOK_MS, { signal: deadline.signal }).catch(() => undefined)
           }
         }
       },

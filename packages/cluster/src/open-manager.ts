@@ -216,7 +216,7 @@ export async function openManager<
 
 /** A manager as a host has it, on one that serves. The signal ends what waits. */
 export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
-  { store, operations, services, events, address, clusterId, nodeId }: Serving,
+  { store, operations, clock, services, events, address, clusterId, nodeId }: Serving,
   {
     state,
     signal,
@@ -234,7 +234,7 @@ export function managerOf<const States extends Readonly<Record<string, AnyDecide
   })
   const stateOf = (name: string): unknown => historyIn(store.state().host, name).stateBy(deciderOf(name))
   return {
-    ...managerCalls({ store, operations, closed: closed.signal }),
+    ...managerCalls({ store, operations, clock, closed: closed.signal }),
     id: nodeId,
     clusterId,
     address,

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '@leastwise/identity'
 import { checkReach, reachOf, type SecretVersion, secretByName, secretHasValue } from '@leastwise/secrets'
 import type { OperatorRequest } from './manager/operator-server.ts'
 import type { Receipt } from './manager/receipts/receipt.ts'
@@ -78,6 +79,7 @@ export function secretCalls({
   readonly store: Store
   readonly ask: (path: string, request: OperatorRequest) => Promise<unknown>
   readonly read: (path: string, body?: object) => unknown
+  readonly clock: Clock
   readonly closed: AbortSignal
 }): SecretCalls {
   return {

@@ -70,6 +70,8 @@ export interface Serving {
   readonly isReadOnly: () => boolean
   readonly operations: Operations
   readonly store: Store
+  /** Every wait that a host can observe goes by this clock. */
+  readonly clock: Clock
   /** For services of the host between its nodes. */
   readonly services: ServiceTls
   readonly events: EventStream<ManagerAnnouncement>
@@ -300,6 +302,7 @@ export async function serveCluster(
     isReadOnly: () => isReadOnly,
     operations,
     store,
+    clock,
     services: services.tls,
     events,
     serveOperators: async (at, offered) => {
