@@ -11,6 +11,7 @@ import { tempDir } from '../support/temp-dir.ts'
 import { MARKED_KEY, MARKED_TOKEN, MARKS } from './leak-support.ts'
 
 const BIN = resolve(import.meta.dirname, '../../packages/tokens/bin/scan-leaks.js')
+const BUILT = new URL('../../packages/tokens/dist/node/leak-command.js', import.meta.url).href
 const hasGit = spawnSync('git', ['--version']).status === 0
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'
@@ -33,11 +34,7 @@ const PLAIN_ENV: NodeJS.ProcessEnv = {
 }
 
 /** The command as a process. Whatever it does, it prints no part of a marked secret. */
-function run(
-  cwd: string,
-  args: readonly string[],
-  options: { readonly uid?: number; readonly env?: NodeJS.ProcessEnv } = {},
-): Ran {
+function run(cwd: string, args: readonly string[], options: { readonly env?: NodeJS.ProcessEnv } = {}): Ran {
   const done = spawnSync(process.execPath, [BIN, ...args], { cwd, encoding: 'utf8', env: PLAIN_ENV, ...options })
   expect(MARKS.filter((mark) => `${done.stdout}${done.stderr}`.includes(mark))).toEqual([])
   return { status: done.status, out: done.stdout, err: done.stderr }
@@ -140,7 +137,14 @@ describe('leastwise-scan-leaks', () => {
     writeFileSync(join(dir, 'file'), MARKED_KEY)
     chmodSync(join(dir, 'file'), 0)
     chmodSync(dir, 0o755)
-    const { status, err } = run(dir, ['file'], isRoot ? { uid: 65_534 } : {})
+    // Root reads every file, so the process changes its user. It loads the command first: that user may not reach the clone.
+    const asOrdinaryUser = `
+      const { runLeakCommand } = await import(${JSON.stringify(BUILT)})
+      process.setuid(65534)
+      const output = { out: (text) => process.stdout.write(text), err: (text) => process.stderr.write(text) }
+      process.exitCode = await runLeakCommand(['file'], output, { signal: new AbortController().signal })`
+    const args = isRoot ? ['--input-type=module', '--eval', asOrdinaryUser] : [BIN, 'file']
+    const { status, stderr: err } = spawnSync(process.execPath, args, { cwd: dir, encoding: 'utf8', env: PLAIN_ENV })
     expect({ status, err }).toEqual({
       status: 2,
       err: 'leastwise-scan-leaks: file: cannot be read: give this user access\n',
