@@ -91,6 +91,19 @@ describe("the key of a CA of one's own", () => {
       expect(ownCaOf(given(...options))?.privateKey).not.toBeNull()
     }
   })
+
+  it('starts leastwise-orchestrator with a warning at mode 0644, and is refused by leastwise', async () => {
+    const more = files('readable', [company.certificate], company.privateKey)
+    chmodSync(more[3] ?? '', 0o644)
+    chmodSync(sandbox.path(''), 0o711)
+    const start = ['manager', '--data', sandbox.path('refused'), '--listen', '127.0.0.1:0', ...more]
+    const refused = await run(start, { asLeastwise: true })
+    expect(refused.code).toBe(2)
+    expect(refused.stderr).toContain('run chmod 600')
+    const manager = await sandbox.manager('warned', '127.0.0.1:0', { more })
+    const { stderr } = await manager.process.kill('SIGTERM')
+    expect(stderr).toContain('warning: every user of this machine can read or change the file that --ca-key names')
+  })
 })
 
 describe("a CA of one's own", () => {

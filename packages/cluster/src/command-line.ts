@@ -45,6 +45,15 @@ function readOptions(
   return { options: values as Given['options'], positionals, rest: end < 0 ? [] : args.slice(end + 1) }
 }
 
+/** The first release took key files of any mode, so its command only warns of one that every user can read. */
+function withWarnings(given: Given, command: CommandName, stderr: Writable): Given {
+  if (command === 'leastwise') return given
+  const warnOfOpenFile = (message: string): void => {
+    stderr.write(`${command}: warning: ${message}\n`)
+  }
+  return { ...given, warnOfOpenFile }
+}
+
 function parse(command: CommandName, name: string, args: readonly string[], options: Options, lacksRest: boolean) {
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true, strict: true, tokens: true })
@@ -105,7 +114,11 @@ async function runOperator(
   streams: StandardStreams,
 ): Promise<number> {
   const options = { ...command.options, ...targetOptions, json: { type: 'boolean' } } as const
-  const given = readOptions(called, command.name, args, options, command.takesRest)
+  const given = withWarnings(
+    readOptions(called, command.name, args, options, command.takesRest),
+    called,
+    streams.stderr,
+  )
   const words = given.positionals
   if (words.length !== command.positionals || (given.rest.length > 0 && command.takesRest !== true)) {
     const isBare = command.takesRest === true && words.length > command.positionals
@@ -176,7 +189,7 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
     readOptions(command, args.slice(0, words).join(' '), args.slice(words), options)
   if (args[0] === 'manager') {
     const { managerOptions, runManager } = await import('./manager/run-manager.ts')
-    return await runManager(given(1, managerOptions), command)
+    return await runManager(withWarnings(given(1, managerOptions), command, streams.stderr), command)
   }
   if (args[0] === 'worker') {
     const { runWorker, workerOptions } = await import('./worker/run-worker.ts')
@@ -184,7 +197,7 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
   }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./manager/backup/run-restore.ts')
-    return await runRestore(given(1, restoreOptions), command)
+    return await runRestore(withWarnings(given(1, restoreOptions), command, streams.stderr), command)
   }
   if (args[0] === 'operator' && args[1] === 'request') {
     const { requestIdentity, requestOptions } = await import('./operator/remote/request.ts')

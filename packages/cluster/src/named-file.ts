@@ -58,25 +58,24 @@ function isOpenToOthers(path: string): boolean {
   }
 }
 
-/** As {@link bytesAt}, for a secret: a file that every user of the machine can read or change is refused. */
-export function secretBytesAt(path: string, name: string): Uint8Array {
+/** As {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless `warn` is given. */
+export function secretBytesAt(path: string, name: string, warn?: Given['warnOfOpenFile']): Uint8Array {
   const content = bytesAt(path, name)
-  if (isOpenToOthers(path))
-    throw new ClusterError(
-      'USAGE',
-      `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`,
-    )
+  if (!isOpenToOthers(path)) return content
+  const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
+  if (warn === undefined) throw new ClusterError('USAGE', message)
+  warn(message)
   return content
 }
 
 function secretBytesOf(given: Given, option: string): Uint8Array | null {
   const path = textOf(given, option)
-  return path === undefined ? null : secretBytesAt(path, nameOf(option))
+  return path === undefined ? null : secretBytesAt(path, nameOf(option), given.warnOfOpenFile)
 }
 
 /** The one line of text in the file of a secret. */
-export function secretLineAt(path: string, name: string): string {
-  const [line = '', ...more] = decodeText(secretBytesAt(path, name))
+export function secretLineAt(path: string, name: string, warn?: Given['warnOfOpenFile']): string {
+  const [line = '', ...more] = decodeText(secretBytesAt(path, name, warn))
     .split(/[\r\n]+/)
     .filter((each) => each.trim() !== '')
   if (more.length === 0) return line.trimEnd()
@@ -90,7 +89,7 @@ export function secretLineAt(path: string, name: string): string {
  */
 export function namedSecretLine(given: Given, option: string): string | null {
   const path = textOf(given, option)
-  return path === undefined ? null : secretLineAt(path, nameOf(option))
+  return path === undefined ? null : secretLineAt(path, nameOf(option), given.warnOfOpenFile)
 }
 
 /**

@@ -23,6 +23,8 @@ export interface Given {
   readonly positionals: readonly string[]
   /** Everything after `--`. */
   readonly rest: readonly string[]
+  /** Set if the command only warns of a key file that every user can read. Without it, such a file is refused. */
+  readonly warnOfOpenFile?: (message: string) => void
 }
 
 /** A command whose answer this process puts together, part by part, perhaps out of what the manager says. */
