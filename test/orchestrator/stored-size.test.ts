@@ -25,13 +25,21 @@ describe('what secrets and tasks take in a snapshot', () => {
   it('is never more than is counted, and nothing when they have gone', () => {
     const word = fc.string({ unit: 'binary', maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
+    const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))
+    const template = fc.array(fc.oneof(long, fc.constant({ file: 'file', as: 'none' } as const)), { maxLength: 3 })
+    const templates = fc.dictionary(fc.constantFrom('a', 'b', '$bytes'), template, { noNullPrototype: true })
+    const more = fc.record(
+      { templates, env: templates, service: fc.constant('s'.repeat(63)), secretSignal: fc.constant('SIGHUP') },
+      { requiredKeys: [], noNullPrototype: false },
+    )
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 200 }),
         label,
         fc.array(word, { minLength: 1, maxLength: 3 }),
-        word,
-        (value, note, words, message) => {
+        fc.oneof(word, fc.constant('\u0001'.repeat(60))),
+        more,
+        (value, note, words, message, fields) => {
           const secret = secretOf('s1', new Uint8Array(value), { note })
           const [grant, run] = runTask('t1', 's1') as [ClusterCommand, ClusterCommand & { part: 'tasks' }]
           const node = nodeId(1)
@@ -39,7 +47,7 @@ describe('what secrets and tasks take in a snapshot', () => {
             emptyCluster,
             secret,
             grant,
-            { part: 'tasks', command: { ...run.command, command: words } as typeof run.command },
+            { part: 'tasks', command: { ...run.command, ...fields, command: words } as typeof run.command },
             {
               part: 'tasks',
               command: {
@@ -65,6 +73,14 @@ describe('what secrets and tasks take in a snapshot', () => {
         },
       ),
     )
+  })
+
+  it.each(['templates', 'env'])('counts 60 KB in the %s of a task', (field) => {
+    const [grant, run] = runTask('t1', 's1') as [ClusterCommand, ClusterCommand & { part: 'tasks' }]
+    const command = { ...run.command, [field]: { A: ['x'.repeat(60_000)] } }
+    const state = after(emptyCluster, createSecretWithId('s1', 'one'), grant, { part: 'tasks', command })
+    expect(state.storedBytes).toBeGreaterThan(60_000)
+    expect([...historyOf(state)].reduce(evolve, emptyCluster).storedBytes).toBe(state.storedBytes)
   })
 
   it('counts every version of a value, and the same after a snapshot', () => {

@@ -19,7 +19,7 @@ export const MAX_STORED_BYTES: number = 640 * 1024 * 1024
 const SECRET_BYTES = 512
 /** Number and instants of one more version of its value. */
 const VERSION_BYTES = 512
-/** The same of a task, with the longest message that its node may send. */
+/** The reported fields of a task with the longest message, and the frames of its events. */
 const TASK_BYTES = 4096
 
 const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
@@ -38,9 +38,18 @@ const sizeOfVersion = ({ retiredAt, sizeBytes }: Version): number =>
 const sizeOfVersions = (versions: readonly Version[], secret: Named): number =>
   versions.reduce((sum, one) => sum + sizeOfVersion(one), SECRET_BYTES - VERSION_BYTES + sizeOfNames(secret))
 
-/** Its secrets are there twice: in the task, and in what it was granted. */
-const sizeOfTask = ({ command, spec = '', secrets }: TaskRecord): number =>
-  TASK_BYTES + jsonBytes([command, spec, secrets, secrets])
+/** The fields that change during a task's life. `TASK_BYTES` reserves their room, so a full cluster refuses no report. */
+const REPORTED = {
+  state: undefined,
+  exitCode: undefined,
+  message: undefined,
+  startedAt: undefined,
+  endedAt: undefined,
+} satisfies Partial<Record<keyof TaskRecord, undefined>>
+
+/** Counts every other field, also one that is added later. Secrets and service are stored again in the task's grant. */
+const sizeOfTask = (task: TaskRecord): number =>
+  TASK_BYTES + jsonBytes([{ ...task, ...REPORTED }, task.secrets, task.service])
 
 const sizeOfAll = (tasks: Iterable<TaskRecord | null>): number => {
   let size = 0
