@@ -4,6 +4,7 @@ import { ClusterError, publicFace } from '../errors.ts'
 import { listenAlone } from '../listen-alone.ts'
 import { operatorSocket } from '../operator/socket.ts'
 import { traceOf } from '../print.ts'
+import { checkFields } from './request-fields.ts'
 
 /** One request of the operator, already read. */
 export interface OperatorRequest {
@@ -92,7 +93,10 @@ export async function answerOperator(
     if (operation === undefined)
       throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
     const bytes = await readBody(request)
-    const answer = await operation({ query: new URLSearchParams(query), bytes, body: () => parseBody(bytes) })
+    let parsed: ReturnType<typeof parseBody> | undefined
+    const asked = { query: new URLSearchParams(query), bytes, body: () => (parsed ??= parseBody(bytes)) }
+    checkFields(path.slice(1), asked.query, bytes.length === 0 ? () => ({}) : asked.body)
+    const answer = await operation(asked)
     if (isInParts(answer)) {
       await answerInParts(response, answer)
       return
