@@ -25,6 +25,7 @@ export {
   secretVersions,
 } from './catalogue/catalogue-queries.ts'
 export type { GrantedTask, SecretCatalogueState } from './catalogue/catalogue-state.ts'
+export { touchedSecrets } from './catalogue/touched-secrets.ts'
 export type { Consumer, DeliveryPlan, PlannedFile } from './delivery.ts'
 export { checkFiles, deliver, planDelivery, withdraw, withdrawExcept } from './delivery.ts'
 export type { SecretsErrorCode, SecretsErrorFacts } from './errors.ts'

@@ -263,7 +263,7 @@ export async function serveCluster(
     if (!stop.signal.aborted) fail(error)
   })
 
-  const sourced = createOutside(sources, clock, stop.signal)
+  const sourced = createOutside(sources, { store, now, sleep: clock.sleep, announce }, stop.signal)
   const issuer = own?.run(stop.signal) ?? Promise.resolve()
   const helping = signForManagers({ store, rootSigner: outside, issuing, now, announce }, stop.signal)
   for (const work of [

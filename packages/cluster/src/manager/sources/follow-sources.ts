@@ -1,5 +1,5 @@
 import { inspectSecret, secretHasValue } from '@leastwise/secrets'
-import { codeOf } from '../../errors.ts'
+import { asError, ClusterError } from '../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import type { Needs } from '../parts.ts'
 import type { Outside, OutsideValue } from './outside.ts'
@@ -20,9 +20,6 @@ const SHORTEST_PAUSE_MS = 1_000
 export interface FollowingOptions extends Needs<'announce' | 'now' | 'sleep' | 'store'> {
   readonly outside: Outside
 }
-
-/** What the source says of one path alone. After anything else the others are not tried. */
-const OF_ONE_PATH: ReadonlySet<string> = new Set(['SECRET_NOT_GRANTED', 'SECRET_UNKNOWN', 'SECRET_VALUE_SIZE'])
 
 /** Whether the secret was made for a task that has ended. */
 const isForNobody = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
@@ -68,16 +65,19 @@ function updated(
  * @throws the reason of `signal`.
  */
 export async function followSources(
-  { store, outside, now, sleep, announce }: FollowingOptions,
+  { store, outside, now, sleep }: FollowingOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const alone = sourcedSecrets(store.state()).find(
-    (secret) => outside.sourceIn(secret.from) === null && !isForNobody(store.state(), secret),
+  const missing = new ClusterError(
+    'SOURCE_FAILED',
+    'a manager was started without this source; start it with the source',
   )
-  if (alone !== undefined) announce({ event: 'source-failed', secretId: alone.id, code: 'SOURCE_FAILED' })
+  await outside.staleness.record(
+    sourcedSecrets(store.state())
+      .filter((secret) => outside.sourceIn(secret.from) === null && !isForNobody(store.state(), secret))
+      .map(({ id }) => ({ id, error: missing })),
+  )
   if (outside.isEmpty) return
-  /** By the id of a secret, the failure that was told. */
-  const told = new Map<string, string>()
   /** By the ids of their secrets, which may be gone. */
   const leases = new Map<string, HeldLease & Pick<SourcedSecret, 'from'>>()
 
@@ -106,13 +106,10 @@ export async function followSources(
     for (const secret of secrets) {
       try {
         await keepUp(secret)
-        told.delete(secret.id)
+        await outside.staleness.record([{ id: secret.id, error: null }])
       } catch (error) {
         signal.throwIfAborted()
-        const code = codeOf(error) ?? 'INTERNAL'
-        if (told.get(secret.id) !== code) announce({ event: 'source-failed', secretId: secret.id, code })
-        told.set(secret.id, code)
-        if (!OF_ONE_PATH.has(code)) return
+        await outside.staleness.record([{ id: secret.id, error: asError(error) }])
       }
     }
   }

@@ -1,10 +1,12 @@
-import type { Clock, Secret } from '@leastwise/secrets'
+import type { Secret } from '@leastwise/secrets'
 import { cachedReader } from '@leastwise/secrets/node'
 import { deadlineOf } from '../../deadline.ts'
 import { ClusterError, codeOf } from '../../errors.ts'
 import { checkMember } from '../../options.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
+import type { Needs } from '../parts.ts'
 import { type HeldLease, heldLease } from './sourced-secrets.ts'
+import { createStaleness, type Staleness, type StaleSecret } from './staleness.ts'
 
 /** The sources of a manager, by the names that its host gave them. */
 export type Sources = Readonly<Record<string, SecretSource>>
@@ -20,6 +22,9 @@ export interface OutsideValue {
 /** Where values of secrets come from that are kept elsewhere. A place is named `SOURCE:PATH`. */
 export interface Outside {
   readonly isEmpty: boolean
+  /** The secrets that do not follow their source now, sorted by name. It costs one pass over all secrets. */
+  readonly stale: () => readonly StaleSecret[]
+  readonly staleness: Staleness
   /** Throws `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SOURCE_FAILED` or `USAGE`. */
   readonly take: (from: string) => Promise<OutsideValue>
   /** The lifetime from now on; null for a lease that has ended. */
@@ -49,7 +54,11 @@ export function checkSources(sources: Sources): void {
 }
 
 /** @param signal - Ends every question. */
-export function createOutside(sources: Sources, clock: Pick<Clock, 'now'>, signal: AbortSignal): Outside {
+export function createOutside(
+  sources: Sources,
+  { store, announce, ...clock }: Needs<'announce' | 'now' | 'sleep' | 'store'>,
+  signal: AbortSignal,
+): Outside {
   const known = new Map(
     Object.entries(sources).map(([name, source]) => [
       name,
@@ -79,7 +88,10 @@ export function createOutside(sources: Sources, clock: Pick<Clock, 'now'>, signa
     return known.has(name) ? name : null
   }
   const sourceOf = (from: string): SecretSource | undefined => known.get(sourceIn(from) ?? '')
+  const staleness = createStaleness({ store, announce, now: clock.now })
   return {
+    stale: staleness.list,
+    staleness,
     isEmpty: known.size === 0,
     sourceIn,
     take: async (from) => {

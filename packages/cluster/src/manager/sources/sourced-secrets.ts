@@ -1,6 +1,7 @@
-import { listSecrets, type SecretSummary } from '@leastwise/secrets'
+import { isDeepStrictEqual } from 'node:util'
+import { inspectSecret, listSecrets, reachOf, type SecretSummary } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
-import type { ClusterState } from '../cluster-state.ts'
+import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 
 /** Where the value of a secret comes from, as `SOURCE:PATH`. */
 const FROM_LABEL = 'leastwise.from'
@@ -8,6 +9,8 @@ const FROM_LABEL = 'leastwise.from'
 const LEASE_LABEL = 'leastwise.lease'
 /** The one task that the secret was made for, and ends with. */
 const TASK_LABEL = 'leastwise.task'
+/** A {@link Failure} as JSON. The secret has this label only while it does not follow its source. */
+const STALE_LABEL = 'leastwise.stale'
 
 type Labels = Readonly<Record<string, string>>
 
@@ -18,11 +21,21 @@ export interface HeldLease {
   readonly endsAt: number
 }
 
+/** Why a secret does not follow its source. */
+export interface Failure {
+  readonly code: string
+  /** The cause in words. It holds no value. */
+  readonly cause: string
+  /** Epoch milliseconds. */
+  readonly since: number
+}
+
 /** A secret whose value is kept elsewhere. */
-export interface SourcedSecret extends Pick<SecretSummary, 'id'> {
+export interface SourcedSecret extends SecretSummary {
   readonly from: string
   readonly lease: HeldLease | null
   readonly taskId: string | null
+  readonly failure: Failure | null
 }
 
 /** Half of its time is left for an outage of the source. */
@@ -33,32 +46,68 @@ export const heldLease = (id: string, lifetimeMs: number, now: number): HeldLeas
 })
 
 /** The labels of a secret whose value is from elsewhere. */
-export function labelsFrom(labels: Labels, { from, lease, taskId }: Omit<SourcedSecret, 'id'>): Labels {
-  const { [LEASE_LABEL]: _, ...own } = labels
+export function labelsFrom(
+  labels: Labels,
+  facts: Pick<SourcedSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: Failure | null },
+): Labels {
+  const { from, lease, taskId, failure = null } = facts
+  const { [LEASE_LABEL]: _lease, [STALE_LABEL]: _stale, ...own } = labels
   return {
     ...own,
     [FROM_LABEL]: from,
     ...(lease === null ? {} : { [LEASE_LABEL]: JSON.stringify(lease) }),
     ...(taskId === null ? {} : { [TASK_LABEL]: taskId }),
+    ...(failure === null ? {} : { [STALE_LABEL]: JSON.stringify(failure) }),
   }
 }
 
-/** An operator may have written the label. */
-function leaseIn(text: string | undefined): HeldLease | null {
+/** An operator may have written the label, so any text gives fields. */
+function fieldsIn(text = '{}'): Readonly<Record<string, unknown>> {
   try {
-    const { id, renewAt, endsAt } = JSON.parse(text ?? '{}') as Partial<HeldLease>
-    if (typeof id === 'string' && typeof renewAt === 'number' && typeof endsAt === 'number')
-      return { id, renewAt, endsAt }
+    return { ...(JSON.parse(text) as object) }
   } catch {
-    // Then there is none.
+    return {}
   }
-  return null
 }
 
-/** Null for a secret that has its value from an operator. */
-export function sourcedSecret({ id, labels }: Pick<SecretSummary, 'id' | 'labels'>): SourcedSecret | null {
-  const { [FROM_LABEL]: from, [TASK_LABEL]: taskId = null } = labels
-  return from === undefined ? null : { id, from, lease: leaseIn(labels[LEASE_LABEL]), taskId }
+const isInstant = (value: unknown): value is number =>
+  typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
+
+function leaseIn(text: string | undefined): HeldLease | null {
+  const { id, renewAt, endsAt } = fieldsIn(text)
+  return typeof id === 'string' && isInstant(renewAt) && isInstant(endsAt) ? { id, renewAt, endsAt } : null
+}
+
+function failureIn(text: string | undefined): Failure | null {
+  const { code, cause, since } = fieldsIn(text)
+  return typeof code === 'string' && typeof cause === 'string' && isInstant(since) ? { code, cause, since } : null
+}
+
+/** Null for a secret that has its value from an operator, and for no secret. */
+export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
+  const from = secret?.labels[FROM_LABEL]
+  if (secret === null || from === undefined) return null
+  // Named one by one: a spread would list the users of a secret.
+  const { id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes } = secret
+  return {
+    ...{ id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes, ...reachOf(secret) },
+    ...{ from, taskId: labels[TASK_LABEL] ?? null },
+    ...{ lease: leaseIn(labels[LEASE_LABEL]), failure: failureIn(labels[STALE_LABEL]) },
+  }
+}
+
+export const sourcedById = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): SourcedSecret | null =>
+  sourcedSecret(inspectSecret(secrets, id))
+
+/** The command that gives a secret another lease or failure; none if the secret has them already. */
+export function relabel(
+  secret: SourcedSecret,
+  change: Partial<Pick<SourcedSecret, 'failure' | 'lease'>>,
+  now: number,
+): readonly ClusterCommand[] {
+  const labels = labelsFrom(secret.labels, { ...secret, ...change })
+  if (isDeepStrictEqual(labels, { ...secret.labels })) return []
+  return [{ part: 'secrets', command: { type: 'update-labels', id: secret.id, labels, version: secret.version, now } }]
 }
 
 /**
@@ -66,10 +115,10 @@ export function sourcedSecret({ id, labels }: Pick<SecretSummary, 'id' | 'labels
  *
  * @throws ClusterError `USAGE`
  */
-export function checkOwnValue(secret: Pick<SecretSummary, 'id' | 'labels'>): void {
-  const sourced = sourcedSecret(secret)
-  if (sourced !== null)
-    throw new ClusterError('USAGE', `the value of this secret comes from ${sourced.from}; change it there`)
+export function checkOwnValue({ labels }: Pick<SecretSummary, 'labels'>): void {
+  const from = labels[FROM_LABEL]
+  if (from !== undefined)
+    throw new ClusterError('USAGE', `the value of this secret comes from ${from}; change it there`)
 }
 
 export const sourcedSecrets = ({ secrets }: Pick<ClusterState, 'secrets'>): readonly SourcedSecret[] =>
