@@ -1,15 +1,23 @@
 import { memoryLog } from '@leastwise/raftlog'
-import { secretHasValue, secretVersions } from '@leastwise/secrets'
+import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { ClusterCommand } from '../../packages/cluster/src/manager/cluster-state.ts'
 import type { OperationContext } from '../../packages/cluster/src/manager/operations.ts'
 import type { Parts } from '../../packages/cluster/src/manager/operator-server.ts'
+import { readersOf } from '../../packages/cluster/src/manager/reach/explain-secret.ts'
 import { rotationOperations } from '../../packages/cluster/src/manager/receipts/rotation-operations.ts'
 import { reportOrders } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
 import { rotationOf, versionHolders } from '../../packages/cluster/src/manager/receipts/who-has.ts'
-import { secretOperations } from '../../packages/cluster/src/manager/secret-operations.ts'
+import { findSecret, secretOperations } from '../../packages/cluster/src/manager/secret-operations.ts'
 import { openStore } from '../../packages/cluster/src/manager/store.ts'
-import { type RotateOptions, rotateSecret, rotationCalls } from '../../packages/cluster/src/rotate-secret.ts'
+import {
+  type RotateOptions,
+  type RotationCalls,
+  rotateSecret,
+  rotationCalls,
+} from '../../packages/cluster/src/rotate-secret.ts'
+import { manualClock } from '../support/manual-clock.ts'
 import { createSecretWithId, nodeId, runTask } from './cluster-support.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -51,23 +59,31 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
     }
   })()
   work.catch(() => undefined)
-  const rotate = async (options: Partial<RotateOptions> = {}) => {
-    const news = rotateSecret(calls, {
-      ...{ change: async () => undefined, value: () => bytes('new'), unfinished: null, signal },
-      ...options,
-    })
-    for await (const _step of news);
+  const clock = manualClock()
+  const rotate = async ({
+    change = async () => undefined,
+    value = () => bytes('new'),
+    by = calls,
+    ...options
+  }: Partial<RotateOptions & { change: () => Promise<void>; value: () => Uint8Array; by: RotationCalls }> = {}) => {
+    const prepare = async () => ({ value: value(), change })
+    const news = rotateSecret(by, { prepare, unfinished: null, clock, signal, ...options })
+    for (;;) {
+      const step = await news.next()
+      if (step.done === true) return step.value
+    }
   }
+  /** Reports for the task t1. */
+  const report = async (state: SecretReport['state'], version: number, reason = '') =>
+    await store.commit((now) =>
+      reportOrders(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
+    )
   const states = () => secretVersions(store.state().secrets, 's1').map(({ state }) => state)
   const has = (value: string) => secretHasValue(store.state().secrets, 's1', bytes(value))
-  return { store, rotate, states, has }
+  return { store, clock, calls, report, rotate, states, has }
 }
 
 describe('a rotation', () => {
-  afterEach(() => {
-    vi.useRealTimers()
-  })
-
   it('changes the source when all have both values, and erases the old one when all use the new one', async () => {
     const { store, rotate, states, has } = await scene()
     let between: readonly unknown[] = []
@@ -143,8 +159,7 @@ describe('a rotation', () => {
 
   it('says whom it waits for, and changes nothing at the source before', async () => {
     const does = { held: false, taken: false }
-    const { store, rotate, states } = await scene(does)
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    const { store, clock, rotate, states } = await scene(does)
     const change = vi.fn(async () => undefined)
     const waiting = expect(rotate({ change })).rejects.toMatchObject({
       code: 'ROTATION_STOPPED',
@@ -153,7 +168,7 @@ describe('a rotation', () => {
     await vi.waitFor(() => {
       expect(rotationOf(store.state(), 's1')?.waitsFor).toHaveLength(2)
     })
-    await vi.advanceTimersByTimeAsync(61_000)
+    await clock.advance(61_000)
     await waiting
     expect(change).not.toHaveBeenCalled()
 
@@ -163,7 +178,7 @@ describe('a rotation', () => {
     await vi.waitFor(() => {
       expect(rotationOf(store.state(), 's1')?.step).toBe('switched')
     })
-    await vi.advanceTimersByTimeAsync(61_000)
+    await clock.advance(61_000)
     await using
     expect(states()).toEqual(['current', 'retired', 'previous'])
     // Whoever continues now has made sure that they do.
@@ -184,5 +199,99 @@ describe('a rotation', () => {
     does.taken = true
     await rotate({ unfinished: 'back' })
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
+  })
+
+  it('keeps its direction when going back is repeated or continued', async () => {
+    const { clock, rotate, states, has } = await scene({ held: true, taken: false })
+    const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
+      const over = expect(rotate({ unfinished })).rejects.toThrow(words)
+      await clock.advance(61_000)
+      await over
+    }
+    await stops(null, 'have the new value and do not say')
+    await stops('back', 'have the former value and do not say')
+    await stops('back', 'continue the rotation, which goes back')
+    expect([states(), has('db')]).toEqual([['current', 'previous', 'former'], true])
+    expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'former', unconfirmed: ['t1', 't2'] })
+    expect(await rotate({ unfinished: 'back' })).toEqual({ value: 'former', unconfirmed: [] })
+    expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
+  })
+
+  it('cannot go back after it has ended with the new value', async () => {
+    const { rotate, has } = await scene()
+    expect(await rotate()).toEqual({ value: 'new', unconfirmed: [] })
+    await expect(rotate({ unfinished: 'back' })).rejects.toThrowCode('NOT_FOUND')
+    expect(has('new')).toBe(true)
+  })
+
+  it.each([
+    ['offer', null, 'back', 'former'],
+    ['offer', null, 'continue', 'new'],
+    ['switchTo', null, 'back', 'former'],
+    ['switchTo', null, 'continue', 'new'],
+    ['offer', 'withdraw', 'back', 'former'],
+    ['switchTo', 'backTo', 'back', 'former'],
+    ['switchTo', 'backTo', 'continue', 'former'],
+    ['switchTo', 'withdraw', 'back', 'former'],
+  ] as const)(
+    'killed after %s, and going back after %s, ends by %s with the %s value',
+    async (first, second, unfinished, value) => {
+      const { calls, rotate, states, has } = await scene()
+      const killedAfter = (name: keyof RotationCalls): RotationCalls => ({
+        ...calls,
+        [name]: async (...given: never[]) => {
+          await (calls[name] as (...all: never[]) => Promise<unknown>)(...given)
+          throw new Error('killed')
+        },
+      })
+      await expect(rotate({ by: killedAfter(first) })).rejects.toThrow('killed')
+      if (second !== null)
+        await expect(rotate({ by: killedAfter(second), unfinished: 'back' })).rejects.toThrow('killed')
+      expect(await rotate({ unfinished })).toMatchObject({ value })
+      expect(has(value === 'new' ? 'new' : 'db')).toBe(true)
+      expect(states().filter((state) => state === 'next' || state === 'previous')).toEqual([])
+    },
+  )
+
+  it('does not continue past a task that is held back, until its node delivers the value', async () => {
+    const { store, clock, calls, report, rotate, states } = await scene({ held: false, taken: false })
+    await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't2' } }])
+    await calls.offer(bytes('new'), null)
+    await report('held', 2)
+    await calls.switchTo(2)
+    await report('refused', 2, 'the value does not fit app.ini')
+    const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow(
+      `are held back from the new value (the value does not fit app.ini): t1 on node ${nodeId(1)}`,
+    )
+    await clock.advance(61_000)
+    await over
+    expect(states()).toEqual(['current', 'previous'])
+    await report('held', 2)
+    expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
+  })
+
+  it('does not continue past a variable with the former value, and does not wait for it when going back', async () => {
+    const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
+    const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
+    const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }
+    await store.commit(() => [
+      { part: 'secrets', command: { type: 'release', taskId: 't2' } },
+      { part: 'tasks', command: { type: 'remove', id: 't1' } },
+      grant,
+      { ...run, command: { ...run.command, env } } as ClusterCommand,
+    ])
+    await report('taken', 1)
+    await calls.offer(bytes('new'), null)
+    await report('held', 2)
+    await calls.switchTo(2)
+    const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow('have the former value in a variable: t1')
+    await clock.advance(61_000)
+    await over
+    expect(readersOf(store.state(), findSecret(store.state(), 'db'))).toMatchObject([
+      { id: 't1', why: 'it has the secret as file file, in the variable PASSWORD' },
+    ])
+    await report('held', await calls.backTo(1))
+    expect(await rotate({ unfinished: 'back' })).toEqual({ value: 'former', unconfirmed: [] })
+    expect(has('db')).toBe(true)
   })
 })

@@ -121,6 +121,7 @@ interface OracleSecret {
     readonly number: number
     readonly origin: number
     value: string | null
+    withdrawn?: boolean
     readonly expiresAt: number
   }[]
 }
@@ -180,10 +181,18 @@ function oracle() {
         return add(secret, textOf(value), expiresAt, next, now)
       }
       case 'rollback': {
-        const former = secret.rows.findLast(
-          ({ number, value }) => value !== null && number !== secret.next && value !== row(secret.current)?.value,
+        const origin = row(secret.current)?.origin ?? 0
+        if (secret.previous > 0 && origin < (row(secret.previous)?.origin ?? 0))
+          return row(one.to ?? secret.current)?.origin === origin
+        const holder = (each: OracleSecret['rows'][number]) =>
+          each.value === null ? secret.rows.find((other) => other.origin === each.origin && other.value !== null) : each
+        const before = secret.rows.findLast(
+          (each) =>
+            each.number < secret.current &&
+            each.withdrawn !== true &&
+            (holder(each) === undefined ? each.number < origin : holder(each)?.value !== row(secret.current)?.value),
         )
-        const to = one.to ?? (secret.previous || (former?.number ?? 0))
+        const to = one.to ?? (secret.previous || ((before && holder(before)?.number) ?? 0))
         const from = row(to)
         const value = from?.value ?? null
         if (from === undefined || value === null || from.expiresAt <= now) return false
@@ -205,7 +214,8 @@ function oracle() {
         if (gone.some(({ number }) => pinned(secret.id, number))) return false
         for (const each of gone) {
           each.value = null
-          if (each.number === secret.next) secret.next = 0
+          each.withdrawn = each.number === secret.next
+          if (each.withdrawn) secret.next = 0
           if (each.number === secret.previous) secret.previous = 0
         }
         return true

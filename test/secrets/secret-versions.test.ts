@@ -268,8 +268,29 @@ describe('a rotation', () => {
     run(switchTo(3))
     run(rollback())
     expect(given()).toEqual(['s1 4=one', 's1.previous 3=three'])
+    expect([run(rollback()), run(rollback(1)), run(rollback(4))]).toEqual([[], [], []])
+    expect(() => run(rollback(3))).toThrowCode('SECRET_ROTATING')
     run(retire(3))
     expect(given()).toEqual(['s1 4=one'])
+  })
+
+  it('leaves no former value for a rollback, which does not take an older one unasked', () => {
+    const { run, given } = withValues('one', 'two')
+    run(update('three', { next: true }))
+    run(switchTo(3))
+    run(retire(2))
+    expect(() => run(rollback())).toThrow('the former value, version 2, was erased')
+    run(rollback(1))
+    expect(given()).toEqual(['s1 4=one'])
+  })
+
+  it('does not count as a change for a rollback if it was withdrawn, also after a snapshot', () => {
+    const { run, state } = withValues('one')
+    run(update('never used', { next: true }))
+    run(retire(2))
+    run(update('three'))
+    const restored = [...catalogueHistory(state())].reduce(secretCatalogue.evolve, secretCatalogue.initial)
+    for (const one of [state(), restored]) expect(secretCatalogue.decide(one, rollback())).toMatchObject([{ from: 1 }])
   })
 })
 

@@ -1,17 +1,18 @@
+import type { Clock } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { OperatorRequest, Parts } from './manager/operator-server.ts'
 import { checkArgument, knownOptions } from './options.ts'
 import { requestOf } from './request-here.ts'
-import { rotateSecret, rotationCalls } from './rotate-secret.ts'
+import { type RotationEnd, rotateSecret, rotationCalls } from './rotate-secret.ts'
 
 /** How a secret is rotated. */
 export interface RotateSecret<Value extends string | Uint8Array = string> {
-  /** Makes the new value valid at its source, beside the former one. Needed unless the rotation goes back; called again when it goes on. */
+  /** Makes the new value valid at its source, beside the former one. Needed until the rotation has switched; called again if it continues before that. */
   readonly change?: (news: { readonly next: Value; readonly signal: AbortSignal }) => Promise<void>
   /** 25 letters and digits are drawn unless given. */
   readonly value?: Value
-  /** What to do with a rotation that has stopped. */
+  /** What to do with a rotation that has stopped. `continue` keeps its direction, also after `back`. */
   readonly unfinished?: 'back' | 'continue'
   readonly signal?: AbortSignal
 }
@@ -22,12 +23,14 @@ export async function rotateHere<Value extends string | Uint8Array>(
   options: RotateSecret<Value>,
   {
     ask,
+    clock,
     closed,
   }: {
     readonly ask: (path: string, request: OperatorRequest) => Promise<unknown>
+    readonly clock: Clock
     readonly closed: AbortSignal
   },
-): Promise<void> {
+): Promise<RotationEnd> {
   checkArgument('secrets.rotate', 'secret', secret, 'a name or id')
   const {
     change,
@@ -40,7 +43,7 @@ export async function rotateHere<Value extends string | Uint8Array>(
     unfinished: "'continue' or 'back'?",
     value: 'a text or bytes?',
   })
-  if (unfinished !== 'back') checkArgument('secrets.rotate', 'change', change, 'a function')
+  if (unfinished === null) checkArgument('secrets.rotate', 'change', change, 'a function')
   const until = AbortSignal.any([closed, signal])
   const calls = rotationCalls(
     secret,
@@ -51,11 +54,19 @@ export async function rotateHere<Value extends string | Uint8Array>(
     },
   )
   const steps = rotateSecret(calls, {
-    ...{ unfinished, signal: until },
-    value: () => Uint8Array.from(Buffer.from(value)),
-    change: async () => {
-      await change?.({ next: value, signal: until })
+    ...{ unfinished, clock, signal: until },
+    prepare: async () => {
+      checkArgument('secrets.rotate', 'change', change, 'a function')
+      return await Promise.resolve({
+        value: Uint8Array.from(Buffer.from(value)),
+        change: async () => {
+          await change?.({ next: value, signal: until })
+        },
+      })
     },
   })
-  for await (const _step of steps);
+  for (;;) {
+    const step = await steps.next()
+    if (step.done === true) return step.value
+  }
 }

@@ -1,10 +1,15 @@
+import type { Clock } from '@leastwise/identity'
+import type { SecretVersion } from '@leastwise/secrets'
 import { ClusterError } from './errors.ts'
-import type { SecretRotation } from './manager/receipts/who-has.ts'
+import { type RotationStage, stageOf, undoneVersion } from './manager/receipts/rotation-stage.ts'
+import type { AwaitedReader, SecretRotation } from './manager/receipts/who-has.ts'
 import type { SecretAnswer } from './operator/answers.ts'
 import type { OperatorCall } from './operator/client.ts'
 
 /** What a rotation asks of a manager, in this process or of one elsewhere. */
 export interface RotationCalls {
+  /** The newest first. */
+  readonly versions: () => Promise<readonly SecretVersion[]>
   /** Where the rotation stands, now and after each change, until the signal fires; null while there is none. */
   readonly follow: (signal: AbortSignal) => AsyncIterable<SecretRotation | null>
   /** Gives tasks another value beside the one that they use, in place of the version that was offered before; says which version it is. */
@@ -27,6 +32,7 @@ export function rotationCalls(
     await ask(call)
   }
   return {
+    versions: async () => (await ask({ path: 'secret/versions', body: { secret } })) as readonly SecretVersion[],
     follow: (signal) =>
       follow({ path: 'secret/rotation', body: { secret } }, signal) as AsyncIterable<SecretRotation | null>,
     offer: async (value, replaced) => {
@@ -47,60 +53,92 @@ export function rotationCalls(
 }
 
 export interface RotateOptions {
-  /** Makes the new value valid at its source, beside the former one. */
-  readonly change: () => Promise<void>
-  /** Called once, for a rotation that has to offer one. */
-  readonly value: () => Uint8Array
-  /** For one that stands still: to go on with it, or to go back to the former value. */
+  /**
+   * Gives the new value, and the function that makes it valid at its source beside the former one. Called once, and
+   * only by a rotation that has to offer a value. If it rejects, nothing has changed.
+   */
+  readonly prepare: () => Promise<{ readonly value: Uint8Array; readonly change: () => Promise<void> }>
+  /** For a rotation that has stopped: continue in its direction, or go back to the former value. */
   readonly unfinished: 'back' | 'continue' | null
+  readonly clock: Pick<Clock, 'sleep'>
   readonly signal: AbortSignal
 }
 
-/** A step in which nobody gets any further for so long is given up. */
+/** How a rotation has ended. */
+export interface RotationEnd {
+  /** The value that tasks have now. The other one is erased. */
+  readonly value: 'former' | 'new'
+  /** Ids of the tasks that have the value and did not say that they use it. Only `continue` ends with any. */
+  readonly unconfirmed: readonly string[]
+}
+
+/** A step is given up when no task gets any further for so long. */
 const PATIENCE_MS = 60_000
 const SOME = 3
 
-function stopped(waitsFor: SecretRotation['waitsFor']): ClusterError {
-  const some = waitsFor.slice(0, SOME).map(({ taskId, nodeId }) => `${taskId} on node ${nodeId}`)
-  const names = `${some.join(', ')}${waitsFor.length > SOME ? ` and ${waitsFor.length - SOME} more` : ''}`
+function troubleOf(
+  { hasIt, inVariable, refused }: AwaitedReader,
+  isBack: boolean,
+): readonly [what: string, remedy: string] {
+  const [wanted, other] = isBack ? ['former', 'new'] : ['new', 'former']
+  if (refused !== undefined)
+    return [`are held back from the ${wanted} value (${refused})`, 'Remove the cause, or the tasks']
+  if (inVariable === true) return [`have the ${other} value in a variable`, 'Replace them by new tasks']
+  if (hasIt) return [`have the ${wanted} value and do not say that they use it`, 'Make sure that they do, or end them']
+  return [`do not get the ${wanted} value`, 'See to their nodes, or remove the tasks']
+}
+
+function stopped({ waitsFor, isBack }: SecretRotation): ClusterError {
+  const groups = new Map<string, { readonly remedy: string; readonly names: string[] }>()
+  for (const task of waitsFor) {
+    const [what, remedy] = troubleOf(task, isBack)
+    const group = groups.get(what) ?? { remedy, names: [] }
+    groups.set(what, group)
+    group.names.push(`${task.taskId} on node ${task.nodeId}`)
+  }
+  const shown = [...groups].slice(0, SOME)
+  const facts = shown.map(([what, { names }]) => {
+    const more = names.length > SOME ? ` and ${names.length - SOME} more` : ''
+    return `these tasks ${what}: ${names.slice(0, SOME).join(', ')}${more}`
+  })
+  const remedies = new Set(shown.map(([, { remedy }]) => remedy))
+  const next = isBack ? 'continue the rotation, which goes back' : 'rotate it again, to continue or to go back'
   return new ClusterError(
     'ROTATION_STOPPED',
-    waitsFor.every(({ hasIt }) => hasIt)
-      ? `these tasks have the new value and do not say that they use it: ${names}; both values stay valid. Make sure that they do, or end them; then rotate it again, to continue or to go back`
-      : `these tasks do not get the new value: ${names}; both values stay valid. See to their nodes, or remove the tasks; then rotate it again, to continue or to go back`,
+    `${facts.join('; ')}; both values stay valid. ${[...remedies].join('. ')}; then ${next}`,
   )
 }
 
-interface UntilAllOptions extends Pick<RotateOptions, 'signal'> {
-  readonly step: SecretRotation['step']
-  readonly version: number
-  /** Takes for granted that who has the value uses it. */
+interface UntilAllOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
+  /** Counts a task that has the value as one that uses it. */
   readonly trusting?: boolean
 }
 
-/** Waits until a step has reached everybody, and tells of each change. */
+/** Waits until a step has reached all tasks, and yields its progress. The result lists the tasks that were trusted. */
 async function* untilAll(
   calls: RotationCalls,
-  { step, version, signal, trusting = false }: UntilAllOptions,
+  { step, version, isBack, clock, signal, trusting = false }: UntilAllOptions,
 ): AsyncGenerator<SecretRotation, SecretRotation, void> {
   const over = new AbortController()
+  const giveUp = (): void => {
+    over.abort()
+  }
   let last: SecretRotation | null = null
-  let timer: NodeJS.Timeout | undefined
+  let timer = new AbortController()
   try {
     for await (const heard of calls.follow(AbortSignal.any([signal, over.signal]))) {
-      const now =
-        heard === null ? null : { ...heard, waitsFor: heard.waitsFor.filter((task) => !(trusting && task.hasIt)) }
-      if (now?.step !== step || now.version !== version)
+      if (heard?.step !== step || heard.version !== version)
         throw new ClusterError(
           'ROTATION_STOPPED',
-          'somebody else has changed the secret meanwhile; look at its versions',
+          'another call has changed the secret meanwhile; look at its versions',
         )
-      if (now.waitsFor.length === 0) return now
+      // Managers of release 0.2 do not say the direction.
+      const now = { ...heard, isBack, waitsFor: heard.waitsFor.filter((task) => !(trusting && task.hasIt)) }
+      if (now.waitsFor.length === 0) return heard
       if (last === null || now.waitsFor.length < last.waitsFor.length) {
-        clearTimeout(timer)
-        timer = setTimeout(() => {
-          over.abort()
-        }, PATIENCE_MS)
+        timer.abort()
+        timer = new AbortController()
+        clock.sleep(PATIENCE_MS, { signal: timer.signal }).then(giveUp, () => undefined)
         yield now
       }
       last = now
@@ -109,59 +147,66 @@ async function* untilAll(
     signal.throwIfAborted()
     if (!over.signal.aborted || last === null) throw error
   } finally {
-    clearTimeout(timer)
+    timer.abort()
     over.abort()
   }
   signal.throwIfAborted()
   throw last === null
     ? new ClusterError('ROTATION_STOPPED', 'the manager has ended; continue when it is back')
-    : stopped(last.waitsFor)
+    : stopped(last)
 }
 
-/** Where it stands now. */
-async function standing(calls: RotationCalls, signal: AbortSignal): Promise<SecretRotation | null> {
-  const over = new AbortController()
-  try {
-    for await (const now of calls.follow(AbortSignal.any([signal, over.signal]))) return now
-    return null
-  } finally {
-    over.abort()
-  }
+/** Offers a new value, makes it valid at its source and switches to it. The result is its version. */
+async function* switchForward(
+  calls: RotationCalls,
+  { prepare, clock, signal }: RotateOptions,
+  replaced: number | null,
+): AsyncGenerator<SecretRotation, number, void> {
+  const { value, change } = await prepare()
+  const version = await calls.offer(value, replaced)
+  yield* untilAll(calls, { step: 'offered', version, isBack: false, clock, signal })
+  await change()
+  await calls.switchTo(version)
+  return version
 }
 
 /**
- * Replaces a value while everybody uses it: all tasks get the new one beside the old one, `change` makes it valid at its source, all tasks take it up, and the old one is erased.
- * Wherever that stops, both values stay valid; the manager's log knows how far it came.
+ * Replaces a value while tasks use it: all tasks get the new one beside the old one, the source accepts it, all tasks
+ * take it up, and the old one is erased. Wherever that stops, both values stay valid. The manager's log holds the step
+ * and the direction, so each call can be repeated.
  *
- * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, or what `change` throws.
+ * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, `NOT_FOUND`, or what `prepare` and `change` throw.
  */
 export async function* rotateSecret(
   calls: RotationCalls,
-  { change, value, unfinished, signal }: RotateOptions,
-): AsyncGenerator<SecretRotation, void, void> {
-  const before = await standing(calls, signal)
-  if ((before === null) !== (unfinished === null))
-    throw before === null
-      ? new ClusterError('NOT_FOUND', 'no rotation of this secret has stopped; begin one')
-      : new ClusterError(
-          'ROTATION_UNFINISHED',
-          'an earlier rotation of the secret has not ended; rotate it again, to continue or to go back',
-        )
-  let version = before?.version ?? 0
-  if (unfinished === 'back' && before !== null) {
-    if (before.step === 'offered') {
-      await calls.withdraw(version)
-      return
+  options: RotateOptions,
+): AsyncGenerator<SecretRotation, RotationEnd, void> {
+  const { unfinished, clock, signal } = options
+  signal.throwIfAborted()
+  const versions = await calls.versions()
+  const before = stageOf(versions)
+  if (unfinished === 'back' && before?.step !== 'switched') {
+    // No task uses the new value. An earlier call may have withdrawn it already.
+    const offered = before?.version ?? undoneVersion(versions)
+    if (offered !== null) {
+      await calls.withdraw(offered)
+      return { value: 'former', unconfirmed: [] }
     }
-    version = await calls.backTo(before.former)
-  } else if (before?.step !== 'switched') {
-    version = await calls.offer(value(), before?.version ?? null)
-    yield* untilAll(calls, { step: 'offered', version, signal })
-    await change()
-    await calls.switchTo(version)
   }
-  // Some programs never say it. Whoever continues has been told which, and has seen to them.
+  if (before === null && unfinished !== null)
+    throw new ClusterError('NOT_FOUND', 'no rotation of this secret has stopped; look at its versions, or begin one')
+  if (before !== null && unfinished === null)
+    throw new ClusterError(
+      'ROTATION_UNFINISHED',
+      'an earlier rotation of the secret has not ended; rotate it again, to continue or to go back',
+    )
+  const isBack = unfinished === 'back' || before?.isBack === true
+  let version: number
+  if (before?.step !== 'switched') version = yield* switchForward(calls, options, before?.version ?? null)
+  else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
+  // Some programs never report. An operator who continues was told which ones, and has seen to them.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
-  const { former } = yield* untilAll(calls, { step: 'switched', version, signal, trusting })
+  const { former, waitsFor } = yield* untilAll(calls, { step: 'switched', version, isBack, clock, signal, trusting })
   await calls.withdraw(former)
+  return { value: isBack ? 'former' : 'new', unconfirmed: waitsFor.map(({ taskId }) => taskId) }
 }

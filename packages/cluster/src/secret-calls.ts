@@ -11,6 +11,7 @@ import type { SecretAnswer, SecretExplained } from './operator/answers.ts'
 import { checkArgument, knownOptions, noneUndefined } from './options.ts'
 import { requestOf } from './request-here.ts'
 import { type RotateSecret, rotateHere } from './rotate-here.ts'
+import type { RotationEnd } from './rotate-secret.ts'
 
 /** The calls for secrets. Each takes the name or the id of a secret. */
 export interface SecretCalls {
@@ -37,20 +38,25 @@ export interface SecretCalls {
     value: string | Uint8Array,
     options?: { readonly expiresInMs?: number; readonly keep?: number },
   ) => Promise<SecretAnswer>
-  /** Gives tasks the former value again, or that of the version `to`, as a new version. */
+  /**
+   * Gives tasks the former value again, or that of the version `to`, as a new version.
+   *
+   * @throws SecretsError `SECRET_VERSION_UNKNOWN` if that value was erased, as it is after a rotation.
+   */
   readonly rollback: (secret: string, options?: { readonly to?: number }) => Promise<SecretAnswer>
   /** Erases the value of a former version for good. */
   readonly retire: (secret: string, version: number) => Promise<SecretAnswer>
   /**
    * Changes the value in all tasks and at its source, such as a database. First all tasks get the new value beside the old one, as `NAME.next`. Then `change` makes it valid at the
    * source, and all tasks take it up. At last the old value is erased. If this stops, both values stay valid, and another call continues or goes back.
+   * The answer always has `rotation`, which says whether tasks have the new value or the former one.
    *
    * @throws ClusterError `ROTATION_STOPPED` if a task does not take up the value, `ROTATION_UNFINISHED` if an earlier rotation has stopped.
    */
   readonly rotate: <Value extends string | Uint8Array = string>(
     secret: string,
     options: RotateSecret<Value>,
-  ) => Promise<SecretAnswer>
+  ) => Promise<SecretAnswer & { readonly rotation?: RotationEnd }>
   /** The newest first, without their values. */
   readonly versions: (secret: string) => readonly SecretVersion[]
   readonly list: () => readonly SecretAnswer[]
@@ -74,6 +80,7 @@ export function secretCalls({
   store,
   ask,
   read,
+  clock,
   closed,
 }: {
   readonly store: Store
@@ -151,8 +158,8 @@ export function secretCalls({
       return (await ask('secret/retire', requestOf({ secret, version }))) as SecretAnswer
     },
     rotate: async (secret, options) => {
-      await rotateHere(secret, options, { ask, closed })
-      return read('secret/inspect', { secret }) as SecretAnswer
+      const rotation = await rotateHere(secret, options, { ask, clock, closed })
+      return { ...(read('secret/inspect', { secret }) as SecretAnswer), rotation }
     },
     versions: (secret) => {
       checkArgument('secrets.versions', 'secret', secret, 'a name or id')

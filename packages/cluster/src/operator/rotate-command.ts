@@ -1,5 +1,6 @@
 import { ClusterError } from '../errors.ts'
 import type { SecretRotation } from '../manager/receipts/who-has.ts'
+import type { RotateOptions, RotationEnd } from '../rotate-secret.ts'
 import { callManager, followManager } from './client.ts'
 import { command, type Given, type LocalCall, type OperatorCommand, textOf } from './command.ts'
 
@@ -8,9 +9,8 @@ const MAX_INPUT_BYTES = 512_000
 /** As a file, for the command that changes the value at its source. */
 const NEXT = 'next'
 
-interface Done {
+interface Done extends RotationEnd {
   readonly secret: string
-  readonly value: 'former' | 'new'
 }
 
 function unfinishedIn({ options }: Given): 'back' | 'continue' | null {
@@ -43,39 +43,51 @@ async function* rotated(
     throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
   const manager = await target()
   const { rotateSecret, rotationCalls } = await import('../rotate-secret.ts')
-  const [{ createId }, { systemRandom }] = await Promise.all([
+  const [{ systemClock }, { createId }, { systemRandom }] = await Promise.all([
+    import('@leastwise/identity/node'),
     import('@leastwise/tokens'),
     import('@leastwise/tokens/node'),
   ])
-  // Nobody at a terminal is asked for a password that a machine draws better.
-  const typed = unfinished === 'back' || process.stdin.isTTY ? new Uint8Array() : await readInput(MAX_INPUT_BYTES)
-  const value = typed.length > 0 ? typed : Buffer.from(createId(systemRandom))
+  let value: Uint8Array = new Uint8Array()
+  const prepare: RotateOptions['prepare'] = async () => {
+    if (script === undefined)
+      throw new ClusterError(
+        'USAGE',
+        'the new value is not at its source yet; give --with and the command that brings it there',
+      )
+    // A user at a terminal is not asked: a random value is the better password.
+    if (!process.stdin.isTTY) value = await readInput(MAX_INPUT_BYTES)
+    if (value.length === 0) value = Buffer.from(createId(systemRandom))
+    return {
+      value,
+      change: async () => {
+        await runChange(value, script)
+      },
+    }
+  }
   const calls = rotationCalls(
     secret,
     async (call) => await callManager(manager, call),
     (call, signal) => followManager(manager, call, signal),
   )
   try {
-    yield* rotateSecret(calls, {
-      ...{ unfinished, value: () => value, signal: new AbortController().signal },
-      change: async () => {
-        if (script === undefined)
-          throw new ClusterError(
-            'USAGE',
-            'the new value is not at its source yet; give --with and the command that brings it there',
-          )
-        await runChange(value, script)
-      },
-    })
-    yield { secret, value: unfinished === 'back' ? 'former' : 'new' }
+    const { signal } = new AbortController()
+    yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
   } finally {
     value.fill(0)
   }
 }
 
-const STEPS: Readonly<Record<SecretRotation['step'], string>> = {
-  offered: 'get the new value beside the old one',
-  switched: 'take up the new value',
+function progressInWords({ step, isBack, waitsFor }: SecretRotation): string {
+  const work =
+    step === 'offered' ? 'get the new value beside the old one' : `take up the ${isBack ? 'former' : 'new'} value`
+  return `${waitsFor.length} task(s) have to ${work}\n`
+}
+
+function endInWords({ secret, value, unconfirmed }: Done): string {
+  const doubt =
+    unconfirmed.length === 0 ? '' : `These tasks have it and did not say that they use it: ${unconfirmed.join(', ')}\n`
+  return `${secret} has its ${value} value, and the other one is erased\n${doubt}`
 }
 
 export const rotateCommand: OperatorCommand = command<Done | SecretRotation>({
@@ -86,9 +98,6 @@ export const rotateCommand: OperatorCommand = command<Done | SecretRotation>({
   positionals: 1,
   isLocal: true,
   ask: (given, readInput) => ({ parts: (target) => rotated(given, readInput, target) }),
-  show: (news) =>
-    'value' in news
-      ? `${news.secret} has its ${news.value} value, and the other one is erased\n`
-      : `${news.waitsFor.length} task(s) have to ${STEPS[news.step]}\n`,
+  show: (news) => ('value' in news ? endInWords(news) : progressInWords(news)),
   to: () => 'stdout',
 })

@@ -45,6 +45,8 @@ export interface KeptVersion {
   readonly from?: number
   readonly expiresAt?: number
   readonly retiredAt?: number
+  /** A rotation offered the value and erased it before the switch, so it was never the current one. */
+  readonly withdrawn?: true
 }
 
 /** In snapshots only: a secret whose value was changed. */
@@ -100,7 +102,7 @@ export type SecretCatalogueCommand =
       /** Makes a new version with the value of an earlier one. */
       readonly type: 'rollback'
       readonly id: string
-      /** Left out for the newest of the former ones. */
+      /** Left out for the value that tasks had before the current one. */
       readonly to?: number
       readonly now: number
     }

@@ -111,7 +111,7 @@ export function secretVersions(state: SecretCatalogueState, id: string): readonl
   const secret = partsOf(state).secrets.get(id)
   if (secret === undefined) return []
   return secret.values.versions.toReversed().map((one) => {
-    const { value: _, at, ...facts } = one
+    const { value: _, withdrawn: _withdrawn, at, ...facts } = one
     return { ...facts, state: versionState(secret.values, one), createdAt: at }
   })
 }

@@ -4,6 +4,8 @@ import { Secret } from '../secret.ts'
 import type { SecretCatalogueCommand, SecretCatalogueEvent, ValueUpdated } from './catalogue-events.ts'
 import type { CataloguedSecret, CatalogueParts } from './catalogue-state.ts'
 import {
+  holderOf,
+  isGoingBack,
   newestVersion,
   originOf,
   type SecretValues,
@@ -128,14 +130,37 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
   })
 }
 
+/**
+ * The version with the value that tasks had before the current one. An older value never stands in for an erased one:
+ * its source may have ended it long ago.
+ */
+function versionBefore({ values, value }: CataloguedSecret): number {
+  const origin = originOf(values, values.current)
+  for (const { valueVersion, withdrawn } of values.versions.toReversed()) {
+    if (valueVersion >= values.current || withdrawn === true) continue
+    const holder = holderOf(values, valueVersion)
+    if (holder?.value?.equals(value) === false) return holder.valueVersion
+    // An erased version after the origin was undone by the rollback that made the current one.
+    if (holder === null && valueVersion < origin)
+      throw new SecretsError(
+        'SECRET_VERSION_UNKNOWN',
+        `the former value, version ${valueVersion}, was erased; update the secret, or name an older version`,
+      )
+  }
+  throw new SecretsError('SECRET_VERSION_UNKNOWN', 'the secret has no former value; update it instead')
+}
+
 export function rollback(parts: CatalogueParts, secret: CataloguedSecret, command: CommandOf<'rollback'>): Events {
   const { id, values } = secret
-  const former = values.versions.findLast(
-    ({ value, valueVersion }) => value !== null && valueVersion !== values.next && !value.equals(secret.value),
-  )
-  const to = command.to ?? values.previous ?? former?.valueVersion
-  if (to === undefined)
-    throw new SecretsError('SECRET_VERSION_UNKNOWN', 'the secret has no former value; update it instead')
+  if (isGoingBack(values)) {
+    // A repeated rollback must not turn the rotation forward again.
+    if (originOf(values, command.to ?? values.current) === originOf(values, values.current)) return []
+    throw new SecretsError(
+      'SECRET_ROTATING',
+      'the rotation of the secret goes back, and tasks get the former value already; continue the rotation to end it',
+    )
+  }
+  const to = command.to ?? values.previous ?? versionBefore(secret)
   const source = heldVersion(values, to)
   // Tasks have the former value of a rotation already: it may become the current one again.
   if (values.next !== null || (values.previous !== null && values.previous !== to)) throw rotating()
@@ -160,15 +185,8 @@ export function switchOver({ id, values }: CataloguedSecret, command: CommandOf<
 export function retire(parts: CatalogueParts, secret: CataloguedSecret, command: CommandOf<'retire'>): Events {
   const { id, values } = secret
   const { valueVersion, now } = command
-  const known = versionOf(values, valueVersion)
-  // The value of a version that has gone may stand in a newer one, by a rollback.
-  const holder =
-    known?.value === null
-      ? values.versions.find(
-          (one) => one.value !== null && originOf(values, one.valueVersion) === originOf(values, valueVersion),
-        )
-      : known
-  if (known !== null && holder === undefined) return []
+  const holder = holderOf(values, valueVersion)
+  if (holder === null && versionOf(values, valueVersion) !== null) return []
   const { value } = heldVersion(values, holder?.valueVersion ?? valueVersion)
   if (value.equals(secret.value)) {
     throw new SecretsError(

@@ -33,6 +33,18 @@ export function originOf(values: SecretValues, valueVersion: number): number {
   return from === undefined ? valueVersion : originOf(values, from)
 }
 
+/** Whether a rotation was switched and then rolled back: the current value is older than the other valid one. */
+export const isGoingBack = (values: SecretValues): boolean =>
+  values.previous !== null && originOf(values, values.current) < originOf(values, values.previous)
+
+/** The version that still has the value of `valueVersion`: that version, or one that a rollback made of it. */
+export function holderOf(values: SecretValues, valueVersion: number): ValueVersion | null {
+  const known = versionOf(values, valueVersion)
+  if (known?.value !== null) return known
+  const origin = originOf(values, valueVersion)
+  return values.versions.find((one) => one.value !== null && originOf(values, one.valueVersion) === origin) ?? null
+}
+
 /** The values of a new secret. */
 export const firstValue = (value: Secret, at: number): SecretValues => ({
   current: 1,
@@ -73,6 +85,8 @@ export const withoutValue = (values: SecretValues, valueVersion: number, at: num
   next: values.next === valueVersion ? null : values.next,
   previous: values.previous === valueVersion ? null : values.previous,
   versions: values.versions.map((one) =>
-    one.valueVersion === valueVersion ? { ...one, value: null, retiredAt: at } : one,
+    one.valueVersion === valueVersion
+      ? { ...one, value: null, retiredAt: at, ...(values.next === valueVersion ? { withdrawn: true } : {}) }
+      : one,
   ),
 })

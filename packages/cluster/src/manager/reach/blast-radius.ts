@@ -6,6 +6,7 @@ import { valuesOf } from '../../shared-map.ts'
 import type { ClusterState } from '../cluster-state.ts'
 import { foundedCluster } from '../issuing/issuing.ts'
 import { receiptsIn } from '../receipts/receipt-book.ts'
+import { originOf } from '../receipts/rotation-stage.ts'
 import { hasEnded, tasksOn } from '../task-list.ts'
 
 interface ValidValues {
@@ -16,20 +17,14 @@ interface ValidValues {
 
 /** During a rotation two values are valid, and a rollback makes an earlier one valid again. */
 function validValues({ secrets }: ClusterState, id: string): ValidValues {
-  const versions = new Map(secretVersions(secrets, id).map((one) => [one.valueVersion, one]))
-  const originOf = (version: number): number => {
-    const from = versions.get(version)?.from
-    return from === undefined ? version : originOf(from)
-  }
+  const versions = secretVersions(secrets, id)
   const valid = new Set(
-    [...versions.values()].flatMap(({ state, valueVersion }) =>
-      state === 'retired' || state === 'former' ? [] : originOf(valueVersion),
+    versions.flatMap(({ state, valueVersion }) =>
+      state === 'retired' || state === 'former' ? [] : originOf(versions, valueVersion),
     ),
   )
-  return {
-    has: (version) => valid.has(originOf(version)),
-    since: Math.min(...[...valid].map((version) => versions.get(version)?.createdAt ?? 0)),
-  }
+  const createdAt = (version: number): number => versions.find((one) => one.valueVersion === version)?.createdAt ?? 0
+  return { has: (version) => valid.has(originOf(versions, version)), since: Math.min(...[...valid].map(createdAt)) }
 }
 
 /** Secrets whose present value came to a node, by id, with what brought it there. */
@@ -43,8 +38,9 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
     return valid
   }
   for (const { taskId = '-', secretId, version, ...receipt } of receiptsIn(state.receipts)) {
-    if (receipt.nodeId !== nodeId || receipt.state === 'refused') continue
-    noted.add(`${taskId} ${secretId}`)
+    if (receipt.nodeId !== nodeId) continue
+    // A node has received a value that it refuses, but the refusal does not say which value the task has.
+    if (receipt.state !== 'refused') noted.add(`${taskId} ${secretId}`)
     // A value that was changed since is of no use.
     if (validOf(secretId).has(version)) reached.set(secretId, `task ${taskId} had it`)
   }

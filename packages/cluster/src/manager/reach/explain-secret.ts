@@ -1,7 +1,16 @@
 import { listNodes, listOperators } from '@leastwise/identity'
-import { grantOf, type SecretDetails } from '@leastwise/secrets'
+import type { SecretDetails } from '@leastwise/secrets'
 import type { SecretReader } from '../../operator/answers.ts'
 import type { ClusterState } from '../cluster-state.ts'
+import { type SecretUses, usesOf } from '../receipts/secret-uses.ts'
+import { findTask } from '../task-list.ts'
+
+const usesInWords = ({ files, templates, variables }: SecretUses): string =>
+  [
+    `it has the secret as file ${files.join(', ') || '-'}`,
+    ...templates.map((name) => `in the template ${name}`),
+    ...variables.map((name) => `in the variable ${name}`),
+  ].join(', ')
 
 /** Who can read a secret, and why: managers, tasks that have it, and whoever could get it by a task. */
 export function readersOf(state: ClusterState, secret: SecretDetails): readonly SecretReader[] {
@@ -19,8 +28,8 @@ export function readersOf(state: ClusterState, secret: SecretDetails): readonly 
         : [],
     ),
     ...users.map(({ taskId, nodeId }) => {
-      const files = grantOf(state.secrets, taskId)?.references.flatMap((one) => (one.secretId === id ? one.target : []))
-      return { kind: 'task', id: taskId, nodeId, why: `it has the secret as file ${files?.join(', ') ?? '-'}` } as const
+      const why = usesInWords(usesOf(findTask(state.tasks, taskId), id))
+      return { kind: 'task', id: taskId, nodeId, why } as const
     }),
     ...[...workers].map(([zone, count]) => ({
       ...({ kind: 'workers', count } as const),

@@ -2,7 +2,7 @@ import type { SecretReportState } from '@leastwise/swarm'
 import { emptySharedMap, lookUp, type SharedMap, valuesOf, withEntry, withoutEntry } from '../../shared-map.ts'
 import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from '../ended-tasks.ts'
 import type { TaskEvent } from '../task-list.ts'
-import { afterReport, holdingOf, holdsAnything, isNews, type TaskHoldings } from './holdings.ts'
+import { afterReport, holdingOf, holdsAnything, isNews, refusesAnything, type TaskHoldings } from './holdings.ts'
 import { chainedHash, NO_CHAIN, type Receipt } from './receipt.ts'
 
 /** The record of who got what, and what each task has now. */
@@ -15,6 +15,8 @@ export interface ReceiptBook {
   /** The hash of the chain before the oldest one. */
   readonly before: string
   readonly tasks: SharedMap<TaskHoldings>
+  /** The entries of `tasks` that have a refusal. */
+  readonly refusing: SharedMap<TaskHoldings>
   /** Tasks that are remembered no more and still have something. */
   readonly gone: EndedTasks
 }
@@ -85,21 +87,30 @@ function withReceipt(book: ReceiptBook, receipt: Receipt): ReceiptBook {
 const isGone = ({ gone }: ReceiptBook, taskId: string): boolean => lookUp(gone.places, taskId) !== null
 
 function withoutTask(book: ReceiptBook, taskId: string): ReceiptBook {
-  return { ...book, tasks: withoutEntry(book.tasks, taskId), gone: withoutEnded(book.gone, taskId) }
+  const [tasks, refusing] = [withoutEntry(book.tasks, taskId), withoutEntry(book.refusing, taskId)]
+  return { ...book, tasks, refusing, gone: withoutEnded(book.gone, taskId) }
 }
 
+const withTask = (book: ReceiptBook, task: TaskHoldings): ReceiptBook => ({
+  ...book,
+  tasks: withEntry(book.tasks, task.taskId, task),
+  refusing: refusesAnything(task)
+    ? withEntry(book.refusing, task.taskId, task)
+    : withoutEntry(book.refusing, task.taskId),
+})
+
 function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): ReceiptBook {
-  const { taskId, nodeId, state, version, at } = receipt
+  const { taskId, nodeId, state } = receipt
   if (state === 'granted' || taskId === undefined || nodeId === undefined) return book
   const before = lookUp(book.tasks, taskId)
   const [mine, key] = [
     before?.nodeId === nodeId ? before : { taskId, nodeId, secrets: {} },
     keyOf(receipt.secretId, receipt.pinned === true),
   ]
-  const holding = afterReport(holdingOf(mine, key), state, version, at)
+  const holding = afterReport(holdingOf(mine, key), state, receipt)
   const task = { ...mine, secrets: { ...mine.secrets, [key]: holding } }
   if (isGone(book, taskId) && !holdsAnything(task)) return withoutTask(book, taskId)
-  return { ...book, tasks: withEntry(book.tasks, taskId, task) }
+  return withTask(book, task)
 }
 
 /** A task is remembered no more. What it still has is kept until its node says that it was wiped. */
@@ -137,6 +148,7 @@ export const receiptBook = {
     next: 1,
     before: NO_CHAIN,
     tasks: emptySharedMap(),
+    refusing: emptySharedMap(),
     gone: noEndedTasks,
   } satisfies ReceiptBook as ReceiptBook,
 
@@ -165,9 +177,8 @@ export const receiptBook = {
         return receipts.reduce(withReceipt, from)
       }
       case 'holdings-kept': {
-        const { taskId } = event.holdings
-        const tasks = withEntry(book.tasks, taskId, event.holdings)
-        return { ...book, tasks, gone: event.isGone ? withEnded(book.gone, taskId) : book.gone }
+        const gone = event.isGone ? withEnded(book.gone, event.holdings.taskId) : book.gone
+        return { ...withTask(book, event.holdings), gone }
       }
     }
   },

@@ -1,8 +1,11 @@
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
 import { lookUp } from '../../shared-map.ts'
 import type { ClusterState } from '../cluster-state.ts'
-import { holdingOf } from './holdings.ts'
+import { findTask } from '../task-list.ts'
+import { holdingOf, type Refusal } from './holdings.ts'
 import { keyOf } from './receipt-book.ts'
+import { originOf, type RotationStage, stageOf } from './rotation-stage.ts'
+import { usesOf } from './secret-uses.ts'
 
 /** A version of a secret, with the tasks that use the secret now. */
 export interface VersionHolders extends SecretVersion {
@@ -21,6 +24,7 @@ interface User {
   readonly pins: readonly number[]
   readonly follows: boolean
   readonly has: (version: number) => 'held' | 'taken' | null
+  readonly refusals: readonly Refusal[]
 }
 
 /** The tasks that use a secret now. */
@@ -33,6 +37,7 @@ function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User
       ...{ taskId, nodeId },
       pins: references.flatMap(({ version }) => version ?? []),
       follows: references.some(({ version }) => version === undefined),
+      refusals: holdingOf(task, keyOf(id, false)).refusals ?? [],
       has: (version) => {
         const ones = held.filter((one) => one.version === version)
         return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
@@ -59,29 +64,48 @@ export function versionHolders(state: ClusterState, id: string): readonly Versio
   })
 }
 
-/** A secret with two valid values. */
-export interface SecretRotation {
-  /** `offered`: tasks are to have the new value beside the one that they use. `switched`: they are to use the new one. */
-  readonly step: 'offered' | 'switched'
-  /** The new version, and the one that is to go. */
-  readonly version: number
-  readonly former: number
-  /** The tasks that this step waits for. One that `hasIt` has the new value, and has not said that it uses it. */
-  readonly waitsFor: readonly { readonly taskId: string; readonly nodeId: string; readonly hasIt: boolean }[]
+/** A task that a step of a rotation waits for. */
+export interface AwaitedReader {
+  readonly taskId: string
+  readonly nodeId: string
+  /** The task has the value and may be using it, but has not said so. */
+  readonly hasIt: boolean
+  /** The task has the other value in a variable, which cannot change while it runs. */
+  readonly inVariable?: true
+  /** Why the node holds the value back from the task. */
+  readonly refused?: string
 }
 
-/** Where the rotation of a secret stands; null for one that is not rotated. It follows from the versions and from what nodes say, so that any manager goes on with it. */
+/** A secret with two valid values. */
+export interface SecretRotation extends RotationStage {
+  readonly waitsFor: readonly AwaitedReader[]
+}
+
+/**
+ * Where the rotation of a secret stands; null if it is not being rotated. This follows from the versions and from the
+ * reports of nodes, so any manager can continue a rotation.
+ */
 export function rotationOf(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)
-  const numberOf = (wanted: SecretVersion['state']): number | null =>
-    versions.find((one) => one.state === wanted)?.valueVersion ?? null
-  const [next, current, previous] = [numberOf('next'), numberOf('current') ?? 0, numberOf('previous')]
-  if (next === null && previous === null) return null
-  const version = next ?? current
-  const waitsFor = usersOf(state, id).flatMap(({ taskId, nodeId, follows, has }) => {
-    const hasIt = has(version) !== null
-    const isThere = next === null ? has(version) === 'taken' : hasIt
-    return follows && !isThere ? [{ taskId, nodeId, hasIt }] : []
-  })
-  return { step: next === null ? 'switched' : 'offered', version, former: previous ?? current, waitsFor }
+  const stage = stageOf(versions)
+  if (stage === null) return null
+  const { step, version } = stage
+  const origin = originOf(versions, version)
+  const sameValue = versions.flatMap(({ valueVersion }) =>
+    originOf(versions, valueVersion) === origin ? valueVersion : [],
+  )
+  const waitsFor = usersOf(state, id).flatMap(
+    ({ taskId, nodeId, follows, has, refusals }): readonly AwaitedReader[] => {
+      if (!follows) return []
+      const waiting = { taskId, nodeId, hasIt: false }
+      const refusal = refusals.find((one) => one.version === version)
+      if (refusal !== undefined) return [{ ...waiting, refused: refusal.reason }]
+      if (has(version) === null) return [waiting]
+      if (step === 'offered' || has(version) === 'taken') return []
+      if (usesOf(findTask(state.tasks, taskId), id).variables.length === 0) return [{ ...waiting, hasIt: true }]
+      // When a rotation goes back, a variable from before it has the right value.
+      return sameValue.some((one) => has(one) === 'taken') ? [] : [{ ...waiting, inVariable: true }]
+    },
+  )
+  return { ...stage, waitsFor }
 }

@@ -1,0 +1,39 @@
+import type { SecretVersion } from '@leastwise/secrets'
+
+/** How far the rotation of a secret has come. */
+export interface RotationStage {
+  /** `offered`: tasks are to have `version` beside the one that they use. `switched`: they are to use it. */
+  readonly step: 'offered' | 'switched'
+  /** The version that is to stay, and the one that is to go. */
+  readonly version: number
+  readonly former: number
+  /** The rotation goes back: `version` has the value from before the rotation. */
+  readonly isBack: boolean
+}
+
+/** The version whose value came to `version` by rollbacks; `version` itself if there was no rollback. */
+export function originOf(versions: readonly SecretVersion[], version: number): number {
+  const from = versions.find(({ valueVersion }) => valueVersion === version)?.from
+  return from === undefined ? version : originOf(versions, from)
+}
+
+/**
+ * The stage of a rotation; null if the secret is not being rotated. The stored versions hold the direction too: a
+ * rotation goes back by a version that names an older one as its origin.
+ */
+export function stageOf(versions: readonly SecretVersion[]): RotationStage | null {
+  const numberOf = (wanted: SecretVersion['state']): number | null =>
+    versions.find(({ state }) => state === wanted)?.valueVersion ?? null
+  const [next, current, previous] = [numberOf('next'), numberOf('current') ?? 0, numberOf('previous')]
+  if (next !== null) return { step: 'offered', version: next, former: current, isBack: false }
+  if (previous === null) return null
+  const isBack = originOf(versions, current) < originOf(versions, previous)
+  return { step: 'switched', version: current, former: previous, isBack }
+}
+
+/** The erased version, if the last change of a secret was undone; else null. @param versions - The newest first. */
+export function undoneVersion([newest, before]: readonly SecretVersion[]): number | null {
+  if (newest?.state === 'retired') return newest.valueVersion
+  const isUndone = newest?.from !== undefined && before?.state === 'retired' && newest.from !== before.valueVersion
+  return isUndone ? before.valueVersion : null
+}
