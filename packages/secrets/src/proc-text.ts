@@ -104,6 +104,9 @@ export interface ProcessStat {
   readonly startedAt: number
 }
 
+/** The fields of `/proc/PID/stat` from the third on. */
+const statFields = (text: string): readonly string[] => text.slice(text.lastIndexOf(')') + 2).split(' ')
+
 /**
  * Reads `/proc/PID/stat`. The name of the program stands in parentheses and may hold any character.
  *
@@ -111,10 +114,20 @@ export interface ProcessStat {
  * @see proc_pid_stat(5)
  */
 export function parseProcessStat(text: string): ProcessStat {
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  const fields = statFields(text)
   const [state = '', startedAt = ''] = [fields[0], fields[19]]
   if (!/^[A-Za-z]$/.test(state) || !/^\d{1,15}$/.test(startedAt)) throw refuse('facts about a process')
   return { state, startedAt: Number(startedAt) }
+}
+
+/** Whether the reader of `/proc/PID/stat` of a living process may see its exit code. Others read 1 as `startcode`. */
+export const showsExitCode = (text: string): boolean => Number(statFields(text)[23]) > 1
+
+/** The exit code in `/proc/PID/stat` of a process that waits to be reaped; `null` for any other, and after a signal. */
+export function parseExitCode(text: string): number | null {
+  const fields = statFields(text)
+  const status = Number(fields[49])
+  return fields[0] === 'Z' && status % 256 === 0 ? status / 256 : null
 }
 
 /** The real, effective, saved and file-system user of a process, from `/proc/PID/status`; none of one that is over, or of a text without them. */

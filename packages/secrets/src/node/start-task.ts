@@ -1,10 +1,14 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
+import { constants } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
 import { withoutInheritedFiles, withoutInheritedRights } from './inheritance.ts'
+import { programsOf } from './process-tree.ts'
 import { endWithProcess } from './process-watch.ts'
+import { tellPrograms } from './reload-signal.ts'
 import type { IsolationPlan } from './task-isolation.ts'
-import { endProcessesOf, sendSignal, systemProcesses, tellProgram, watchChildren } from './task-processes.ts'
+import { endProcessesOf, sendSignal, systemProcesses, watchChildren } from './task-processes.ts'
 import { isDrawn } from './task-user.ts'
+import { terminate } from './terminate.ts'
 import { endUserLater } from './user-end.ts'
 
 /** Options of {@link startTask}. */
@@ -29,19 +33,27 @@ export interface RunningTask {
    * user from {@link drawTaskUser}, and otherwise none that stayed in its process group.
    */
   readonly exited: Promise<TaskExit>
-  /** Sends a signal to the task and its children; nothing happens once it ended. */
+  /**
+   * Sends a signal to the task and its children; nothing happens once it ended.
+   *
+   * SIGTERM lets a program stop gracefully, also behind a shell or `npm start`. Such a wrapper gets the signal only
+   * after the program has ended, and `exited` then has the exit code of the program.
+   */
   readonly signal: (name: NodeJS.Signals) => void
   /**
-   * Sends a signal to the program of the task alone, such as SIGHUP to have it read its files again, if the program catches it. Any other
-   * would be ended, or hear nothing.
+   * Sends a signal, such as SIGHUP for a reload, only to the programs of the task that handle it. A wrapper, such as a
+   * shell or `npm start`, is passed over.
    *
    * @returns whether it was sent.
    */
   readonly tell: (name: NodeJS.Signals) => boolean
 }
 
-/** Processes of ours between the worker and the program: a namespace has one that makes it, and its first. */
-const ABOVE: Readonly<Record<IsolationPlan['level'], number>> = { namespace: 2, uid: 0, directory: 0 }
+/** A shell reports a signal as this plus the number of the signal. */
+const SIGNALLED = 128
+
+const isByTerm = ({ code, signal }: TaskExit): boolean =>
+  signal === 'SIGTERM' || code === SIGNALLED + constants.signals.SIGTERM
 
 /** The kernel sends it at the end of the thread that has started the task. The first one is ours; what follows may be the task's. */
 function withoutDeathSignal(args: readonly string[]): string[] {
@@ -77,8 +89,16 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
   let childrenAreOver: () => Promise<void> = async () => {
     await Promise.resolve()
   }
+  let programCode: number | null = null
   const signal = (name: NodeJS.Signals): void => {
     if (ended || child.pid === undefined) return
+    if (name === 'SIGTERM') {
+      const onExit = (code: number): void => {
+        programCode ??= code
+      }
+      void terminate(systemProcesses, { pid: child.pid, level: plan.level }, { isOver: () => ended, onExit })
+      return
+    }
     // The first process of a namespace is over only when all others in it are. Its parent, which would wait for it, is killed with it.
     if (name === 'SIGKILL' && plan.level === 'namespace' && child.exitCode === null && child.signalCode === null)
       childrenAreOver = watchChildren(systemProcesses, child.pid)
@@ -98,7 +118,7 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
       await user.end()
       await endProcessesOf(systemProcesses, user.uid)
     }
-    return exit
+    return programCode !== null && isByTerm(exit) ? { code: programCode, signal: null } : exit
   })
   await new Promise<void>((resolve, reject) => {
     child.once('spawn', resolve)
@@ -108,6 +128,8 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
     })
   })
   const tell = (name: NodeJS.Signals): boolean =>
-    !ended && child.pid !== undefined && tellProgram(systemProcesses, child.pid, ABOVE[plan.level], name)
+    !ended &&
+    child.pid !== undefined &&
+    tellPrograms(systemProcesses, programsOf(systemProcesses, { pid: child.pid, level: plan.level }), name)
   return { pid: child.pid ?? 0, child, exited, signal, tell }
 }

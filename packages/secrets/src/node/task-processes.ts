@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { constants } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
-import { handlesSignal, parseProcessStat, parseProcessUsers } from '../proc-text.ts'
+import { parseProcessStat, parseProcessUsers } from '../proc-text.ts'
 import { systemCode } from './system-error.ts'
 import { isDrawn } from './task-user.ts'
 
@@ -46,7 +45,7 @@ export const systemProcesses: Processes = {
 }
 
 /** When a process was started; `null` when it is over, also while nobody has taken note of that. */
-function startOf(processes: Processes, pid: number): number | null {
+export function startOf(processes: Processes, pid: number): number | null {
   const text = processes.read(pid, 'stat')
   if (text === null) return null
   const { state, startedAt } = parseProcessStat(text)
@@ -54,7 +53,7 @@ function startOf(processes: Processes, pid: number): number | null {
 }
 
 /** Waits until `isOver`, more patiently each time. A look that fails, as without a free descriptor, is one that has found something. */
-async function until(processes: Processes, isOver: () => boolean): Promise<void> {
+export async function until(processes: Processes, isOver: () => boolean): Promise<void> {
   for (let ms = 1; ; ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
     try {
       if (isOver()) return
@@ -82,23 +81,8 @@ export function sendSignal(
 }
 
 /** The direct children of a process, the oldest first. */
-const childrenOf = (processes: Processes, pid: number): readonly number[] =>
-  (processes.read(pid, `task/${pid}/children`) ?? '').split(' ').filter(Boolean).map(Number)
-
-/**
- * Signals a program that has a use for it, and no other: most signals end a program that does not expect them.
- *
- * @param depth - How many processes of ours stand above the program; `pid` is the first.
- * @returns whether it was sent.
- */
-export function tellProgram(processes: Processes, pid: number, depth: number, signal: NodeJS.Signals): boolean {
-  let program: number | undefined = pid
-  for (let left = depth; left > 0 && program !== undefined; left -= 1) [program] = childrenOf(processes, program)
-  if (program === undefined) return false
-  if (!handlesSignal(processes.read(program, 'status') ?? '', constants.signals[signal])) return false
-  sendSignal(processes, program, signal)
-  return true
-}
+export const childrenOf = (processes: Processes, pid: number, thread: number = pid): readonly number[] =>
+  (processes.read(pid, `task/${thread}/children`) ?? '').split(' ').filter(Boolean).map(Number)
 
 /**
  * The direct children of a process, to be waited for after their parent is gone.

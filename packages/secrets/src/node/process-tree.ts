@@ -1,0 +1,72 @@
+import { readdirSync } from 'node:fs'
+import { constants } from 'node:os'
+import { basename } from 'node:path'
+import { handlesSignal } from '../proc-text.ts'
+import type { IsolationLevel } from './isolation-capabilities.ts'
+import { childrenOf, type Processes } from './task-processes.ts'
+
+/** A task, by the process that the worker has started for it. */
+export interface TaskRoot {
+  readonly pid: number
+  readonly level: IsolationLevel
+}
+
+/** A process of a task. */
+export interface TaskProcess {
+  readonly pid: number
+  /** Its command line. */
+  readonly words: readonly string[]
+  /** A shell and a package manager are wrappers: they start the program, and wait for it. */
+  readonly kind: 'package-manager' | 'program' | 'shell'
+  readonly handles: (signal: NodeJS.Signals) => boolean
+  readonly children: readonly TaskProcess[]
+}
+
+const SHELL = /^-?(?:a|ba|da|k|mk|z)?sh$/
+const PACKAGE_MANAGER = /^(?:corepack|np[mx]|pnp[mx]|yarn)(?:-cli|-[\d.]+)?(?:\.[cm]?js)?$/
+/** Processes that lie deeper are not looked at. They end with their task. */
+const MAX_DEPTH = 64
+
+function kindOf([first = '', second = '']: readonly string[]): TaskProcess['kind'] {
+  const name = basename(first)
+  if (SHELL.test(name) || (name === 'busybox' && SHELL.test(second))) return 'shell'
+  // npm replaces its command line by a title, such as "npm start".
+  if (PACKAGE_MANAGER.test(name) || /^npm(?: |$)/.test(first)) return 'package-manager'
+  const isRunner = name === 'node' && (/^--run(?:=|$)/.test(second) || PACKAGE_MANAGER.test(basename(second)))
+  return isRunner ? 'package-manager' : 'program'
+}
+
+/** The kernel lists a child under the thread that has started it. */
+function childrenOfAllThreads(processes: Processes, pid: number): readonly number[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).flatMap((thread) => childrenOf(processes, pid, Number(thread)))
+  } catch {
+    // The process has ended.
+    return []
+  }
+}
+
+function treesOf(processes: Processes, pids: readonly number[], depth: number): readonly TaskProcess[] {
+  return pids.flatMap((pid) => {
+    const [status, line] = [processes.read(pid, 'status'), processes.read(pid, 'cmdline')]
+    if (status === null || line === null || /^State:\s+[ZX]/m.test(status)) return []
+    const words = line.split('\0')
+    const children = depth < MAX_DEPTH ? treesOf(processes, childrenOfAllThreads(processes, pid), depth + 1) : []
+    const handles = (signal: NodeJS.Signals): boolean => handlesSignal(status, constants.signals[signal])
+    return [{ pid, words, kind: kindOf(words), handles, children }]
+  })
+}
+
+/** The processes of a task as they are now, without the two that make its namespace. Empty while that is being made. */
+export function programsOf(processes: Processes, { pid, level }: TaskRoot): readonly TaskProcess[] {
+  const trees = treesOf(processes, [pid], 0)
+  if (level !== 'namespace') return trees
+  const first = trees[0]?.children[0]
+  // The first process sets its traps after the mounts. Its child has the same traps and command line until it executes.
+  if (first?.handles('SIGUSR2') !== true) return []
+  return first.children.filter(({ words }) => words.join('\0') !== first.words.join('\0'))
+}
+
+/** The processes of some trees, each before its children. */
+export const flatten = (trees: readonly TaskProcess[]): readonly TaskProcess[] =>
+  trees.flatMap((tree) => [tree, ...flatten(tree.children)])
