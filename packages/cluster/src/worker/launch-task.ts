@@ -1,7 +1,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
-import { planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
+import { filesOf, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
 import {
   drawTaskUser,
   type IsolationCapabilities,
@@ -20,10 +20,10 @@ import { createRenewal } from './renewal.ts'
 import { type HandledExit, type ProgramPlace, runHandler } from './run-handler.ts'
 import type { SecretNews } from './secret-news.ts'
 import { parseSignal, SIGNAL_LABEL } from './secret-signal.ts'
-import { environmentOf, secretsInVariables, withPathsTo } from './task-environment.ts'
-import { SPEC_LABEL, type TaskHandler, TEMPLATES_LABEL } from './task-handler.ts'
+import { environmentOf, withPathsTo } from './task-environment.ts'
+import { ENV_LABEL, SPEC_LABEL, type TaskHandler, TEMPLATES_LABEL } from './task-handler.ts'
 import { createTaskPrinter, type TaskPrinter } from './task-output.ts'
-import { openTaskSecrets, type TaskFiles, withOthers } from './task-secrets.ts'
+import { openTaskSecrets } from './task-secrets.ts'
 
 /** What a worker starts its tasks with. */
 export interface LaunchOptions {
@@ -86,7 +86,7 @@ function directoryAt(path: string): string {
 export async function launchTask(
   { id, container }: Task,
   options: LaunchOptions,
-  { reader: granted, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
+  { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
 ): Promise<LaunchedTask> {
   const { mount, capabilities, announce, news } = options
   if (container.unsupported !== undefined)
@@ -106,16 +106,12 @@ export async function launchTask(
     gid: ownerId(gid),
     mode,
   }))
-  const { references, reader } = withTemplates(
-    { references: secretFiles, reader: granted },
-    readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}'),
-  )
+  const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
+  const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
+  const { references } = withTemplates({ references: secretFiles, reader }, templates)
   // The task is the only one who enters, whoever its files belong to.
   const door = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
-  const filesNow = (): TaskFiles => {
-    const plan = { ...planDelivery(id, references, user), directory: { uid: null, ...door } }
-    return { plan: withOthers(plan, versions()), reader, versions: versions() }
-  }
+  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...door } }
   const planOf = (command: string, args: readonly string[], { env = {}, cwd }: ProgramPlace = {}): IsolationPlan => {
     const request = {
       deliveryRoot: mount.root,
@@ -135,7 +131,7 @@ export async function launchTask(
   }
   if (spec !== undefined && options.handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
-  const secrets = await openTaskSecrets({ mount, filesNow, signal })
+  const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
   let placing: Promise<void> | null = null
   const placeOnce = async (): Promise<void> => {
     placing ??= secrets.place().then(
@@ -204,9 +200,9 @@ export async function launchTask(
   const [command = '', ...args] = [...container.command, ...container.args]
   const prepare = async (): Promise<IsolationPlan> => {
     await placeOnce()
-    const inVariables = secretsInVariables(container)
-    news.fixed(id, new Map([...versions()].filter(([secretId]) => inVariables.has(secretId))))
-    const env = await environmentOf(container, { references: secretFiles, reader: granted }, { signal })
+    const inVariables = [...variables.values()].flatMap(filesOf)
+    news.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
+    const env = environmentOf(container.env, variables, secrets.valueOf)
     return planOf(command, args, { env })
   }
   const plan = await prepare().catch((error: unknown) => {

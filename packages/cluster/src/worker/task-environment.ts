@@ -1,23 +1,15 @@
-import { filesOf, readTemplates, Secret, type SecretReader, type TaskFiles, withTemplates } from '@leastwise/secrets'
-import type { ContainerSpec } from '@leastwise/swarm'
+import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secrets'
 import { ClusterError } from '../errors.ts'
-import { ENV_LABEL } from './task-handler.ts'
 
 /** Where engines of containers show a task its secrets, and where variables say that they are. */
 const RUN_SECRETS = '/run/secrets/'
 const [LINE_FEED, CARRIAGE_RETURN] = [10, 13]
 
-/** Values without the line breaks at their end, as a shell gives them that reads a file into a variable. */
-const withoutLineBreaks = (reader: SecretReader): SecretReader => ({
-  read: async (id, options) => {
-    using secret = await reader.read(id, options)
-    return secret.expose((bytes) =>
-      Secret.copyOf(
-        bytes.subarray(0, bytes.findLastIndex((byte) => byte !== LINE_FEED && byte !== CARRIAGE_RETURN) + 1),
-      ),
-    )
-  },
-})
+/** A copy without the line breaks at its end, as a shell gives a value that it reads from a file into a variable. */
+export const withoutLineBreaks = (secret: Secret): Secret =>
+  secret.expose((bytes) =>
+    Secret.copyOf(bytes.subarray(0, bytes.findLastIndex((byte) => byte !== LINE_FEED && byte !== CARRIAGE_RETURN) + 1)),
+  )
 
 function textOf(name: string, secret: Secret): string {
   const text = secret.expose((bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'))
@@ -31,29 +23,28 @@ function textOf(name: string, secret: Secret): string {
 /**
  * The variables that a task was given, with its secrets in them where that was asked for.
  *
- * @param files - Those of the task's secrets.
+ * @param env - Those without secrets, as `NAME=VALUE`.
+ * @param valueOf - Gives a secret by the name of its file.
  * @throws what refuses the task: a secret that is not there, or no text.
  */
-export async function environmentOf(
-  { env, labels }: ContainerSpec,
-  { references, reader }: TaskFiles,
-  options: { readonly signal: AbortSignal },
-): Promise<Readonly<Record<string, string>>> {
-  const variables = env.map((one) => [one.split('=', 1)[0] ?? '', one.slice(one.indexOf('=') + 1)] as const)
-  const files = { references, reader: withoutLineBreaks(reader) }
-  const made = withTemplates(files, readTemplates(labels[ENV_LABEL] ?? '{}'))
-  const withSecrets: (readonly [string, string])[] = []
-  for (const { secretId, target } of made.references.slice(references.length)) {
-    using value = await made.reader.read(secretId, options)
-    withSecrets.push([target, textOf(target, value)])
+export function environmentOf(
+  env: readonly string[],
+  variables: ReadonlyMap<string, Template>,
+  valueOf: (name: string) => Secret,
+): Readonly<Record<string, string>> {
+  const plain = env.map((one) => [one.split('=', 1)[0] ?? '', one.slice(one.indexOf('=') + 1)] as const)
+  const values = new Map<string, Secret>()
+  try {
+    for (const file of new Set([...variables.values()].flatMap(filesOf)))
+      values.set(file, withoutLineBreaks(valueOf(file)))
+    const withSecrets = [...variables].map(([name, template]) => {
+      using value = renderTemplate(template, values)
+      return [name, textOf(name, value)] as const
+    })
+    return Object.fromEntries([...plain, ...withSecrets])
+  } finally {
+    for (const value of values.values()) value[Symbol.dispose]()
   }
-  return Object.fromEntries([...variables, ...withSecrets])
-}
-
-/** The secrets that stand in variables of the task, by their ids. */
-export function secretsInVariables({ labels, secrets }: ContainerSpec): ReadonlySet<string> {
-  const files = new Set([...readTemplates(labels[ENV_LABEL] ?? '{}').values()].flatMap(filesOf))
-  return new Set(secrets.flatMap(({ target, secretId }) => (files.has(target) ? [secretId] : [])))
 }
 
 /** The same variables for a task that finds its secrets elsewhere than in a container. */

@@ -1,0 +1,89 @@
+import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
+import type { SharedValues } from './shared-values.ts'
+import { withoutLineBreaks } from './task-environment.ts'
+
+/** The values that a task has or has had, which the mask hides in its output. */
+export interface PrintableValues {
+  /** Each value, and each form that a template or a variable makes of it. The same array as long as the task runs. */
+  readonly all: readonly Secret[]
+  /** Takes a value over. Equal values of one secret get one handle. */
+  readonly add: (secretId: string, value: Secret) => Secret
+  /** Wipes the oldest of the values that the task no longer has. */
+  readonly trim: (current: ReadonlySet<Secret>) => void
+  /** Wipes every value that no other task has. */
+  readonly clear: () => void
+}
+
+interface PrintableOptions {
+  readonly shared: SharedValues
+  /** The names of the files that a secret has in the task. */
+  readonly namesOf: (secretId: string) => readonly string[]
+  readonly templates: Iterable<Template>
+  readonly variables: Iterable<Template>
+}
+
+/** So many former values of a task are still hidden in what it prints. */
+const MAX_FORMER = 64
+
+/** The different places in some templates, without the text between them. */
+const placesIn = (templates: Iterable<Template>): readonly Placeholder[] => [
+  ...new Map(
+    [...templates].flat().flatMap((part) => (typeof part === 'string' ? [] : [[JSON.stringify(part), part] as const])),
+  ).values(),
+]
+
+function formsAt(places: readonly Placeholder[], names: readonly string[], value: Secret): readonly Secret[] {
+  return places
+    .filter(({ file }) => names.includes(file))
+    .flatMap((place) => {
+      try {
+        return [renderTemplate([place], new Map([[place.file, value]]))]
+      } catch {
+        // The place refuses the value, so the task never sees it in this form.
+        return []
+      }
+    })
+}
+
+export function createPrintableValues({ shared, namesOf, templates, variables }: PrintableOptions): PrintableValues {
+  const [inTemplates, inVariables] = [placesIn(templates), placesIn(variables)]
+  const all: Secret[] = []
+  /** By value, the most recently added one last. The forms of a value begin with the value itself. */
+  const entries = new Map<Secret, readonly Secret[]>()
+  const forget = (values: readonly Secret[]): void => {
+    for (const value of values) {
+      for (const form of entries.get(value) ?? []) shared.giveBack(form)
+      entries.delete(value)
+    }
+    all.splice(0, all.length, ...[...entries.values()].flat())
+  }
+  const formsOf = (secretId: string, value: Secret): readonly Secret[] => {
+    const names = namesOf(secretId)
+    using short = withoutLineBreaks(value)
+    const forms = [value]
+    for (const form of [...formsAt(inTemplates, names, value), ...formsAt(inVariables, names, short)]) {
+      if (form.sizeBytes === 0 || forms.some((one) => one.equals(form))) form[Symbol.dispose]()
+      else forms.push(shared.share(`${secretId} form`, form))
+    }
+    return forms
+  }
+  return {
+    all,
+    add: (secretId, given) => {
+      const value = shared.share(secretId, given)
+      const known = entries.get(value)
+      if (known !== undefined) shared.giveBack(value)
+      const forms = known ?? formsOf(secretId, value)
+      entries.delete(value)
+      entries.set(value, forms)
+      if (known === undefined) all.push(...forms)
+      return value
+    },
+    trim: (current) => {
+      forget([...entries.keys()].filter((value) => !current.has(value)).slice(0, -MAX_FORMER))
+    },
+    clear: () => {
+      forget([...entries.keys()])
+    },
+  }
+}
