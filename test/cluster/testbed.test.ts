@@ -209,6 +209,64 @@ describe('a testbed', () => {
     await (await openManager(second)).close()
   })
 
+  it('takes the options of a real manager, and names those of a second manager that it refuses', async () => {
+    await using bed = createTestbed()
+    const stop = new AbortController()
+    const manager = await bed.openManager({
+      ...{ directory: 'manager', listen: LISTEN, advertise: 'manager.test:4242', operatorListen: LISTEN },
+      ...{ maxConnections: 5, maxConnectionsPerAddress: 5, trustDomain: 'example.org', issueFrom: 'intermediate' },
+      signal: stop.signal,
+    })
+    expect(manager.address).toBe('manager.test:4242')
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+    expect(node.clusterId).toBe(manager.clusterId)
+    const second = { directory: 'second', listen: LISTEN }
+    await expect(bed.openManager({ ...second, managers: [manager.address], token })).rejects.toThrow(
+      /managers and token/,
+    )
+    stop.abort(new Error('enough'))
+    await expect(manager.tokens.create({ role: 'worker' })).rejects.toMatchObject({ code: 'MANAGER_NOT_RUNNING' })
+    const again = { directory: 'manager', listen: LISTEN, trustDomain: 'example.com' }
+    await manager.close()
+    await expect(bed.openManager(again)).rejects.toMatchObject({ code: 'TRUST_DOMAIN_DIFFERS' })
+    await expect(bed.openManager({ ...second, signal: stop.signal })).rejects.toThrow('enough')
+  })
+
+  it('disconnects a node until the test restores its connections', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+    node.run(() => ({ message: 'done' }))
+    const restore = bed.disconnect(node)
+    const { id } = await manager.tasks.create({ nodeId: node.id, spec: {} })
+    const lost = manager.tasks.ended(id, { lostAfterMs: HOUR_MS }).catch((error: unknown) => error)
+    await bed.advance(HOUR_MS - 60_000)
+    expect(await Promise.race([lost, Promise.resolve('waits')])).toBe('waits')
+    await bed.advance(120_000)
+    expect(await Promise.race([lost, Promise.resolve('waits')])).toMatchObject({ code: 'NODE_LOST' })
+    restore()
+    await bed.advance(60_000)
+    expect(manager.tasks.list()).toMatchObject([{ state: 'complete', message: 'done' }])
+    expect(() => bed.disconnect({ id: 'unknown' })).toThrow(TypeError)
+  })
+
+  it('keeps the session of a node while a day goes by', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const events: string[] = []
+    const onEvent = ({ event }: { readonly event: string }): void => {
+      events.push(event)
+    }
+    await bed.openNode({ directory: 'node', managers: [manager.address], token, onEvent })
+    await bed.advance(1000)
+    events.length = 0
+    await bed.advance(DAY_MS)
+    expect(events.filter((event) => event !== 'evictions')).toEqual([])
+  })
+
   it('cannot be reached from another one, and leaves no file behind', async () => {
     const [here, elsewhere] = [createTestbed(), createTestbed()]
     await using manager = await here.openManager({ directory: 'manager', listen: LISTEN })

@@ -14,7 +14,7 @@ import type { RootPlace } from './manager/root/root-place.ts'
 import type { Serving } from './manager/serve.ts'
 import type { SharedLog } from './manager/shared-log.ts'
 import { checkSources } from './manager/sources/outside.ts'
-import { startManager } from './manager/start-manager.ts'
+import { type ManagerSettings, startManager } from './manager/start-manager.ts'
 import { type ManagerCalls, managerCalls } from './manager-calls.ts'
 import { checkMember, knownOptions } from './options.ts'
 import { privateKeyIn } from './private-key.ts'
@@ -102,32 +102,27 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly close: () => Promise<void>
 }
 
-/** What a testbed takes, too. */
-export const MEMORY_OPTIONS = {
-  directory: 'the path of a directory',
-  listen: 'a text',
-  networkKeys: 'true or false?',
-  onEvent: 'a function?',
-  sources: 'an object?',
-  state: 'an object?',
-  trustPublic: 'the path of a directory?',
-  unlockKey: 'a text or bytes?',
-} as const
-
 const OPTIONS = {
-  ...MEMORY_OPTIONS,
   advertise: 'a text?',
+  directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
+  listen: 'a text',
   log: 'an object?',
   managers: 'a list of texts?',
   maxConnections: 'a whole number from 1 up?',
   maxConnectionsPerAddress: 'a whole number from 1 up?',
+  networkKeys: 'true or false?',
+  onEvent: 'a function?',
   operatorListen: 'a text?',
   ownCa: 'an object?',
   root: 'an object?',
   signal: 'an AbortSignal?',
+  sources: 'an object?',
+  state: 'an object?',
   token: 'a text or bytes?',
   trustDomain: 'a text?',
+  trustPublic: 'the path of a directory?',
+  unlockKey: 'a text or bytes?',
 } as const
 
 /** The same words as a journal's, whatever the key opens. */
@@ -142,7 +137,7 @@ export function asKeysError(error: unknown): unknown {
 const asBytes = (key: string | Uint8Array): Uint8Array =>
   typeof key === 'string' ? new TextEncoder().encode(key) : key
 
-export function keyFor(isLocked: boolean, unlockKey: string | undefined): Uint8Array | null {
+function keyFor(isLocked: boolean, unlockKey: string | undefined): Uint8Array | null {
   if (isLocked && unlockKey === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'the manager is locked; give its unlock key')
   if (!isLocked && unlockKey !== undefined)
@@ -167,11 +162,9 @@ function joinWith(managers: readonly string[] | undefined, token: string | undef
   }
 }
 
-/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
-export async function openManager<
-  const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
->(options: ManagerOptions<States>): Promise<Manager<States>> {
-  const { state, onEvent, ownCa, unlockKey, ...given } = knownOptions('openManager', options, OPTIONS)
+/** Validates the options of `openManager`, and converts them. */
+export function settingsOf(options: ManagerOptions<Readonly<Record<string, AnyDecider>>>): ManagerSettings {
+  const { onEvent, ownCa, unlockKey, ...given } = knownOptions('openManager', options, OPTIONS)
   if (ownCa !== undefined)
     knownOptions('ownCa of openManager', ownCa, { certificates: 'a text', privateKey: 'a text or bytes' })
   const { log = null, root = null, advertise, operatorListen, trustDomain } = given
@@ -181,7 +174,7 @@ export async function openManager<
   if (given.sources !== undefined) checkSources(given.sources)
   const expose = given[dangerouslyExposeManagerToTheInternet]
   const reach = expose === undefined ? {} : { [dangerouslyExposeManagerToTheInternet]: expose }
-  const running = await startManager({
+  return {
     directory: given.directory,
     listen: { ...parseAddress(given.listen), ...reach },
     operatorListen: operatorListen === undefined ? null : { ...parseAddress(operatorListen), ...reach },
@@ -205,7 +198,16 @@ export async function openManager<
     command: 'leastwise',
     ...(onEvent === undefined ? {} : { onEvent }),
     signal: given.signal ?? new AbortController().signal,
-  }).catch((error: unknown) => {
+  }
+}
+
+/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
+export async function openManager<
+  const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
+>(options: ManagerOptions<States>): Promise<Manager<States>> {
+  const settings = settingsOf(options)
+  const { state } = options
+  const running = await startManager(settings).catch((error: unknown) => {
     throw asKeysError(error)
   })
   const serving = running.serving()

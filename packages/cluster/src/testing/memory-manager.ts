@@ -2,7 +2,7 @@ import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { wrapperOf } from '../lock-wrapper.ts'
 import { type Engine, fileEngine } from '../manager/engine.ts'
-import { newCluster } from '../manager/founding/genesis.ts'
+import { type GenesisOptions, newCluster } from '../manager/founding/genesis.ts'
 import { unsignedIn } from '../manager/issuing/unsigned.ts'
 import { type ManagerKeys, managerKeys, openSealed } from '../manager/manager-keys.ts'
 import { openStore } from '../manager/store.ts'
@@ -28,7 +28,7 @@ async function reopened(log: SealedLog): Promise<SealedLog> {
 }
 
 /** Founds a cluster whose log and key file are in memory. */
-export async function foundInMemory(now: number): Promise<ManagerMemory> {
+export async function foundInMemory(now: number, options: GenesisOptions): Promise<ManagerMemory> {
   const file = await openKeyFile('/node.key', { files: memoryFiles() })
   let log = memoryLog()
   /** The log of this manager under its key file: only the key of that changes, since nothing is sealed. */
@@ -51,7 +51,7 @@ export async function foundInMemory(now: number): Promise<ManagerMemory> {
       log = await reopened(log)
     },
   })
-  const { identity, orders } = await newCluster(now, { tokensFor: [] })
+  const { identity, orders } = await newCluster(now, options)
   await file.save({ ...identity, companion: {} }, clearWrapper)
   await (await openStore(log)).commit(() => orders)
   return {

@@ -1,19 +1,42 @@
+import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises'
 import type { Clock } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { HEARTBEAT_PERIOD_MS, HEARTBEAT_SPREAD_MS } from '@leastwise/swarm'
 
 /** The system's clock, which can be put forward. */
 export interface TestClock extends Clock {
-  /** It is `at` from now on, and whoever waited for an instant before is awake. */
-  readonly jumpTo: (at: number) => void
-  /** As `sleep`, for the program under test: no wait is too short to be ended by a jump, and none keeps the process alive. */
+  /** `sleep` for the program under test. It ends exactly at its time, and keeps no process alive. */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
-  /** When the program wakes next; infinite while it does not sleep. */
-  readonly nextTurn: () => number
+  /** Moves the clock forward. Every wait that is due on the way ends, the earliest first. */
+  readonly advance: (ms: number, stops: Stops) => Promise<void>
 }
 
-/** Shorter waits always take their real time: heartbeats and pauses between two tries would otherwise miss each other. */
-const SHORT_MS = 20_000
+/** Work that takes real time at known instants, such as the renewal of a certificate. */
+export interface Stops {
+  /** The next of these instants after `now`; infinite if there is none. */
+  readonly next: (now: number) => number
+  /** Resolves when the work that became due between the two instants is done. */
+  readonly done: (from: number, to: number) => Promise<void>
+}
+
+interface Sleeper {
+  readonly dueAt: number
+  readonly kind: 'long' | 'program' | 'short'
+  readonly ms: number
+  readonly wake: () => void
+  timer?: NodeJS.Timeout
+}
+
+/** Shorter waits are heartbeats, polls and pauses between two tries. */
+const LONG_MS = 20_000
+/** One `advance` stops exactly at this many long waits. */
+const EXACT_STOPS = 100
+/**
+ * A year has six million heartbeats, so the clock cannot stop at each wait. A step may pass over this share of the time
+ * that has been advanced so far. The waits in a step end in their order, but all heartbeats come first: the manager
+ * would otherwise find them missing.
+ */
+const STRIDE = 1 / 4
 
 /** Heartbeats have longer pauses, except for the first one of a session. */
 const LEAST_BEAT_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
@@ -21,44 +44,77 @@ const LEAST_BEAT_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
 /** No timer of Node is longer, and no test. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
+const comesLast = ({ kind, ms }: Sleeper): number =>
+  Number(kind === 'program' || ms > HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
+const inOrder = (a: Sleeper, b: Sleeper): number => comesLast(a) - comesLast(b) || a.dueAt - b.dueAt
+
 export function createTestClock(): TestClock {
   let aheadMs = 0
-  const sleepers = new Map<() => void, number>()
-  const turns = new Map<() => void, number>()
+  const sleepers = new Set<Sleeper>()
   const now = (): number => systemClock.now() + aheadMs
-  const rest = async (
-    ms: number,
-    signal: AbortSignal,
-    { holds, jumping }: { readonly holds: boolean; readonly jumping: Map<() => void, number> | null },
-  ): Promise<void> => {
+
+  const setTimer = (sleeper: Sleeper): void => {
+    clearTimeout(sleeper.timer)
+    sleeper.timer = setTimeout(sleeper.wake, Math.max(0, Math.min(sleeper.dueAt - now(), LONGEST_TIMER_MS)))
+    // A process goes on while it waits for the next try of something. Heartbeats and longer waits keep none alive.
+    if (sleeper.kind === 'program' || sleeper.ms >= LEAST_BEAT_MS) sleeper.timer.unref()
+  }
+  const sleep = async (ms: number, signal: AbortSignal, kind: Sleeper['kind']): Promise<void> => {
     signal.throwIfAborted()
     await new Promise<void>((resolve) => {
       const wake = (): void => {
-        clearTimeout(timer)
+        clearTimeout(sleeper.timer)
         signal.removeEventListener('abort', wake)
-        jumping?.delete(wake)
+        sleepers.delete(sleeper)
         resolve()
       }
-      const timer = setTimeout(wake, Math.min(ms, LONGEST_TIMER_MS))
-      if (!holds) timer.unref()
-      jumping?.set(wake, now() + ms)
+      const sleeper: Sleeper = { kind, ms, dueAt: now() + ms, wake }
+      setTimer(sleeper)
+      sleepers.add(sleeper)
       signal.addEventListener('abort', wake)
     })
     signal.throwIfAborted()
   }
+  const nextDue = (kind: Sleeper['kind']): number =>
+    [...sleepers].reduce((next, one) => (one.kind === kind ? Math.min(next, one.dueAt) : next), Infinity)
+
+  const stepTo = async (at: number): Promise<void> => {
+    aheadMs = Math.max(aheadMs, at - systemClock.now())
+    const due = [...sleepers].filter(({ dueAt }) => dueAt <= now()).sort(inOrder)
+    for (const { timer } of due) clearTimeout(timer)
+    for (const sleeper of due) {
+      if (!sleepers.has(sleeper)) continue
+      sleeper.wake()
+      // The code that was waiting runs up to its next wait.
+      await (sleeper.kind === 'program' ? pause(1) : turn())
+    }
+    // The remaining waits are shorter now.
+    sleepers.forEach(setTimer)
+  }
+
   return {
     now,
-    // A process goes on while it waits for the next try of something. Heartbeats, and what takes longer, keep none alive.
     sleep: async (ms, { signal }) => {
-      await rest(ms, signal, { holds: ms < LEAST_BEAT_MS, jumping: ms >= SHORT_MS ? sleepers : null })
+      await sleep(ms, signal, ms < LONG_MS ? 'short' : 'long')
     },
     sleepAsProgram: async (ms, signal) => {
-      await rest(ms, signal, { holds: false, jumping: turns })
+      await sleep(ms, signal, 'program')
     },
-    nextTurn: () => Math.min(...turns.values()),
-    jumpTo: (at) => {
-      aheadMs = at - systemClock.now()
-      for (const [wake, until] of [...sleepers, ...turns]) if (until <= at) wake()
+    advance: async (ms, stops) => {
+      // Calls that were made just before begin their waits first.
+      await turn()
+      const began = now()
+      const until = began + ms
+      let exactStops = EXACT_STOPS
+      for (let from = began; from < until; from = now()) {
+        const long = nextDue('long')
+        const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * STRIDE)
+        const to = Math.min(until, nextDue('program'), stops.next(from), exactStops > 0 ? long : Infinity, stride)
+        if (to === long) exactStops -= 1
+        await stepTo(to)
+        await stops.done(from, now())
+      }
+      await turn()
     },
   }
 }

@@ -1,29 +1,27 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { SwarmError } from '@leastwise/swarm'
-import { createLocalSwarmServer, type LinkOptions, type LocalSwarmServer } from '@leastwise/swarm/node'
-import { parseAddress } from '../address.ts'
 import { ClusterError, codeOf } from '../errors.ts'
 import { createEventStream } from '../event-stream.ts'
 import type { ManagerAnnouncement } from '../events.ts'
-import type { OpenNodeDoor } from '../manager/node-door.ts'
+import { authorityOf } from '../manager/founding/first-start.ts'
 import { publicMetadata } from '../manager/public-metadata.ts'
-import { serveCluster } from '../manager/serve.ts'
-import { checkSources } from '../manager/sources/outside.ts'
+import type { KeyOutside, LocalRootSigner } from '../manager/root/root-signer.ts'
+import { type Serving, serveCluster } from '../manager/serve.ts'
+import type { ManagerSettings } from '../manager/start-manager.ts'
 import {
   type AnyDecider,
   asKeysError,
-  keyFor,
   type Manager,
   type ManagerOptions,
-  MEMORY_OPTIONS,
   managerOf,
+  settingsOf,
 } from '../open-manager.ts'
 import { type Node, type NodeOptions, nodeOptions, openNodeWith } from '../open-node.ts'
 import type { openManager, openNode } from '../opening.ts'
 import { checkArgument, knownOptions } from '../options.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
-import { emptyNode, openNodeMemory } from './memory-node.ts'
+import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
+import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
 import { createTestClock } from './test-clock.ts'
 
 /**
@@ -39,13 +37,14 @@ export interface Testbed extends AsyncDisposable {
   readonly now: () => number
   /** Waits on this clock. Pass it to a program that sleeps between its jobs. */
   readonly sleep: (ms: number, options?: { readonly signal?: AbortSignal }) => Promise<void>
-  /** Moves the clock forward. On the way, each `sleep` ends at its time, and certificates are renewed. */
+  /** Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, and the waits of managers and nodes end in their order. */
   readonly advance: (ms: number) => Promise<void>
+  /** Cuts the connections of a node to its manager, until the returned function is called. Its tasks run on. The node connects again within a few seconds on this clock. */
+  readonly disconnect: (node: Pick<Node, 'id'>) => () => void
   /** Closes all managers and nodes of the testbed. No others can be opened afterwards. */
   readonly close: () => Promise<void>
 }
 
-const FIRST_FREE_PORT = 49_152
 /** So long `advance` waits for the renewal of a node, which may have no manager. */
 const LONGEST_RENEWAL_MS = 2000
 
@@ -58,37 +57,6 @@ function createTurnstile(): (name: string) => () => void {
     return () => {
       taken.delete(name)
     }
-  }
-}
-
-/** The network: who is reached at which port. */
-function createNetwork(): Required<LinkOptions> & { readonly openDoor: OpenNodeDoor } {
-  const servers = new Map<number, LocalSwarmServer>()
-  let nextPort = FIRST_FREE_PORT
-  return {
-    openDoor: async (where, options) => {
-      const port = where.port === 0 ? nextPort++ : where.port
-      if (servers.has(port))
-        throw new ClusterError(
-          'ADDRESS_IN_USE',
-          `port ${port} is taken; close what listens there, or choose another port`,
-        )
-      const server = createLocalSwarmServer(`${where.host}:${port}`, options)
-      servers.set(port, server)
-      return await Promise.resolve({
-        ...server,
-        port,
-        close: async (closing) => {
-          servers.delete(port)
-          await server.close(closing)
-        },
-      })
-    },
-    openLink: (address, trust) => {
-      const server = servers.get(parseAddress(address).port)
-      if (server === undefined) throw new SwarmError('MANAGER_UNREACHABLE', 'no manager of the testbed listens there')
-      return server.openLink(trust)
-    },
   }
 }
 
@@ -105,63 +73,86 @@ async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promi
 /** Makes an empty testbed. Testbeds cannot reach each other. */
 export function createTestbed(): Testbed {
   const clock = createTestClock()
-  const { openDoor, openLink } = createNetwork()
+  const network = createMemoryNetwork()
   const take = createTurnstile()
-  const managers = new Map<string, Promise<ManagerMemory>>()
-  const nodes = new Map<string, ReturnType<typeof emptyNode>>()
+  const managers = new Map<string, ManagerMemory>()
+  const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
+  /** By the id of the node. */
+  const connectionsOf = new Map<string, NodeConnections>()
   /** When each open node renews its certificate next. */
   const renewals = new Map<string, number>()
   const over = new AbortController()
   const openings = { managers: new Set<Promise<Pick<Node, 'close'>>>(), nodes: new Set<Promise<Node>>() }
 
+  /** The memory of the manager in a directory. A founding that failed leaves none. */
+  const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
+    const known = managers.get(path)
+    if (known !== undefined) return known
+    settings.unlockKey(false)
+    const authority = await authorityOf({ ...settings, ...key }, clock.now())
+    const memory = await foundInMemory(clock.now(), { tokensFor: [], ...(authority === null ? {} : { authority }) })
+    managers.set(path, memory)
+    return memory
+  }
+
   const startManager = async <const States extends Readonly<Record<string, AnyDecider>>>(
     options: ManagerOptions<States>,
   ): Promise<Manager<States>> => {
-    const {
-      directory,
-      listen,
-      unlockKey,
-      state,
-      onEvent,
-      networkKeys = false,
-      sources = {},
-      trustPublic,
-    } = knownOptions('openManager of a testbed', options, MEMORY_OPTIONS)
-    checkSources(sources)
-    const where = parseAddress(listen)
-    const path = resolve(directory)
+    const settings = settingsOf(options)
+    const { listen, advertise, issueFrom, trustDomain, networkKeys, sources, root, trustPublic, signal } = settings
+    if (settings.join !== null)
+      throw new TypeError(
+        'openManager of a testbed: a cluster in a testbed has one manager; leave out the options managers and token',
+      )
+    signal.throwIfAborted()
+    const path = resolve(settings.directory)
     const leave = take(`the manager in ${path}`)
+    const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
+    const stopped = new AbortController()
+    let rootSigner: LocalRootSigner | null = null
+    let serving: Serving | null = null
+    let ended: Promise<void> | null = null
+    const end = async (): Promise<void> => {
+      stopped.abort()
+      signal.removeEventListener('abort', stop)
+      try {
+        await serving?.close()
+        await rootSigner?.[Symbol.asyncDispose]()
+      } finally {
+        events.close()
+        leave()
+      }
+    }
+    const close = async (): Promise<void> => {
+      ended ??= end()
+      await ended
+    }
+    const stop = (): void => {
+      close().catch(() => undefined)
+    }
     try {
-      const founding = managers.get(path) ?? foundInMemory(clock.now())
-      managers.set(path, founding)
-      const memory = await founding
-      const opened = await memory.open(keyFor(await memory.isLocked(), unlockKey)).catch((error: unknown) => {
-        throw asKeysError(error)
-      })
-      const stopped = new AbortController()
-      const events = createEventStream<ManagerAnnouncement>('manager', onEvent, clock.now)
-      const serving = await serveCluster(opened, {
-        ...{ listen: where, advertise: null, externalCa: null, rootSigner: null, issueFrom: 'root', trustDomain: null },
-        ...{ clock, openDoor, events, networkKeys, sources },
-        ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
+      if (root?.kind === 'signer') rootSigner = await root.open()
+      const key = { rootSigner, externalCa: root?.kind === 'external-ca' ? root.settings : null }
+      const memory = await memoryAt(path, settings, key)
+      const unlockKey = settings.unlockKey(await memory.isLocked())
+      const opened = await memory.open(unlockKey === 'wait' ? null : unlockKey)
+      serving = await serveCluster(opened, {
+        ...{ listen, advertise, issueFrom, trustDomain, networkKeys, sources, ...key },
+        ...{ clock, events, openDoor: network.doorFor(advertise) },
+        ...(trustPublic === null ? {} : { metadata: publicMetadata(trustPublic) }),
         fail: (error) => {
           events.announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
-          close().catch(() => undefined)
+          stop()
         },
       })
-      let ended: Promise<void> | null = null
-      const close = async (): Promise<void> => {
-        stopped.abort()
-        ended ??= serving.close().finally(() => {
-          events.close()
-          leave()
-        })
-        await ended
-      }
-      return managerOf(serving, { state, signal: stopped.signal, close })
+      signal.throwIfAborted()
+      signal.addEventListener('abort', stop)
+      const { clusterId, nodeId, address } = serving
+      events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
+      return managerOf(serving, { state: options.state, signal: stopped.signal, close })
     } catch (error) {
-      leave()
-      throw error
+      await close()
+      throw asKeysError(error)
     }
   }
 
@@ -176,8 +167,8 @@ export function createTestbed(): Testbed {
     over.signal.throwIfAborted()
     const { directory, signal = over.signal } = nodeOptions(options)
     const path = resolve(directory)
-    const memory = nodes.get(path) ?? emptyNode()
-    nodes.set(path, memory)
+    const { memory, connections } = nodes.get(path) ?? { memory: emptyNode(), connections: network.connectNode() }
+    nodes.set(path, { memory, connections })
     const opening = openNodeWith(
       {
         ...options,
@@ -190,7 +181,7 @@ export function createTestbed(): Testbed {
         },
       },
       {
-        ...{ clock, openLink },
+        ...{ clock, openLink: connections.openLink },
         openHome: async (settings, beginTrust) => {
           const leave = take(`the node in ${path}`)
           const free = (): void => {
@@ -213,7 +204,9 @@ export function createTestbed(): Testbed {
       },
     )
     openings.nodes.add(opening)
-    return await opening
+    const node = await opening
+    connectionsOf.set(node.id, connections)
+    return node
   }
 
   const close = async (): Promise<void> => {
@@ -233,17 +226,20 @@ export function createTestbed(): Testbed {
     },
     advance: async (ms) => {
       checkArgument('advance', 'ms', ms, 'a number')
-      if (ms < 0) throw new RangeError(`time goes forward, by 0 milliseconds or more, got ${ms}`)
-      const until = clock.now() + ms
-      while (clock.now() < until) {
-        const next = Math.min(until, clock.nextTurn(), ...[...renewals.values()].filter((at) => at > clock.now()))
-        const due = [...renewals].filter(([, at]) => at > clock.now() && at <= next)
-        clock.jumpTo(next)
-        // Whoever has woken may sleep again before the next instant.
-        await pause(1)
-        const isRenewing = (): boolean => due.some(([path, at]) => renewals.get(path) === at)
-        for (let waitedMs = 0; isRenewing() && waitedMs < LONGEST_RENEWAL_MS; waitedMs += 1) await pause(1)
-      }
+      if (ms < 0 || ms === Infinity) throw new RangeError(`time goes forward, by 0 milliseconds or more, got ${ms}`)
+      await clock.advance(ms, {
+        next: (now) => Math.min(...[...renewals.values()].filter((at) => at > now)),
+        done: async (from, to) => {
+          const isRenewing = (): boolean => [...renewals.values()].some((at) => at > from && at <= to)
+          for (let waitedMs = 0; isRenewing() && waitedMs < LONGEST_RENEWAL_MS; waitedMs += 1) await pause(1)
+        },
+      })
+    },
+    disconnect: (node) => {
+      checkArgument('disconnect', 'node', node, 'an object')
+      const connections = connectionsOf.get(node.id)
+      if (connections === undefined) throw new TypeError('disconnect: give a node that this testbed has opened')
+      return connections.cut()
     },
     close,
     [Symbol.asyncDispose]: close,

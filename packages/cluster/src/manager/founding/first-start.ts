@@ -21,8 +21,9 @@ export interface FirstStartOptions
   extends KeyOutside,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor'> {}
 
-async function authorityOf(
-  { externalCa, rootSigner, ownCa, signal }: FirstStartOptions,
+/** The CA that the options found a cluster on; null for a new root whose key is in the log. */
+export async function authorityOf(
+  { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,
 ): Promise<FoundingAuthority | null> {
   // What the next root's key is to move to founds nothing.

@@ -1,0 +1,79 @@
+import { SwarmError } from '@leastwise/swarm'
+import { createLocalSwarmServer, type LinkOptions, type LocalSwarmServer } from '@leastwise/swarm/node'
+import { type Address, parseAddress } from '../address.ts'
+import { ClusterError } from '../errors.ts'
+import type { OpenNodeDoor } from '../manager/node-door.ts'
+
+/** The connections of one node to its managers. */
+export interface NodeConnections extends Required<LinkOptions> {
+  /** Ends all of them and refuses new ones, until the returned function is called. */
+  readonly cut: () => () => void
+}
+
+/** A network in memory. It finds a manager by its port alone. */
+export interface MemoryNetwork {
+  /** The manager is also reached at the port of `advertise`. */
+  readonly doorFor: (advertise: Address | null) => OpenNodeDoor
+  readonly connectNode: () => NodeConnections
+}
+
+const FIRST_FREE_PORT = 49_152
+
+export function createMemoryNetwork(): MemoryNetwork {
+  const servers = new Map<number, LocalSwarmServer>()
+  const advertised = new Map<number, number>()
+  let nextPort = FIRST_FREE_PORT
+  return {
+    doorFor: (advertise) => async (where, options) => {
+      while (servers.has(nextPort)) nextPort += 1
+      const port = where.port === 0 ? nextPort++ : where.port
+      if (servers.has(port))
+        throw new ClusterError(
+          'ADDRESS_IN_USE',
+          `port ${port} is taken; close what listens there, or choose another port`,
+        )
+      const server = createLocalSwarmServer(`${where.host}:${port}`, options)
+      servers.set(port, server)
+      if (advertise !== null) advertised.set(advertise.port, port)
+      return await Promise.resolve({
+        ...server,
+        port,
+        close: async (closing) => {
+          servers.delete(port)
+          await server.close(closing)
+        },
+      })
+    },
+    connectNode: () => {
+      const links = new Set<Disposable>()
+      const cuts = new Set<() => void>()
+      return {
+        openLink: (address, trust) => {
+          if (cuts.size > 0) throw new SwarmError('MANAGER_UNREACHABLE', 'the test has disconnected this node')
+          const { port } = parseAddress(address)
+          const server = servers.get(port) ?? servers.get(advertised.get(port) ?? port)
+          if (server === undefined)
+            throw new SwarmError('MANAGER_UNREACHABLE', 'no manager of the testbed listens there')
+          const link = server.openLink(trust)
+          links.add(link)
+          return {
+            ...link,
+            [Symbol.dispose]: () => {
+              links.delete(link)
+              link[Symbol.dispose]()
+            },
+          }
+        },
+        cut: () => {
+          const restore = (): void => {
+            cuts.delete(restore)
+          }
+          cuts.add(restore)
+          for (const link of links) link[Symbol.dispose]()
+          links.clear()
+          return restore
+        },
+      }
+    },
+  }
+}
