@@ -6,7 +6,6 @@ import { describe, expect, it } from 'vitest'
 import type { ClusterCommand } from '../../packages/cluster/src/manager/cluster-state.ts'
 import { fileEngine } from '../../packages/cluster/src/manager/engine.ts'
 import type { ManagerKeys } from '../../packages/cluster/src/manager/manager-keys.ts'
-import type { OperationContext } from '../../packages/cluster/src/manager/operations.ts'
 import type { Parts } from '../../packages/cluster/src/manager/operator-server.ts'
 import { rotationOperations } from '../../packages/cluster/src/manager/receipts/rotation-operations.ts'
 import { reportOrders } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
@@ -66,7 +65,7 @@ describe('with many tasks', () => {
     }
     const { secrets } = await store.commit(() => [next])
     const version = secretVersions(secrets, 's1')[0]!.valueVersion
-    const context = { store, now: Date.now } as unknown as OperationContext
+    const context = { store, ...systemClock }
     const follow = (await rotationOperations(context)['secret/rotation']!(requestOf({ secret: 'db' }))) as Parts
     const following = (async () => {
       let looks = 0

@@ -5,6 +5,10 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { ClusterError } from '../../packages/cluster/src/errors.ts'
+import {
+  type ConditionParts,
+  createConditionBoard,
+} from '../../packages/cluster/src/manager/conditions/condition-board.ts'
 import { newCluster } from '../../packages/cluster/src/manager/founding/genesis.ts'
 import { twoHoldersSeen } from '../../packages/cluster/src/manager/membership/two-holders.ts'
 import type { OperationContext } from '../../packages/cluster/src/manager/operations.ts'
@@ -16,6 +20,7 @@ import type { Style } from '../../packages/cluster/src/operator/command.ts'
 import { overviewCommand } from '../../packages/cluster/src/operator/overview-command.ts'
 import { rootInWords } from '../../packages/cluster/src/operator/root-in-words.ts'
 import { styleOf } from '../../packages/cluster/src/operator/style.ts'
+import { manualClock } from '../support/manual-clock.ts'
 
 const DAY_MS = 86_400_000
 
@@ -91,11 +96,18 @@ it('the overview says what keeps changes and certificates back, and does not wai
   const { orders, nodeId } = await newCluster(Date.now())
   await store.commit(() => orders)
   let putOff = { requests: 0, code: null as string | null }
-  const seen = async (upToDate: () => Promise<void>): Promise<OverviewAnswer> =>
-    await currentOverview({
-      ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceBoard(), now: Date.now, rootSigner: null },
+  const clock = manualClock(Date.now())
+  const seen = async (upToDate: () => Promise<void>): Promise<OverviewAnswer> => {
+    const parts = {
+      ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceBoard(), ...clock, rootSigner: null },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }), putOff: () => putOff },
-    } as unknown as OperationContext)
+      outside: { stale: () => [] },
+      announce: () => undefined,
+    } as unknown as ConditionParts & OperationContext
+    const overview = currentOverview({ ...parts, conditions: createConditionBoard(parts) })
+    await clock.advance(2000)
+    return await overview
+  }
   expect((await seen(store.upToDate)).warnings).toEqual([])
   const refused = await seen(async () => {
     await Promise.reject(new ClusterError('LOCKED', 'why it cannot'))
@@ -105,6 +117,7 @@ it('the overview says what keeps changes and certificates back, and does not wai
     await new Promise(() => undefined)
   })
   expect(silent.warnings).toMatchObject([{ kind: 'log-unreachable' }])
+  expect(page(silent)).toContain('Cluster c1 is degraded.')
   putOff = { requests: 2, code: 'EXTERNAL_CA_UNREACHABLE' }
   expect(page(await seen(store.upToDate))[0]).toBe(
     '! 2 nodes wait for a certificate, which cannot be signed now (EXTERNAL_CA_UNREACHABLE)',

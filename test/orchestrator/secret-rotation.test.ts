@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { ClusterCommand } from '../../packages/cluster/src/manager/cluster-state.ts'
 import type { OperationContext } from '../../packages/cluster/src/manager/operations.ts'
 import type { Parts } from '../../packages/cluster/src/manager/operator-server.ts'
+import type { Needs } from '../../packages/cluster/src/manager/parts.ts'
 import { readersOf } from '../../packages/cluster/src/manager/reach/explain-secret.ts'
 import { rotationOperations } from '../../packages/cluster/src/manager/receipts/rotation-operations.ts'
 import { reportOrders } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
@@ -31,8 +32,8 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   const { signal } = stop
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
-  const engine = { erase: async () => undefined }
-  const context = { store, now: Date.now, engine } as unknown as OperationContext
+  const eraser = { erase: async () => undefined }
+  const context = { store, now: Date.now, eraser } as unknown as Needs<'sleep'> & OperationContext
   const operations = { ...secretOperations(context), ...rotationOperations(context) }
   const requestOf = ({ body, query = {} }: { readonly body?: object; readonly query?: Record<string, string> }) => ({
     query: new URLSearchParams(query),

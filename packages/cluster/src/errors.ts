@@ -34,6 +34,8 @@ export const CLUSTER_ERROR_CODES = [
   'DISK_FULL',
   // The data directory is that of a manager with another log. Cause: `--engine etcd` was left out or added. Remedy: Start it with the options of its first start.
   'ENGINE_DIFFERS',
+  // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or etcd cannot be reached. Remedy: Remove the cause. The manager tries again by itself.
+  'ERASING_DELAYED',
   // The external CA does not belong to this cluster. Cause: The cluster has its own key, or another root. Remedy: Leave the option out, or name the CA of its root.
   'EXTERNAL_CA_DIFFERS',
   // The cluster does not have the key of its root. Cause: `--external-ca`, `--hsm-library` or `--root-key-file` was left out. Remedy: Say where the key is, or use `--issue-from intermediate`.

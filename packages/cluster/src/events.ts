@@ -1,4 +1,5 @@
 import type { AgentEvent } from '@leastwise/swarm'
+import type { Condition } from './manager/conditions/condition.ts'
 
 /**
  * What managers and nodes tell, kind by kind. `docs/events.md` is made from this file, and from what agents tell. A host gets each with its instant.
@@ -82,6 +83,28 @@ export type ManagerAnnouncement =
   | { readonly event: 'forgetting-delayed'; readonly code: string }
   /** The source of a secret gave no value, or this manager was started without that source. Tasks keep their value, and the source is asked again. */
   | { readonly event: 'source-failed'; readonly secretId: string; readonly code: string }
+  /** Something has become stale or is out of reach. `kind` is that of the condition, which `status` shows until it ends. */
+  | {
+      readonly event: 'condition-began'
+      readonly kind: Condition['kind']
+      readonly secretId?: string
+      readonly secret?: string
+      readonly version?: number
+      readonly taskId?: string
+      readonly nodeId?: string
+      readonly zone?: string
+      readonly code?: string
+      readonly reason?: string
+    }
+  /** The condition with this `kind` and subject has ended. */
+  | {
+      readonly event: 'condition-ended'
+      readonly kind: Condition['kind']
+      readonly secretId?: string
+      readonly secret?: string
+      readonly taskId?: string
+      readonly zone?: string
+    }
   /** The clock of this machine shows a time before this manager joined the cluster. Until it is right, the manager takes the time from its own certificate. */
   | { readonly event: 'clock-doubted'; readonly clock: string; readonly memberSince: string }
   /** The manager uses the clock of this machine again. */

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/identity'
 import { checkReach, reachOf, type SecretVersion, secretByName, secretHasValue } from '@leastwise/secrets'
+import type { Condition } from './manager/conditions/condition.ts'
 import type { OperatorRequest } from './manager/operator-server.ts'
 import type { Receipt } from './manager/receipts/receipt.ts'
 import { receiptsIn } from './manager/receipts/receipt-book.ts'
@@ -26,7 +27,7 @@ export interface SecretCalls {
     readonly zone?: string | readonly string[]
     /** Tasks of other services never get it. */
     readonly service?: string | readonly string[]
-    /** Replaces another secret with this name. No task may be using that. */
+    /** Replaces another secret with this name. No task may be using that. Its `zone` and `service` stay unless you give others. */
     readonly replace?: boolean
   }) => Promise<SecretAnswer>
   /**
@@ -60,12 +61,15 @@ export interface SecretCalls {
   /** The newest first, without their values. */
   readonly versions: (secret: string) => readonly SecretVersion[]
   readonly list: () => readonly SecretAnswer[]
-  /** One secret, and for each version the tasks that get it, have it, and have taken it up. */
-  readonly inspect: (secret: string) => SecretAnswer & { readonly versions: readonly VersionHolders[] }
+  /** One secret, and for each version the tasks that get it, have it, and have taken it up. `conditions` is always there, and lists what is stale. */
+  readonly inspect: (
+    secret: string,
+  ) => SecretAnswer & { readonly versions: readonly VersionHolders[]; readonly conditions?: readonly Condition[] }
   /** Which task was granted, got, took up and wiped which version, the oldest first. `leastwise secret receipts --json` gives the same, signed. */
   readonly receipts: () => readonly Receipt[]
   /** Who can read a secret, and why. */
   readonly explain: (secret: string) => SecretExplained
+  /** Removes a secret that no task uses, and erases its values. In a long series of removals, one erasure serves many. */
   readonly remove: (secret: string) => Promise<void>
 }
 
@@ -124,7 +128,10 @@ export function secretCalls({
         const expected = from === undefined ? labels : labelsFrom(labels, { from, lease, taskId: null })
         const isSame =
           there?.name === name &&
-          isDeepStrictEqual(reachOf(there), checkReach({ zones: listOf(zone), services: listOf(service) })) &&
+          isDeepStrictEqual(reachOf(there), {
+            ...(replace ? reachOf(there) : {}),
+            ...checkReach({ zones: listOf(zone), services: listOf(service) }),
+          }) &&
           isDeepStrictEqual(there.labels, expected) &&
           (from !== undefined || secretHasValue(store.state().secrets, there.id, bytes))
         if (isSame) return read('secret/inspect', { secret: there.id }) as SecretAnswer

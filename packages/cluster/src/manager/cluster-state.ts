@@ -58,6 +58,8 @@ type Events = { readonly [Part in Name]: Parameters<Deciders[Part]['evolve']>[1]
 export interface ClusterState extends States {
   /** What a snapshot holds of secrets and tasks, in bytes. */
   readonly storedBytes: number
+  /** The last event since the snapshot that dropped a value of a secret. Earlier entries of the log may still hold it. */
+  readonly lastDrop: object | null
 }
 
 type CommandTo<Part extends Name> = {
@@ -106,6 +108,7 @@ const NAMES = Object.keys(PARTS) as readonly Name[]
 export const emptyCluster: ClusterState = {
   ...(Object.fromEntries(NAMES.map((part) => [part, PARTS[part].initial])) as unknown as States),
   storedBytes: 0,
+  lastDrop: null,
 }
 
 const decidePart = <Part extends Name>(state: States, { part, command }: CommandTo<Part>): readonly EventOf<Part>[] =>
@@ -145,6 +148,8 @@ function evolveAnew(before: ClusterState, change: ClusterEvent): ClusterState {
   const state = more === 0 ? before : { ...before, storedBytes: before.storedBytes + more }
   if (change.part === 'tokens-kept') return { ...state, tokens: change.state }
   const after = evolvePart(state, change)
+  if (change.event.type === 'secret-removed' || change.event.type === 'version-retired')
+    return { ...after, lastDrop: change }
   if (change.part !== 'tasks') return after
   const ofNode = (): readonly string[] =>
     change.event.type === 'node-forgotten'

@@ -21,8 +21,8 @@ export interface PresenceWork extends Needs<'announce' | 'presence' | 'store'> {
 /** Where the cluster's state lies: in a log of this manager's own, or in one that several managers share. */
 export interface Engine {
   readonly kind: 'etcd' | 'file'
-  /** What a backup is made of. */
-  readonly source: BackupSource
+  /** What a backup is made of, and how far back the log reaches. */
+  readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
   /** Bytes of an unfinished write that opening dropped, or null. */
   readonly repairedBytes: number | null
   readonly openStore: (options: {

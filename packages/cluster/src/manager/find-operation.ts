@@ -8,6 +8,7 @@ import { metricsOf } from './metrics.ts'
 import { clusterOperations, type OperationContext } from './operations.ts'
 import type { Operation } from './operator-server.ts'
 import { currentOverview } from './overview.ts'
+import type { Needs } from './parts.ts'
 import { reachOperations } from './reach/reach-operations.ts'
 import { receiptOperations } from './receipts/receipt-operations.ts'
 import { rotationOperations } from './receipts/rotation-operations.ts'
@@ -26,8 +27,8 @@ export interface Operations {
 }
 
 /** The signal ends what such an operation has begun. */
-export function operationsOf(context: OperationContext, signal: AbortSignal): Operations {
-  const { store } = context
+export function operationsOf(context: Needs<'sleep'> & OperationContext, signal: AbortSignal): Operations {
+  const { store, conditions } = context
   const cluster = clusterOperations(context)
   const here: Record<string, Operation> = {
     'cluster/overview': async () => await currentOverview(context),
@@ -49,16 +50,17 @@ export function operationsOf(context: OperationContext, signal: AbortSignal): Op
   }
   /** Whichever manager is asked, an operator sees what any of them has acknowledged. */
   const fresh =
-    (operation: Operation): Operation =>
+    (path: string, operation: Operation): Operation =>
     async (request) => {
-      await store.upToDate()
+      // Metrics have to say that the log cannot be reached.
+      if (path !== 'metrics' || (await conditions.checkLog())) await store.upToDate()
       return await operation(request)
     }
   return {
     here,
     find: (path) => {
       const operation = Object.hasOwn(here, path) ? here[path] : undefined
-      return operation === undefined ? undefined : fresh(operation)
+      return operation === undefined ? undefined : fresh(path, operation)
     },
   }
 }

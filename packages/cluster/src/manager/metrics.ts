@@ -2,6 +2,7 @@ import { listNodes } from '@leastwise/identity'
 import type { TaskState } from '@leastwise/swarm'
 import type { NodeAnswer } from '../operator/answers.ts'
 import { valuesOf } from '../shared-map.ts'
+import { CONDITION_KINDS, type Condition } from './conditions/condition.ts'
 import { validityOf } from './identity-views.ts'
 import { rootOf } from './issuing/issuing.ts'
 import { nodeStateOf } from './node-answer.ts'
@@ -11,12 +12,13 @@ import { MAX_STORED_BYTES } from './stored-size.ts'
 
 interface Sample {
   readonly value: number
-  /** Of these words there are only so many, and none of them needs to be escaped. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
+const escaped = (word: string): string => word.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
+
 const sampleText = (name: string, { value, labels = {} }: Sample): string => {
-  const pairs = Object.entries(labels).map(([label, word]) => `${label}="${word}"`)
+  const pairs = Object.entries(labels).map(([label, word]) => `${label}="${escaped(word)}"`)
   return `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${value}\n`
 }
 
@@ -36,6 +38,31 @@ const nodesByState = (): Record<NodeAnswer['state'], number> => ({
   unknown: 0,
 })
 
+function conditionMetrics(conditions: readonly Condition[]): string {
+  const counts = CONDITION_KINDS.map((kind) => ({
+    value: conditions.filter((one) => one.kind === kind).length,
+    labels: { kind },
+  }))
+  const each = conditions.map(({ kind, secret, taskId, zone, since }) => ({
+    value: since / 1000,
+    labels: {
+      kind,
+      ...(secret === undefined ? {} : { secret }),
+      ...(taskId === undefined ? {} : { task: taskId }),
+      ...(zone === undefined ? {} : { zone }),
+    },
+  }))
+  return [
+    metric(
+      'gauge',
+      'conditions',
+      'How many secrets, tasks, zones and logs are stale or out of reach, by kind.',
+      counts,
+    ),
+    metric('gauge', 'condition_start_timestamp_seconds', 'When each of these conditions began.', each),
+  ].join('')
+}
+
 /** What a scraper reads of the cluster, as this manager knows it, and of the manager itself. */
 export function metricsOf(context: OperationContext): string {
   const { store, keys, engine, events, isReadOnly } = context
@@ -51,6 +78,7 @@ export function metricsOf(context: OperationContext): string {
   const valid = ends.filter((end) => end > now)
   const { phase, remaining } = rootStatus(context)
   return [
+    conditionMetrics(context.conditions.list()),
     metric(
       'gauge',
       'nodes',

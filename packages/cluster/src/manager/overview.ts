@@ -1,7 +1,5 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
-import { codeOf } from '../errors.ts'
 import type { OverviewAnswer, Warning } from '../operator/answers.ts'
 import { valuesOf } from '../shared-map.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -62,17 +60,14 @@ function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: numb
   ]
 }
 
-/** Whoever looks waits no longer for a log that is silent. */
-const LOG_PATIENCE_MS = 2_000
-
-/** Managers that share a log decide nothing while they cannot reach it. */
-async function logWarning({ store }: Pick<OperationContext, 'store'>): Promise<readonly Warning[]> {
-  const asked = store.upToDate().then(
-    () => [],
-    (error: unknown) => warning('log-unreachable', [codeOf(error) ?? 'INTERNAL']),
+/** Commands of release 0.2 read this condition as a warning. They cannot show other kinds. */
+async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
+  if (await conditions.checkLog()) return []
+  const log = conditions.list().filter(({ kind }) => kind === 'log-unreachable')
+  return warning(
+    'log-unreachable',
+    log.map(({ code, reason }) => code ?? reason ?? ''),
   )
-  const silent = pause(LOG_PATIENCE_MS, warning('log-unreachable', ['no answer']), { ref: false })
-  return await Promise.race([asked, silent])
 }
 
 /** The overview of now, with whether anything can be changed and certificates be had. */

@@ -1,6 +1,8 @@
 import type { Clock, ClusterId } from '@leastwise/identity'
 import type { Announce } from '../announce.ts'
+import type { ConditionBoard } from './conditions/condition-board.ts'
 import type { Engine } from './engine.ts'
+import type { Eraser } from './eraser.ts'
 import type { OwnIssuer } from './intermediate/own-issuer.ts'
 import type { Issuing } from './issuing/issuing.ts'
 import type { OwnIdentity } from './issuing/own-identity.ts'
@@ -15,6 +17,8 @@ export interface ManagerParts extends Clock {
   readonly clusterId: ClusterId
   readonly store: Store
   readonly engine: Engine
+  readonly eraser: Eraser
+  readonly conditions: ConditionBoard
   readonly keys: ManagerKeys
   /** This manager's own certificate. */
   readonly identity: OwnIdentity

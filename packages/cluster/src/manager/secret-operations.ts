@@ -62,7 +62,13 @@ function numberIn(query: URLSearchParams, name: string): number | null {
 
 type ValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
 
-export function secretOperations({ store, engine, now, outside }: OperationContext): Record<string, Operation> {
+export function secretOperations({
+  store,
+  eraser,
+  conditions,
+  now,
+  outside,
+}: OperationContext): Record<string, Operation> {
   /** The answer is the secret as it is then. */
   const change = async (given: string, commandFor: (id: string) => ValueCommand): Promise<SecretAnswer> => {
     let id = ''
@@ -82,7 +88,8 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       const name = query.get('name') ?? ''
       const zones = query.get('zone')?.split(',').map(parseZone)
       const services = query.get('service')?.split(',')
-      const reach = reachOf({ zones, services })
+      const given = reachOf({ zones, services })
+      let reach = given
       const replaces = query.get('replace') === 'true'
       const from = query.get('from')
       if (from !== null && bytes.length > 0)
@@ -91,6 +98,8 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       const content = taken.values[0] ?? { value: bytes, labels }
       const made = store.commit(({ secrets }) => {
         const before = replaces ? secretByName(secrets, name) : null
+        // A limit that is left out stays: a new value must not reach more tasks than the old one by mistake.
+        reach = { ...reachOf(before ?? {}), ...given }
         return [
           ...(before === null ? [] : [{ part: 'secrets', command: { type: 'remove', id: before.id } } as const]),
           {
@@ -101,7 +110,9 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       })
       await taken.settle(made)
       bytes.fill(0)
-      return secretAnswer(findSecret(store.state(), id))
+      const answer = secretAnswer(findSecret(store.state(), id))
+      if (replaces) await eraser.eraseSoon()
+      return Object.keys(reach).length > Object.keys(given).length ? { ...answer, keptLimits: true } : answer
     },
     'secret/update': async ({ query, bytes }) => {
       const given = text({ secret: query.get('secret') }, 'secret')
@@ -109,11 +120,14 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       if (keep !== null && keep > MAX_KEPT_VALUES)
         throw new ClusterError('USAGE', `a secret keeps at most ${MAX_KEPT_VALUES} former values`)
       try {
-        return await change(given, (id) => ({
+        const secret = await change(given, (id) => ({
           ...{ type: 'update', id, value: bytes, now: now() },
           ...(keep === null ? {} : { keep }),
           ...(expiresInMs === null ? {} : { expiresAt: now() + expiresInMs }),
         }))
+        // Other updates push out an old value in passing, and do not wait until it has left the log.
+        if (keep !== null) await eraser.eraseSoon()
+        return secret
       } finally {
         bytes.fill(0)
       }
@@ -131,7 +145,7 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       const valueVersion = wholeNumberOrNull(body, 'version')
       if (valueVersion === null) throw new ClusterError('USAGE', 'the request lacks version')
       const secret = await change(text(body, 'secret'), (id) => ({ type: 'retire', id, valueVersion, now: now() }))
-      await engine.erase({ snapshot: store.snapshot })
+      await eraser.erase()
       return secret
     },
     'secret/versions': (request): readonly SecretVersion[] => {
@@ -160,7 +174,8 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
       const [state, body] = [store.state(), request.body()]
       const secret = findSecret(state, text(body, 'secret'))
       const answer = secretAnswer(secret)
-      return body['versions'] === true ? { ...answer, versions: versionHolders(state, secret.id) } : answer
+      if (body['versions'] !== true) return answer
+      return { ...answer, versions: versionHolders(state, secret.id), conditions: conditions.ofSecret(secret) }
     },
     'secret/rm': async (request) => {
       const given = text(request.body(), 'secret')
@@ -169,6 +184,7 @@ export function secretOperations({ store, engine, now, outside }: OperationConte
         id = findSecret(state, given).id
         return [{ part: 'secrets', command: { type: 'remove', id } }]
       })
+      await eraser.eraseSoon()
       return { id }
     },
   }

@@ -1,16 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { hostname } from 'node:os'
 import type { TLSSocket } from 'node:tls'
-import {
-  type Certificate,
-  type Clock,
-  createTrigger,
-  nodeOf,
-  type PeerIdentity,
-  parseClusterId,
-  rotationRootsOf,
-  trustBundleOf,
-} from '@leastwise/identity'
+import { type Clock, createTrigger, nodeOf, type PeerIdentity, parseClusterId } from '@leastwise/identity'
 import { hotTls, type OperatorTrust, systemRandom } from '@leastwise/identity/node'
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
 import type { Address } from '../address.ts'
@@ -20,7 +11,9 @@ import type { ManagerAnnouncement } from '../events.ts'
 import type { ServiceTls } from '../service-tls.ts'
 import { advertisedAt } from './advertised.ts'
 import { announceAgain } from './announce-again.ts'
+import { type ConditionBoard, createConditionBoard } from './conditions/condition-board.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
+import { createEraser } from './eraser.ts'
 import { forgetEnded } from './eviction/forgetting.ts'
 import { createPushing } from './eviction/pushing.ts'
 import { revokeOutside } from './eviction/revoke-outside.ts'
@@ -43,6 +36,7 @@ import { forgetPresence } from './membership/forget-presence.ts'
 import { createIdentifying } from './membership/identify.ts'
 import { noteUse } from './membership/note-use.ts'
 import { createStanding } from './membership/standing.ts'
+import { createTrustedRoots } from './membership/trusted-roots.ts'
 import { watchMembership } from './membership/watch-membership.ts'
 import { keepChangingKeys } from './network-keys/change-keys.ts'
 import { type OpenNodeDoor, openNodeDoor } from './node-door.ts'
@@ -68,6 +62,7 @@ export interface Serving {
   readonly address: string
   /** True once a write failed: it answers what is durable, and takes nothing more until it is started anew. */
   readonly isReadOnly: () => boolean
+  readonly conditions: ConditionBoard['list']
   readonly operations: Operations
   readonly store: Store
   /** Every wait that a host can observe goes by this clock. */
@@ -162,15 +157,7 @@ export async function serveCluster(
   presence.named(nodeId, hostname())
 
   const tls = hotTls(tlsOf(keys.identity()))
-  // The same array for as long as trust stays the same.
-  let trusted: { readonly pem: string; readonly roots: readonly Certificate[] } = { pem: '', roots: [] }
-  const trustedRoots = (): readonly Certificate[] => {
-    const authority = foundedCluster(store.state())
-    // Nodes that come back from a root which was given up still show it; TLS lets them in by the root in force.
-    const pem = trustBundleOf(authority) + (authority.rotation?.givenUp ?? []).join('')
-    if (trusted.pem !== pem) trusted = { pem, roots: rotationRootsOf(authority) }
-    return trusted.roots
-  }
+  const trustedRoots = createTrustedRoots(store)
   const identifying = createIdentifying({ state: store.state, clusterId, trustedRoots, now })
   const standing = createStanding(clusterId, () => store.state().membership, identifying.issuerCounts)
   const identify = (socket: TLSSocket): PeerIdentity | null => {
@@ -264,6 +251,9 @@ export async function serveCluster(
   })
 
   const sourced = createOutside(sources, { store, now, sleep: clock.sleep, announce }, stop.signal)
+  const { sleep } = clock
+  const eraser = createEraser({ store, engine, now, sleep, announce })
+  const conditions = createConditionBoard({ nodeId, store, engine, presence, outside: sourced, now, sleep, announce })
   const issuer = own?.run(stop.signal) ?? Promise.resolve()
   const helping = signForManagers({ store, rootSigner: outside, issuing, now, announce }, stop.signal)
   for (const work of [
@@ -276,6 +266,8 @@ export async function serveCluster(
     helping,
     forgetEnded({ store, now, sleep: clock.sleep, announce }, stop.signal),
     pushing.run(stop.signal),
+    eraser.run(stop.signal),
+    conditions.run(stop.signal),
     keepChangingKeys({ store, now, sleep: clock.sleep, announce, isAsked: networkKeys }, stop.signal),
     announceAgain(store, told, stop.signal),
     revokeOutside({ store, rootSigner: outside, sleep: clock.sleep, announce }, stop.signal),
@@ -287,7 +279,7 @@ export async function serveCluster(
 
   const context = {
     ...{ nodeId, issuing, externalCa, rootSigner: outside, own, engine },
-    ...{ keys, presence, now, identity, recheck, events },
+    ...{ keys, presence, now, identity, recheck, events, eraser, conditions, sleep },
     store: judging(store),
     isReadOnly: () => isReadOnly,
     outside: sourced,
@@ -300,6 +292,7 @@ export async function serveCluster(
     ...{ clusterId, nodeId },
     address: address.elsewhere,
     isReadOnly: () => isReadOnly,
+    conditions: conditions.list,
     operations,
     store,
     clock,
@@ -320,6 +313,7 @@ export async function serveCluster(
       await helping
       await shortening
       await swarm.close({ graceMs: 500 })
+      await eraser.close()
       await engine.close()
     },
   }

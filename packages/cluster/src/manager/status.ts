@@ -23,7 +23,10 @@ export const statusOperation =
     const now = serving()
     const wanted = request.bytes.length > 0 && request.body()['cluster'] === true
     const overview = wanted ? now?.operations.here['cluster/overview'] : undefined
-    return { ...statusOf(now, before()), ...(overview === undefined ? {} : { cluster: await overview(request) }) }
+    const cluster = overview === undefined ? {} : { cluster: await overview(request) }
+    // `state` stays `ready`: scripts read it to learn whether this manager takes calls.
+    const conditions = now?.conditions() ?? []
+    return { ...statusOf(now, before()), degraded: conditions.length > 0, conditions, ...cluster }
   }
 
 /** Tells an operator the recent events, and with `follow` each new one as well. */

@@ -1,7 +1,9 @@
 import { formatDuration } from '../duration.ts'
 import { ClusterError } from '../errors.ts'
+import type { Condition } from '../manager/conditions/condition.ts'
 import type { AutolockAnswer, BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, StatusAnswer } from './answers.ts'
 import { command, durationOf, type OperatorCommand } from './command.ts'
+import { conditionInWords } from './condition-in-words.ts'
 import { unpinnedNotice } from './node-commands.ts'
 import { typedUnlockKey } from './unlock-key.ts'
 
@@ -34,12 +36,16 @@ const NOT_LOCKED_ANEW: ReadonlySet<string> = new Set([
 ])
 
 /** What `leastwise-orchestrator` calls `status`. */
-export const statusCommand = command<StatusAnswer>({
+export const statusCommand = command<StatusAnswer & { readonly conditions?: readonly Condition[] }>({
   name: 'status',
   summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
   // Before it is unlocked a manager does not know the rest.
-  show: ({ state, clusterId, nodeId, address }) =>
-    clusterId === '' ? state : `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}`,
+  show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
+    if (clusterId === '') return state
+    // Scripts read the first words, so conditions come behind them.
+    const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
+    return [head, ...conditions.map((condition) => `! ${conditionInWords(condition, style)}`)].join('\n')
+  },
 })
 
 export const clusterCommands: readonly OperatorCommand[] = [

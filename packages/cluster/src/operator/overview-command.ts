@@ -1,15 +1,19 @@
 import { formatDuration } from '../duration.ts'
+import type { Condition } from '../manager/conditions/condition.ts'
 import { NODE_STATES, type OverviewAnswer, type RootAnswer, type StatusAnswer, type Warning } from './answers.ts'
 import { command, type Style } from './command.ts'
+import { conditionInWords, unreachableLogInWords } from './condition-in-words.ts'
 import { rootInWords } from './root-in-words.ts'
 import { table } from './table.ts'
 
 /** An earlier manager leaves the cluster out, and so does one that is locked. */
 interface Answer extends StatusAnswer {
   readonly cluster?: OverviewAnswer
+  /** Managers before release 0.3 leave it out. */
+  readonly conditions?: readonly Condition[]
 }
 
-const CONDITIONS: Readonly<Record<StatusAnswer['state'], string>> = {
+const STATES: Readonly<Record<StatusAnswer['state'], string>> = {
   locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
   'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk and start it again.',
   ready: '',
@@ -23,7 +27,7 @@ function textOf({ kind, count, some, at }: Warning, now: number): string {
   const ends = at === undefined ? '' : at <= now ? 'has ended' : `ends in ${formatDuration(at - now)}`
   switch (kind) {
     case 'log-unreachable':
-      return `The log cannot be reached (${some[0] ?? '-'}): tasks go on, and nothing can be changed. Check etcd and the network.`
+      return unreachableLogInWords(some[0] ?? '-')
     case 'signing-delayed':
       return `${many(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
     case 'nodes-duplicated':
@@ -60,17 +64,22 @@ function workersOf(workers: OverviewAnswer['workers']): string {
   )
 }
 
-function show({ state, clusterId, cluster }: Answer, style: Style): string {
+function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Style): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
+  // Managers of every release report the log as a warning.
+  const isCutOff = cluster?.warnings.some(({ kind }) => kind === 'log-unreachable') === true
+  const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
+  const isDegraded = state === 'ready' && (isCutOff || others.length > 0)
   const warnings = [
-    CONDITIONS[state],
+    STATES[state],
+    ...others.map((condition) => conditionInWords(condition, style)),
     // What is left of a change that all have made needs nobody.
     ...(cluster?.rotation && cluster.rotation.phase !== 'finishing' ? [progressOf(cluster.rotation, style)] : []),
     ...(cluster?.warnings ?? []).map((warning) => textOf(warning, cluster?.at ?? 0)),
   ].filter((text) => text !== '')
   const parts = [warnings.map((text) => `${emphasis('warning', '!')} ${text}`).join('\n')]
-  if (clusterId !== '') parts.push(`Cluster ${clusterId} is ${state}.`)
+  if (clusterId !== '') parts.push(`Cluster ${clusterId} is ${isDegraded ? 'degraded' : state}.`)
   if (cluster !== undefined) {
     const managers = cluster.managers.map((node) => [
       node.thisManager ? `${node.id} *` : node.id,

@@ -1,8 +1,10 @@
 import type { Reach, SecretVersion } from '@leastwise/secrets'
 import { ClusterError } from '../errors.ts'
+import type { Condition } from '../manager/conditions/condition.ts'
 import type { VersionHolders } from '../manager/receipts/who-has.ts'
 import type { SecretAnswer } from './answers.ts'
 import { command, durationOf, filterOption, listCall, listOf, type OperatorCommand, textOf } from './command.ts'
+import { conditionInWords } from './condition-in-words.ts'
 import { facts, table } from './table.ts'
 
 /** One byte over the largest secret, so that the manager is the one to refuse it. */
@@ -45,7 +47,7 @@ const holdersTable = (versions: readonly VersionHolders[]): string =>
   )
 
 export const secretCommands: readonly OperatorCommand[] = [
-  command<SecretAnswer>({
+  command<SecretAnswer & { readonly keptLimits?: true }>({
     name: 'secret create',
     usage:
       'secret create NAME [--label KEY=VALUE ...] [--zone ZONE ...] [--service SERVICE ...] [--replace] [--from SOURCE:PATH | < VALUE]',
@@ -75,6 +77,10 @@ export const secretCommands: readonly OperatorCommand[] = [
       }
     },
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
+    notice: (secret) =>
+      secret.keptLimits === true
+        ? `the secret stays limited to ${inWords(secret)}; to lift a limit, remove the secret and create it`
+        : null,
   }),
   command<SecretAnswer>({
     name: 'secret update',
@@ -162,35 +168,39 @@ export const secretCommands: readonly OperatorCommand[] = [
         'There are no secrets. To keep one: leastwise secret create NAME < FILE',
       ),
   }),
-  command<SecretAnswer & { readonly versions?: readonly VersionHolders[] }>({
-    name: 'secret inspect',
-    usage: 'secret inspect NAME|ID',
-    summary: 'show what is known of a secret, and which task has which version, never its value',
-    positionals: 1,
-    ask: (given) => ({ path: 'secret/inspect', body: { secret: given.positionals[0], versions: true } }),
-    show: 'json',
-    inWords: (secret, { instant }) =>
-      `${facts([
-        ['ID', secret.id],
-        ['NAME', secret.name],
-        ['BYTES', String(secret.sizeBytes)],
-        ['VERSION', String(secret.valueVersion)],
-        ['ONLY FOR', inWords(secret)],
-        [
-          'LABELS',
-          Object.entries(secret.labels)
-            .map((label) => label.join('='))
-            .join(', ') || '-',
-        ],
-        ['CREATED', instant(secret.createdAt)],
-        ['CHANGED', instant(secret.updatedAt)],
-        ['USED BY', secret.users.join(', ') || '-'],
-      ])}\n\n${holdersTable(secret.versions ?? [])}`,
-  }),
+  command<SecretAnswer & { readonly versions?: readonly VersionHolders[]; readonly conditions?: readonly Condition[] }>(
+    {
+      name: 'secret inspect',
+      usage: 'secret inspect NAME|ID',
+      summary: 'show what is known of a secret, and which task has which version, never its value',
+      positionals: 1,
+      ask: (given) => ({ path: 'secret/inspect', body: { secret: given.positionals[0], versions: true } }),
+      show: 'json',
+      inWords: (secret, { instant, emphasis }) =>
+        `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${conditionInWords(one, { instant })}\n`).join('')}${facts(
+          [
+            ['ID', secret.id],
+            ['NAME', secret.name],
+            ['BYTES', String(secret.sizeBytes)],
+            ['VERSION', String(secret.valueVersion)],
+            ['ONLY FOR', inWords(secret)],
+            [
+              'LABELS',
+              Object.entries(secret.labels)
+                .map((label) => label.join('='))
+                .join(', ') || '-',
+            ],
+            ['CREATED', instant(secret.createdAt)],
+            ['CHANGED', instant(secret.updatedAt)],
+            ['USED BY', secret.users.join(', ') || '-'],
+          ],
+        )}\n\n${holdersTable(secret.versions ?? [])}`,
+    },
+  ),
   command<{ readonly id: string }>({
     name: 'secret rm',
     usage: 'secret rm NAME|ID',
-    summary: 'forget a secret that no task uses',
+    summary: 'remove a secret that no task uses, and erase its values',
     argument: 'secret',
     show: (removed) => removed.id,
   }),

@@ -10,7 +10,14 @@ import type { Operation } from '../operator-server.ts'
 import { encodeNode, NODE_COMPANION } from './node-companion.ts'
 
 /** Writes backups: one file with the log and this manager's identity, under its unlock key. */
-export function backupOperations({ engine, keys, store, nodeId, now }: OperationContext): Record<string, Operation> {
+export function backupOperations({
+  engine,
+  eraser,
+  keys,
+  store,
+  nodeId,
+  now,
+}: OperationContext): Record<string, Operation> {
   return {
     'backup/create': async (request): Promise<BackupAnswer> => {
       const file = text(request.body(), 'file')
@@ -20,6 +27,8 @@ export function backupOperations({ engine, keys, store, nodeId, now }: Operation
           'NOT_LOCKED',
           'a backup is encrypted with the unlock key, and there is none yet; run autolock on first',
         )
+      // A backup must not bring back a value that was dropped a moment ago.
+      await eraser.flush()
       const { clusterId } = foundedCluster(store.state())
       const making = createBackup(engine.source, {
         ...{ clusterId, logId: nodeId, wrapper: keys.wrapper(), suite: nodeCipherSuite, random: systemRandom },

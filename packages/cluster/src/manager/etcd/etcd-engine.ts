@@ -8,6 +8,7 @@ import { ENTRIES_PER_SNAPSHOT } from '../../log-store.ts'
 import type { Engine } from '../engine.ts'
 import type { ManagerKeys } from '../manager-keys.ts'
 import { twoHolders } from '../membership/two-holders.ts'
+import { dropEntries } from './drop-entries.ts'
 import { isReadByManagersAlone, leadForAll, untilAllEnd } from './leading.ts'
 import { isMemberOf, memberIdOf } from './member-id.ts'
 import { encodeMembership, MEMBERSHIP, type OwnMembership } from './own-membership.ts'
@@ -73,6 +74,8 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       settledUnder = generation
     })
   }
+  const erasures = inTurns()
+  let nextErasure: Promise<void> | null = null
   const isNewKey = (): boolean => log.membership.pin.generation !== membership.pin?.generation
   const isFarBehind = (): boolean => log.head.index - (membership.head?.index ?? 0n) >= ENTRIES_PER_SNAPSHOT
 
@@ -124,9 +127,13 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       // Also the data key, from which the next start believes nothing that was not handed down.
       await remember()
     },
-    erase: async () => {
-      // Each entry is a key of etcd, which goes with the next snapshot.
-      await Promise.resolve()
+    erase: async ({ snapshot }) => {
+      // One snapshot serves all callers that come before it begins.
+      nextErasure ??= erasures(async () => {
+        nextErasure = null
+        await dropEntries(log, snapshot, closing.signal)
+      })
+      await nextErasure
     },
     isPrivate: (members) => isReadByManagersAlone(log, members),
     sharePresence: async (work, { signal }) => {

@@ -1,10 +1,9 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { secretVersions } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import { text, wholeNumberOrNull } from '../fields.ts'
-import type { OperationContext } from '../operations.ts'
 import type { Operation, Parts } from '../operator-server.ts'
+import type { Needs } from '../parts.ts'
 import { findSecret } from '../secret-operations.ts'
 import { checkOwnValue } from '../sources/sourced-secrets.ts'
 import { rotationOf } from './who-has.ts'
@@ -15,7 +14,7 @@ type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command'
 const PAUSE_PER_TASK_MS = 0.05
 
 /** What `rotateSecret` asks for. */
-export function rotationOperations({ store, now }: Pick<OperationContext, 'now' | 'store'>): Record<string, Operation> {
+export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' | 'store'>): Record<string, Operation> {
   const change = async (given: string, plan: (id: string, state: ClusterState) => readonly Catalogue[]) => {
     await store.commit((state) =>
       plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),
@@ -33,7 +32,7 @@ export function rotationOperations({ store, now }: Pick<OperationContext, 'now' 
           const saying = JSON.stringify(rotation)
           if (saying !== said) yield rotation
           said = saying
-          if (pauseMs >= 1) await pause(pauseMs, undefined, { signal })
+          if (pauseMs >= 1) await sleep(pauseMs, { signal })
         }
       }
     },

@@ -1,0 +1,45 @@
+/** Something that is stale or out of reach while the manager works. `status`, events and metrics show the same list. */
+export interface Condition {
+  /**
+   * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready; without
+   * `zone`, no worker at all. `secret-stale`: the secret does not follow its source. `secret-expired`: its current value
+   * has expired. `task-held-back`: the node of the task cannot give it `version` of the secret.
+   */
+  readonly kind: 'log-unreachable' | 'secret-expired' | 'secret-stale' | 'task-held-back' | 'zone-not-ready'
+  /** Epoch milliseconds. */
+  readonly since: number
+  readonly secretId?: string
+  /** The name of the secret. */
+  readonly secret?: string
+  readonly version?: number
+  readonly taskId?: string
+  readonly nodeId?: string
+  readonly zone?: string
+  /** The code of the error behind it. */
+  readonly code?: string
+  readonly reason?: string
+}
+
+export const CONDITION_KINDS: readonly Condition['kind'][] = [
+  'log-unreachable',
+  'zone-not-ready',
+  'secret-stale',
+  'secret-expired',
+  'task-held-back',
+]
+
+/** What a condition is about. A condition with the same subject is the same one, whatever its reason is now. */
+export function subjectOf({
+  kind,
+  secretId,
+  secret,
+  taskId,
+  zone,
+}: Condition): Pick<Condition, 'kind' | 'secret' | 'secretId' | 'taskId' | 'zone'> {
+  return {
+    kind,
+    ...(secretId === undefined || secret === undefined ? {} : { secretId, secret }),
+    ...(taskId === undefined ? {} : { taskId }),
+    ...(zone === undefined ? {} : { zone }),
+  }
+}
