@@ -37,7 +37,7 @@ const FIELDS: Readonly<Record<string, Fields>> = {
   'operator/issue': { body: ['name', 'csr', 'lifetimeMs'] },
   'operator/ls': LIST,
   'operator/rm': { body: ['operator'] },
-  'root/rotate': { body: ['evictAfterMs', 'tokenOverlapMs', 'certificates', 'privateKey'] },
+  'root/rotate': { body: ['evictAfterMs', 'tokenOverlapMs', 'exposed', 'certificates', 'privateKey'] },
   'secret/create': { body: 'bytes', query: ['name', 'labels', 'zone', 'service', 'replace', 'from'] },
   'secret/explain': SECRET,
   'secret/inspect': { body: ['secret', 'versions'] },
@@ -65,7 +65,7 @@ const FIELDS: Readonly<Record<string, Fields>> = {
 }
 
 /** The operations read these as false unless they are `true`, so another type would be ignored, too. */
-const BOOLEANS = ['change', 'cluster', 'follow', 'versions']
+const BOOLEANS = ['change', 'cluster', 'exposed', 'follow', 'versions']
 
 /** Any other name is not repeated in a message: it may be a secret in the wrong place. */
 const FIELD_NAME = /^[A-Za-z]{1,24}$/
