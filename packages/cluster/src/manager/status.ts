@@ -26,7 +26,9 @@ export const statusOperation =
     const cluster = overview === undefined ? {} : { cluster: await overview(request) }
     // `state` stays `ready`: scripts read it to learn whether this manager takes calls.
     const conditions = now?.conditions() ?? []
-    return { ...statusOf(now, before()), degraded: conditions.length > 0, conditions, ...cluster }
+    const degraded = conditions.length > 0
+    // The short answer keeps the fields of the first release while all is well.
+    return { ...statusOf(now, before()), ...(wanted || degraded ? { degraded, conditions } : {}), ...cluster }
   }
 
 /** Tells an operator the recent events, and with `follow` each new one as well. */
