@@ -14,6 +14,10 @@ describe('a template', () => {
   it.each<readonly [TemplateFormat, string, RegExp]>([
     ['json', '{"a": {{ a }},}', /no JSON/],
     ['json', '{"a": "\\{{ a }}"}', /no JSON/],
+    ['json', '[-{{ a }}]', /no JSON/],
+    ['ini', '[a:{{ a }}]', /after it/],
+    ['configparser', 'a = "{{ a }}"', /keeps quotes/],
+    ['configparser', 'a = 5%{{ a }}', /percent/],
     ['json', '// {{ a }}\n{}', /no JSON/],
     ['yaml', 'a: [1', /no YAML/],
     ['yaml', 'b: 1\na: user:{{ a }}', /line 2: .*double quotes/],

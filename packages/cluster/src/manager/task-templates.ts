@@ -3,18 +3,40 @@ import {
   DEFAULT_FILE_MODE,
   filesOf,
   parseTemplate,
+  SecretsError,
   type Template,
   type TemplateFormat,
 } from '@leastwise/secrets'
 import { ClusterError } from '../errors.ts'
 
 /** The formats that are meant where nobody names one, by the ends of file names. */
-const BY_ENDING: Readonly<Partial<Record<string, TemplateFormat>>> = {
-  ...{ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'ini', sh: 'shell', env: 'shell' },
-}
-const FORMATS: readonly string[] = ['ini', 'json', 'none', 'shell', 'url', 'yaml'] satisfies readonly TemplateFormat[]
+const BY_ENDING: ReadonlyMap<string, TemplateFormat> = new Map(
+  Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'cnf', sh: 'shell' } as const),
+)
+/** Such as `.env`, `shop.env` and `.env.production`. */
+const ENV_FILE = /(?:^|\.)env(?:$|[._-])/i
+const FORMATS: readonly TemplateFormat[] = ['cnf', 'configparser', 'env', 'ini', 'json', 'none', 'shell', 'url', 'yaml']
 
-const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as string)
+const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as TemplateFormat)
+
+/** Whether a command has a shell read a file, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. */
+const sources = (command: readonly string[], file: string): boolean =>
+  [...command.join('\n').matchAll(/(?<![^\s;&|({])(?:\.|source)[ \t]+([^\s;&|)]+)/g)].some(
+    ([, path = '']) => path.replace(/["']/g, '').split('/').at(-1) === file,
+  )
+
+function formatOf(file: string, command: readonly string[]): TemplateFormat | undefined {
+  const format = BY_ENDING.get(file.split('.').at(-1)?.toLowerCase() ?? '')
+  if (format !== undefined || !ENV_FILE.test(file)) return format
+  return sources(command, file) ? 'shell' : 'env'
+}
+
+/** Parses a template, and names it in a refusal. */
+async function parseNamed(name: string, text: string, format: TemplateFormat): Promise<Template> {
+  return await parseTemplate(text, format).catch((error: unknown) => {
+    throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
+  })
+}
 
 function checkSecrets(template: Template, what: string, secretFiles: readonly string[]): void {
   const unknown = filesOf(template).find((name) => !secretFiles.includes(name))
@@ -30,11 +52,13 @@ function checkSecrets(template: Template, what: string, secretFiles: readonly st
  *
  * @param given - The field of an operator's request: texts and formats by the names of files.
  * @param secretFiles - The names of the files that the task's secrets have.
+ * @param command - That of the task, which may tell who reads a file.
  * @throws ClusterError `TASK_INVALID` when one names a file that the task does not have; what `parseTemplate` throws.
  */
 export async function templatesOf(
   given: unknown,
   secretFiles: readonly string[],
+  command: readonly string[] = [],
 ): Promise<{ readonly templates?: Readonly<Record<string, Template>> }> {
   const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
   if (entries.length === 0) return {}
@@ -45,15 +69,13 @@ export async function templatesOf(
   )
   const templates: (readonly [string, Template])[] = []
   for (const [file, one] of entries) {
-    const { text, format = BY_ENDING[file.split('.').at(-1)?.toLowerCase() ?? ''] } = Object(one) as Readonly<
-      Record<string, unknown>
-    >
+    const { text, format = formatOf(file, command) } = Object(one) as Readonly<Record<string, unknown>>
     if (typeof text !== 'string' || !isFormat(format))
       throw new ClusterError(
         'USAGE',
         `the template ${file} needs a format, which its name does not tell; give one of ${FORMATS.join(', ')}`,
       )
-    const template = await parseTemplate(text, format)
+    const template = await parseNamed(file, text, format)
     checkSecrets(template, `the template ${file}`, secretFiles)
     templates.push([file, template])
   }
@@ -103,7 +125,7 @@ export async function environmentOf(
   const env: (readonly [string, Template])[] = []
   for (const [name, one] of entries) {
     const value = checkVariable(name, one, names, [...files.secrets, ...files.templates])
-    const template = value.includes('{{') ? await parseTemplate(value, 'none') : [value]
+    const template = value.includes('{{') ? await parseNamed(name, value, 'none') : [value]
     checkSecrets(template, `the variable ${name}`, files.secrets)
     env.push([name, template])
   }

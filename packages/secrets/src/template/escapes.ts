@@ -69,26 +69,54 @@ const SPECIAL_IN_INI = new Set(encoder.encode('"\'\\;#'))
 const UNRESERVED = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~'))
 
 const IN_QUOTES_ONLY =
-  'a character that INI files can have in double quotes only; put the place into double quotes if the program knows them'
+  'a character that INI files can have in double quotes only; put the place into double quotes if the program knows them, or give the format configparser for Python'
 
 const NEVER_IN_INI =
   'a line break or another control character, which INI files cannot have; make it without, for example with printf in place of echo'
 
 const bare = by((character) => (character > DELETE || SPECIAL_IN_INI.has(character) ? null : undefined), IN_QUOTES_ONLY)
 
+const oneLine = by((character) => (isControl(character) || isBreak(character) ? null : undefined), NEVER_IN_INI)
+
+const inYaml = by(
+  (character) => (isControl(character) || character > DELETE ? unicode(character) : quoted(character)),
+  '',
+)
+
+/** Whether a text in UTF-8 begins or ends with white space. */
+function hasBlankEnd(value: Uint8Array): boolean {
+  const ends = [0, value.findLastIndex((byte) => (byte & 0xc0) !== 0x80)]
+  return ends.some((at) => /\s/.test(String.fromCodePoint(characterAt(value, at)?.character ?? 0)))
+}
+
 // Table (template formats):
 // - `json` | `.json` | in a text, or as a value | bytes that are not UTF-8
 // - `yaml` | `.yaml`, `.yml` | in double quotes, or as a value | the same
-// - `ini` | `.ini`, `.cnf` | in double quotes, or after the equals sign | the same, and line breaks; without quotes only ASCII, and none of `" ' \ ; #`
-// - `shell` | `.sh`, `.env` | anywhere in assignments and plain commands | a zero byte
+// - `env` | `.env`, `shop.env`, `.env.production` | in the value of a variable | the same, a carriage return, a zero byte, and an apostrophe together with `"`, `$`, `\` or a backtick
+// - `shell` | `.sh` | anywhere in assignments and plain commands | a zero byte
+// - `ini` | `.ini` | in double quotes, or after the equals sign | bytes that are not UTF-8, and line breaks; without quotes only ASCII, and none of `" ' \ ; # %`
+// - `cnf` | `.cnf` | the same | the same, but it can hold `%`
+// - `configparser` | none | after the equals sign | bytes that are not UTF-8, line breaks, and white space at either end
 /** How a value is written into a file. */
-export type Escape = 'ini' | 'ini-quoted' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
+export type Escape = 'configparser' | 'ini' | 'ini-quoted' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
 
 export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   /** Between the quotes of JSON. */
   json: by((character) => (character < BLANK ? unicode(character) : quoted(character)), ''),
   /** Between the double quotes of YAML, of which every version has other line breaks beyond ASCII. */
-  yaml: by((character) => (isControl(character) || character > DELETE ? unicode(character) : quoted(character)), ''),
+  yaml: (value, write) => {
+    // A reader drops the blanks around a line break of the template.
+    const from = value[0] === BLANK ? 1 : 0
+    const to = value.length > from && value.at(-1) === BLANK ? value.length - 1 : value.length
+    if (from > 0) write(encoder.encode(unicode(BLANK)))
+    const unfit = inYaml(value.subarray(from, to), write)
+    if (to < value.length) write(encoder.encode(unicode(BLANK)))
+    return unfit
+  },
+  /** A value for Python's `configparser`, which knows neither quotes nor escapes. */
+  configparser: (value, write) =>
+    oneLine(value, write) ??
+    (hasBlankEnd(value) ? 'white space at its start or end, which configparser drops; make it without' : null),
   /** A value without quotes, as all readers of INI files have it. */
   ini: (value, write) => {
     if (value.some(isControl)) return NEVER_IN_INI

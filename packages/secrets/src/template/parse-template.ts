@@ -1,6 +1,8 @@
 import { SecretsError } from '../errors.ts'
 import { utf8Length } from '../limits.ts'
-import { anywhere, type FindPlaces, inIni, inJson, inShell, inUrl } from './places.ts'
+import { envParts, type Mark } from './env-parts.ts'
+import type { Escape } from './escapes.ts'
+import { anywhere, type FindPlaces, inConfigparser, inIni, inJson, inShell, inUrl } from './places.ts'
 import type { Placeholder, Template } from './template.ts'
 import { inYaml } from './yaml-places.ts'
 
@@ -10,9 +12,11 @@ export const MAX_TEMPLATE_BYTES = 65_536
 export const MAX_PLACES = 256
 
 /** For which formats values are escaped. With `none` they stand in the file as they are. */
-export type TemplateFormat = 'ini' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
+export type TemplateFormat = 'cnf' | 'configparser' | 'env' | 'ini' | 'json' | 'none' | 'shell' | 'url' | 'yaml'
 
-const FINDERS: Readonly<Record<Exclude<TemplateFormat, 'yaml'>, FindPlaces>> = {
+const FINDERS: Readonly<Record<Exclude<TemplateFormat, 'env' | 'yaml'>, FindPlaces>> = {
+  cnf: inIni,
+  configparser: inConfigparser,
   ini: inIni,
   json: inJson,
   none: anywhere,
@@ -32,12 +36,8 @@ const refuse = (why: string, line?: number): SecretsError =>
   )
 
 /** A place for a value. */
-interface Gap {
-  readonly file: string
-  readonly isUrl: boolean
+interface Gap extends Mark {
   readonly line: number
-  /** Where its {@link MARK} is in the text that is left. */
-  readonly mark: number
 }
 
 function takeGaps(text: string): { readonly rest: string; readonly gaps: readonly Gap[] } {
@@ -70,8 +70,14 @@ function takeGaps(text: string): { readonly rest: string; readonly gaps: readonl
 }
 
 /** Most programs write no YAML, and do without its parser. */
-async function finderFor(format: TemplateFormat): Promise<FindPlaces> {
+async function finderFor(format: Exclude<TemplateFormat, 'env'>): Promise<FindPlaces> {
   return format === 'yaml' ? inYaml(await import('yaml')) : FINDERS[format]
+}
+
+/** Python's `configparser` may read a file of the format `ini`, unless its values have quotes. */
+function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'percent'> {
+  if (format === 'configparser') return { percent: 'doubled' }
+  return format === 'ini' && as === 'ini' ? { percent: 'refused' } : {}
 }
 
 /**
@@ -85,6 +91,7 @@ async function finderFor(format: TemplateFormat): Promise<FindPlaces> {
 export async function parseTemplate(text: string, format: TemplateFormat): Promise<Template> {
   if (text === '' || utf8Length(text) > MAX_TEMPLATE_BYTES) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)
   const { rest, gaps } = takeGaps(text)
+  if (format === 'env') return envParts(rest, gaps, (why, { line }) => refuse(why, line))
   const find = await finderFor(format)
   const places = find(
     rest,
@@ -100,7 +107,7 @@ export async function parseTemplate(text: string, format: TemplateFormat): Promi
     const [open, as, close] = place
     literal += rest.slice(from, mark) + open
     if (literal !== '') parts.push(literal)
-    parts.push({ file, as: isUrl ? 'url' : as })
+    parts.push({ file, as: isUrl ? 'url' : as, ...percentIn(format, as) })
     literal = close
     from = mark + MARK.length
   }

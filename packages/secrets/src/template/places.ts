@@ -36,22 +36,36 @@ export const inJson: FindPlaces = (text, marks) => {
   const around = regionsOf(text, /"(?:\\[^]|[^"\\])*"/g)
   const places = marks.map((mark): Place => (around(mark) === null ? ['"', 'json', '"'] : ['', 'json', '']))
   const isBare = new Set(marks.filter((_mark, at) => places[at]?.[0] !== ''))
-  return isJson(text.replace(/z/g, (letter, at: number) => (isBare.has(at) ? '0' : letter))) ? places : null
+  return isJson(text.replace(/z/g, (letter, at: number) => (isBare.has(at) ? 'null' : letter))) ? places : null
 }
 
-export const inIni: FindPlaces = (text, marks) => {
-  const lines = regionsOf(text, /[^\n]+/g)
-  return marks.map((mark) => {
-    const { from, text: line } = lines(mark) ?? { from: mark, text: '' }
-    if (/^\s*[;#]/.test(line)) return 'it stands in a comment; remove it there'
-    const before = /^[^=:]*[=:]\s*(.*)$/.exec(line.slice(0, mark - from))?.[1]
-    if (before === undefined) return 'it stands before the equals sign; INI files have values after it'
-    if (!/["'\\;#]/.test(before)) return ['', 'ini', '']
-    return /^"(?:\\.|[^"\\])*$/.test(before)
-      ? ['', 'ini-quoted', '']
-      : 'the text before it has a quote, a comment or a backslash; put all of the value into one pair of double quotes'
-  })
-}
+/** @param placeAfter - Gets the text between the equals sign and the secret. */
+const inIniValues =
+  (placeAfter: (before: string) => Place | string): FindPlaces =>
+  (text, marks) => {
+    const lines = regionsOf(text, /[^\n]+/g)
+    return marks.map((mark) => {
+      const { from, text: line } = lines(mark) ?? { from: mark, text: '' }
+      if (/^\s*[;#]/.test(line)) return 'it stands in a comment; remove it there'
+      const before = /^(?!\s*\[)[^=:]*[=:]\s*(.*)$/.exec(line.slice(0, mark - from))?.[1]
+      if (before === undefined) return 'it stands before the equals sign; INI files have values after it'
+      return placeAfter(before)
+    })
+  }
+
+export const inIni: FindPlaces = inIniValues((before) => {
+  if (!/["'\\;#]/.test(before)) return ['', 'ini', '']
+  return /^"(?:\\.|[^"\\])*$/.test(before)
+    ? ['', 'ini-quoted', '']
+    : 'the text before it has a quote, a comment or a backslash; put all of the value into one pair of double quotes'
+})
+
+export const inConfigparser: FindPlaces = inIniValues((before) => {
+  if (/^["']/.test(before)) return 'configparser keeps quotes as a part of the value; leave them out'
+  return before.replaceAll('%%', '').endsWith('%')
+    ? 'a percent sign stands before it; write %%'
+    : ['', 'configparser', '']
+})
 
 /** What a shell reads otherwise than letter by letter: escapes, texts, comments; and what could begin a text in a text. */
 const SHELL = /\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|(?<![^\s;&|()])#[^\n]*|['"`]|\$['"(]|\$\{(?!\w+\})|<</g

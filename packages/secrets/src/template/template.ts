@@ -1,6 +1,7 @@
 import { SecretsError } from '../errors.ts'
 import { MAX_SECRET_BYTES } from '../limits.ts'
 import { Secret } from '../secret.ts'
+import { forEnvReaders } from './env-quotes.ts'
 import { ESCAPES, type Escape } from './escapes.ts'
 
 /** Where the value of a secret goes, and how it is written there. */
@@ -8,12 +9,45 @@ export interface Placeholder {
   /** The name that the secret's file has in the task. */
   readonly file: string
   readonly as: Escape
+  /**
+   * In a `.env` file, whose quotes depend on the value. `value`: the nearest parts that are a single quote enclose the
+   * whole value of a variable. `part`: the two neighbouring parts quote this secret alone.
+   */
+  readonly env?: 'part' | 'value'
+  /** The `.env` file has syntax of a shell. A value that the other readers cannot get is written for the shell. */
+  readonly orShell?: true
+  /** For Python's `configparser`, which reads a percent sign as the start of a reference. */
+  readonly percent?: 'doubled' | 'refused'
 }
 
 /** A file of a task in which values of its secrets stand, ready to be put together. {@link parseTemplate} makes it. */
 export type Template = readonly (string | Placeholder)[]
 
 const encoder = new TextEncoder()
+
+const PERCENT = 0x25
+const NO_PERCENT =
+  "a percent sign, which Python's configparser reads differently than other programs; give the format configparser for Python, or cnf for the others"
+
+/** Writes one value. Gives the reason if the place cannot hold it. */
+function writeValue(
+  { as, percent }: Placeholder,
+  value: Uint8Array,
+  write: (bytes: Uint8Array) => void,
+): string | null {
+  if (percent === undefined) return ESCAPES[as](value, write)
+  let signs = 0
+  const unfit = ESCAPES[as](value, (bytes) => {
+    let from = 0
+    for (let at = bytes.indexOf(PERCENT); at >= 0; at = bytes.indexOf(PERCENT, at + 1)) {
+      write(bytes.subarray(from, at + 1))
+      from = at
+      signs += 1
+    }
+    write(bytes.subarray(from))
+  })
+  return unfit ?? (signs > 0 && percent !== 'doubled' ? NO_PERCENT : null)
+}
 
 /** The names of the files that a template needs, each once. */
 export const filesOf = (template: Template): readonly string[] => [
@@ -25,7 +59,7 @@ export const filesOf = (template: Template): readonly string[] => [
  *
  * @param secrets - By the names of their files; the caller keeps them.
  * @returns The content of the file, which is the caller's.
- * @throws {@link SecretsError} `TEMPLATE_VALUE_UNFIT` when the format cannot hold one of them, or the file gets larger than a secret may be.
+ * @throws {@link SecretsError} `TEMPLATE_VALUE_UNFIT` when the format cannot hold one of them, with the line, or the file gets larger than a secret may be.
  * @throws {@link SecretsError} `SECRET_NOT_GRANTED` when there is no secret for a place.
  */
 export function renderTemplate(template: Template, secrets: ReadonlyMap<string, Secret>): Secret {
@@ -41,8 +75,14 @@ export function renderTemplate(template: Template, secrets: ReadonlyMap<string, 
     file.set(bytes, size)
     size += bytes.length
   }
+  const refuse = (why: string, at: number): SecretsError => {
+    const before = template.slice(0, at).filter((part) => typeof part === 'string')
+    const [file = ''] = filesOf(template.slice(at))
+    const line = before.join('').split('\n').length
+    return new SecretsError('TEMPLATE_VALUE_UNFIT', `in line ${line}, the secret for the file ${file} has ${why}`)
+  }
   try {
-    for (const part of template) {
+    for (const [at, part] of forEnvReaders(template, secrets, refuse).entries()) {
       if (typeof part === 'string') {
         write(encoder.encode(part))
         continue
@@ -50,9 +90,8 @@ export function renderTemplate(template: Template, secrets: ReadonlyMap<string, 
       const secret = secrets.get(part.file)
       if (secret === undefined)
         throw new SecretsError('SECRET_NOT_GRANTED', 'the template names a file that the task does not have')
-      const unfit = secret.expose((bytes) => ESCAPES[part.as](bytes, write))
-      if (unfit !== null)
-        throw new SecretsError('TEMPLATE_VALUE_UNFIT', `the secret for the file ${part.file} has ${unfit}`)
+      const unfit = secret.expose((bytes) => writeValue(part, bytes, write))
+      if (unfit !== null) throw refuse(unfit, at)
     }
     return Secret.copyOf(file.subarray(0, size))
   } finally {

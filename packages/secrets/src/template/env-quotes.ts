@@ -1,0 +1,80 @@
+import type { Secret } from '../secret.ts'
+import { ESCAPES } from './escapes.ts'
+import type { Placeholder, Template } from './template.ts'
+
+const encoder = new TextEncoder()
+/** No reader gives these a meaning, with quotes around them or without. */
+const PLAIN = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789%+,-./:=@_'))
+const [CARRIAGE_RETURN, APOSTROPHE, BACKSLASH, TILDE] = [0x0d, 0x27, 0x5c, 0x7e]
+const SPECIAL_IN_DOUBLE_QUOTES = new Set(encoder.encode('"$\\`'))
+/** After a backslash, dotenv looks for a later closing quote. It finds this one, which cannot be it, and turns back. */
+const AFTER_BACKSLASH = "' # for dotenv: ' ends the value"
+
+const WAY_OUT = 'or give the format shell if only a shell reads the file'
+const NOT_PLAIN = `a character that Node, dotenv and a shell read differently there; make the value one quoted text without $ and \\, ${WAY_OUT}`
+const NO_TEXT = `a carriage return or bytes that are not UTF-8, which Node and dotenv change; write it with | url, ${WAY_OUT}`
+const NO_QUOTES = `an apostrophe together with one of " $ \\ \` in its value, which no quotes hold for Node, dotenv and a shell alike; write it with | url, ${WAY_OUT}`
+
+type Part = Template[number]
+
+/**
+ * Chooses the quotes of a `.env` file by the values, so that Node, dotenv and a shell all read them exactly.
+ * Any other template stays as it is.
+ *
+ * @param refuse - Makes the error for the placeholder at an index.
+ */
+export function forEnvReaders(
+  template: Template,
+  secrets: ReadonlyMap<string, Secret>,
+  refuse: (why: string, at: number) => Error,
+): Template {
+  const parts = [...template]
+  const check = (part: Part, test: (bytes: Uint8Array) => boolean): boolean => {
+    if (typeof part === 'string') return test(encoder.encode(part))
+    // Of the characters that matter here, the URL form of a value can only have a tilde.
+    const isUrl = part.as === 'url'
+    return (
+      secrets.get(part.file)?.expose((bytes) => test(isUrl ? bytes.filter((one) => one === TILDE) : bytes)) ?? false
+    )
+  }
+  const unescaped = (part: Part): Part =>
+    typeof part === 'string'
+      ? part.replaceAll("'\\''", "'")
+      : { file: part.file, as: part.as === 'url' ? 'url' : 'none' }
+
+  /** Gives the reason why the parts stay as they are, for a shell; null when they were changed. */
+  const writePart = (place: Placeholder, at: number): readonly [string, number] | null => {
+    if (check(place, (bytes) => !bytes.every((byte) => PLAIN.has(byte)))) return [NOT_PLAIN, at]
+    parts.splice(at - 1, 3, '', unescaped(place), '')
+    return null
+  }
+  const writeValue = (at: number): readonly [string, number] | null => {
+    const [open, close] = [template.lastIndexOf("'", at), template.indexOf("'", at)]
+    if (open < 0 || close < 0) return null
+    const inner = template.slice(open + 1, close).map(unescaped)
+    const find = (test: (bytes: Uint8Array) => boolean, ofSecrets = false): number =>
+      inner.findIndex((part) => (!ofSecrets || typeof part !== 'string') && check(part, test))
+    const isNoText = (bytes: Uint8Array): boolean =>
+      bytes.includes(CARRIAGE_RETURN) || bytes.includes(0) || ESCAPES.json(bytes, () => undefined) !== null
+    const noText = find(isNoText, true)
+    if (noText >= 0) return [NO_TEXT, open + 1 + noText]
+    const quote = find((bytes) => bytes.includes(APOSTROPHE)) < 0 ? "'" : '"'
+    const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
+    if (quote === '"' && find(isSpecial) >= 0) {
+      const culprit = find((bytes) => bytes.includes(APOSTROPHE) || isSpecial(bytes), true)
+      return [NO_QUOTES, culprit < 0 ? at : open + 1 + culprit]
+    }
+    const endsInBackslash = check(inner.at(-1) ?? '', (bytes) => bytes.at(-1) === BACKSLASH)
+    parts.splice(open, close + 1 - open, quote, ...inner, endsInBackslash ? AFTER_BACKSLASH : quote)
+    return null
+  }
+
+  for (let at = 1; at < template.length - 1; at += 1) {
+    const place = template[at] ?? ''
+    if (typeof place === 'string' || place.env === undefined) continue
+    const unfit = place.env === 'part' ? writePart(place, at) : writeValue(at)
+    if (unfit !== null && place.orShell !== true) throw refuse(...unfit)
+    if (place.env !== 'part') at = Math.max(at, template.indexOf("'", at))
+  }
+  return parts
+}
