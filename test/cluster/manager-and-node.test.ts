@@ -182,7 +182,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
       endless: async () => await new Promise(() => undefined),
     }
     node.run((task, options) => handlers[task.spec as string]?.(task, options))
-    const run = async (spec: string) => await manager.tasks.create({ nodeId: node.id, spec })
+    const run = async (spec: string) => await manager.tasks.create({ nodeId: node.id, spec, stopGraceMs: 50 })
     const end = async (spec: string) => await manager.tasks.ended((await run(spec)).id)
     expect(await end('throws')).toMatchObject({
       state: 'failed',

@@ -102,7 +102,7 @@ describe('a function that does tasks', () => {
     await beginning
     await node.close()
     expect(await manager.tasks.ended(id, { signal: AbortSignal.timeout(5000) })).toMatchObject({
-      ...{ state: 'failed', message: 'ended by SIGKILL when its worker was stopped' },
+      ...{ state: 'failed', message: 'ended by SIGTERM when its worker was stopped' },
     })
   })
 

@@ -92,8 +92,8 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   })
 
   it('ends with 1 and the reason for a job that is removed', async () => {
-    const removed = wait(node.id, 'sleep 61')
-    const id = await taskOf('sleep 61')
+    const removed = wait(node.id, 'exec sleep 61')
+    const id = await taskOf('exec sleep 61')
     await until('it runs', () => manager.tasks.list().some((task) => task.id === id && task.state === 'running'))
     await manager.tasks.remove(id)
     expect(await removed).toMatchObject({
@@ -147,7 +147,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(printed.stdout).toBe('begun\n')
     const { id, state, message } = manager.tasks.list().find(({ command }) => command[2] === script) ?? {}
     expect(state).toBe('failed')
-    expect(printed.stderr).toContain(`leastwise: the task ${id} ended as failed: ${message}\n`)
+    expect(printed.stderr).toContain(`leastwise: the task ${id} ended as failed: ${message}`)
   })
 
   it('ends with 1 and the reason when the lost node is removed', async () => {

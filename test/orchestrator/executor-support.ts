@@ -1,3 +1,4 @@
+import { systemClock } from '@leastwise/identity/node'
 import { memoryMount, SecretsError } from '@leastwise/secrets'
 import type { AssignmentChange, Task, TaskStatusUpdate } from '@leastwise/swarm'
 import { onTestFinished } from 'vitest'
@@ -41,7 +42,7 @@ export async function startExecutor(data = tempDir(), real: Partial<Parameters<t
     announce: (fact) => {
       announced.push(fact)
     },
-    now: () => 0,
+    clock: { ...systemClock, now: () => 0 },
     ...real,
   })
   const session = new AbortController()

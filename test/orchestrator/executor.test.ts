@@ -1,3 +1,4 @@
+import { systemClock } from '@leastwise/identity/node'
 import { openTmpfsMount } from '@leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createExecutor } from '../../packages/cluster/src/worker/executor.ts'
@@ -22,7 +23,7 @@ describe.skipIf(missing !== null)(
         history,
         echo: null,
         announce: () => undefined,
-        now: Date.now,
+        clock: systemClock,
       })
       onTestFinished(async () => {
         await executor.wipe()

@@ -10,7 +10,7 @@ import {
   evolve,
 } from '../../packages/cluster/src/manager/cluster-state.ts'
 import { evictionOrders } from '../../packages/cluster/src/manager/eviction/evicting.ts'
-import { tasksOn } from '../../packages/cluster/src/manager/task-list.ts'
+import { livingOn } from '../../packages/cluster/src/manager/task-list.ts'
 import { encodePlain } from '../../packages/cluster/src/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from './cluster-support.ts'
 
@@ -41,8 +41,8 @@ describe('a node with two thousand tasks', () => {
     const events = decide(full, evictionOrders(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlain(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolve, full)
-    expect(tasksOn(left.tasks, nodeId(1)).size).toBe(0)
-    expect(left.tasks.byId.size).toBe(1)
+    expect([livingOn(left.tasks, nodeId(1)), livingOn(left.tasks, nodeId(2))]).toEqual([0, 1])
+    expect(left.tasks.ended.places.size).toBe(TASKS)
     expect(() => decide(left, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
       'SECRET_IN_USE',
     )

@@ -64,7 +64,7 @@ describe('the record of who got what', () => {
     expect([late.receipts.tasks.size, late.receipts.gone.places.size]).toEqual([0, 0])
     const gone = after(removed, ...runTask('t2', 's1', NODE), {
       part: 'tasks',
-      command: { type: 'forget-node', nodeId: NODE },
+      command: { type: 'forget-node', nodeId: NODE, now: 9 },
     })
     expect([gone.receipts.tasks.size, gone.receipts.gone.places.size]).toEqual([0, 0])
   })

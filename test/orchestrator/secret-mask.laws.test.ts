@@ -29,10 +29,6 @@ function expected(text: string, secrets: readonly string[]): string {
   for (const secret of secrets)
     for (let at = text.indexOf(secret); at >= 0; at = text.indexOf(secret, at + 1))
       marks.fill(true, at, at + secret.length)
-  // The beginning of a secret at the very end is hidden, too.
-  const beginnings = secrets.flatMap((secret) => Array.from(secret, (_, length) => secret.slice(0, length)).slice(1))
-  const longest = Math.max(0, ...beginnings.filter((each) => text.endsWith(each)).map(({ length }) => length))
-  if (longest > 0) marks.fill(true, text.length - longest)
   return Array.from(text, (byte, at) =>
     marks[at] === true ? (at > 0 && marks[at - 1] === true ? '' : '***') : byte,
   ).join('')

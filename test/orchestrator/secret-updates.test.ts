@@ -53,7 +53,9 @@ async function startWorker(openPlace = inMemory, handler?: TaskHandler) {
   return { ...worker, place, reports, prints, printed: () => printed }
 }
 
-const SHOWS = 'trap "echo told" HUP; while sleep 0.02; do echo "<$(cat "$LEASTWISE_SECRETS_DIR"/*)>"; done'
+/** Prints the values as they are, which is masked, and in capitals, which is not. */
+const SHOWS =
+  'trap "echo told" HUP; while sleep 0.02; do v=$(cat "$LEASTWISE_SECRETS_DIR"/*); echo "[$v]"; echo "<$v>" | tr a-z A-Z; done'
 const HUP = { 'leastwise.signal': 'HUP' }
 
 describe.each([
@@ -63,19 +65,20 @@ describe.each([
   it('is in its files, and its program is told', async () => {
     const worker = await startWorker(openPlace)
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS], 'assigned', HUP))
-    await worker.prints('<one>')
+    await worker.prints('<ONE>')
     await worker.apply(value('two', 2))
-    await worker.prints('<two>')
+    await worker.prints('<TWO>')
     await worker.prints('told')
     await until('the end of the former value', () => worker.reports.includes('s1 1 wiped'))
     expect(worker.reports).toEqual(['s1 1 held', 's1 1 taken', 's1 2 held', 's1 2 taken', 's1 1 wiped'])
     await worker.apply(drop('task', 't1'), drop('secret', 's1'))
     await until('the end of the value', () => worker.reports.includes('s1 2 wiped'))
-    expect(worker.printed()).toContain('<one>')
+    expect(worker.printed()).toContain('<ONE>')
     const kept: Uint8Array[] = []
     for await (const batch of worker.worker.taskOutput?.('t1', { since: 0, follow: false, signal }) ?? [])
       kept.push(...batch.map(({ data }) => data))
-    expect(Buffer.concat(kept).toString()).toMatch(/^(?:<\*\*\*>\n|told\n)+$/)
+    expect(Buffer.concat(kept).toString()).toMatch(/\[\*\*\*\]/)
+    expect(Buffer.concat(kept).toString() + worker.printed()).not.toMatch(/one|two/)
     expect(await worker.place.mount.list()).toEqual([])
   })
 })
@@ -84,19 +87,19 @@ describe('a task that runs', () => {
   it('finds the other value of a rotation beside the one that it knows', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
-    await worker.prints('<one>')
+    await worker.prints('<ONE>')
     await worker.apply(value('two', 2, 's1.next'))
-    await worker.prints('<onetwo>')
+    await worker.prints('<ONETWO>')
     await worker.apply(drop('secret', 's1.next'), value('two', 2), value('one', 1, 's1.previous'))
-    await worker.prints('<twoone>')
+    await worker.prints('<TWOONE>')
     await worker.apply(drop('secret', 's1.previous'))
-    await worker.prints('<two>')
+    await worker.prints('<TWO>')
   })
 
   it('keeps what it has when a manager sends an older value, and one that nobody may have', async () => {
     const worker = await startWorker()
     await worker.apply(value('two', 2), task('t1', ['sh', '-c', SHOWS]))
-    await worker.prints('<two>')
+    await worker.prints('<TWO>')
     await worker.apply(value('one', 1), value('stray', 1, 's9'))
     const refused = worker.announced.filter(({ event }) => event === 'secret-refused')
     expect(refused).toEqual([
@@ -105,14 +108,14 @@ describe('a task that runs', () => {
     ])
     await until('the refusal', () => worker.reports.includes('s1 1 refused'))
     await worker.apply(value('three', 3))
-    await worker.prints('<three>')
-    expect(worker.printed()).not.toContain('one')
+    await worker.prints('<THREE>')
+    expect(worker.printed()).not.toContain('ONE')
   })
 
   it('has a later version also when that has the same value', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
-    await worker.prints('<one>')
+    await worker.prints('<ONE>')
     await worker.apply(value('one', 2))
     await until('the end of the former version', () => worker.reports.includes('s1 1 wiped'))
     expect(worker.reports).toContain('s1 2 held')

@@ -153,11 +153,11 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     const worker = await sandbox.worker(manager, 'owner')
     const { id } = await manager.call<TaskAnswer>('task/run', {
       node: worker.nodeId,
-      command: ['sh', '-c', 'cat "$LEASTWISE_SECRETS_DIR/db" >&2; sleep 1000'],
+      command: ['sh', '-c', 'tr a-z A-Z <"$LEASTWISE_SECRETS_DIR/db" >&2; sleep 1000'],
       secrets: ['source=db,uid=999,gid=999,mode=0444'],
     })
     const { deliveredTo } = await worker.process.wait('task-started', ({ taskId }) => taskId === id)
-    await until('the secret', () => worker.process.stderr().includes('kingfisher'))
+    await until('the secret', () => worker.process.stderr().includes('KINGFISHER'))
     const path = `${String(deliveredTo)}/db`
     expect(readFileSync(path, 'utf8')).toBe('kingfisher')
     const other = spawnSync('setpriv', [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', 'cat', path])
@@ -242,7 +242,7 @@ describe.skipIf(ordinary !== null)(
         `cat "$LEASTWISE_SECRETS_DIR/db"; echo; echo x >/tmp/own && cat /tmp/own; id -u >${shared}/result; ps -e | wc -l >/dev/null && getent hosts localhost >/dev/null && echo resolved; head -c 3 /dev/urandom | wc -c`,
         ['source=db'],
       )
-      expect(printed).toBe('kingfisher\nx\nresolved\n3')
+      expect(printed).toBe('***\nx\nresolved\n3')
       expect(readFileSync(`${shared}/result`, 'utf8')).toBe(`${USER}\n`)
       expect(existsSync('/tmp/own')).toBe(false)
     })

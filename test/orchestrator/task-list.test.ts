@@ -111,7 +111,7 @@ describe('the task list', () => {
     }
     const less = after(tasks, { type: 'remove', id: 't1' }, { type: 'remove', id: 't4' })
     expect(livingOn(less, 'node-a')).toBe(0)
-    expect(livingOn(after(less, { type: 'forget-node', nodeId: 'node-b' }), 'node-b')).toBe(0)
+    expect(livingOn(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
   })
 
   it('lets a node speak of its own tasks only', () => {
@@ -149,12 +149,35 @@ describe('the task list', () => {
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
 
-  it('forgets the tasks of a node that is gone, and no others', () => {
-    const tasks = after(taskList.initial, runOf('t1'), runOf('t2', { nodeId: 'node-b' }), {
-      type: 'forget-node',
-      nodeId: 'node-a',
+  describe('of a node that is removed', () => {
+    const before = after(
+      taskList.initial,
+      ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
+      ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
+    )
+
+    it('keeps the ended tasks, and makes the living ones orphans', () => {
+      const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
+      expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
+      expect(listTasks(tasks).slice(1)).toMatchObject([
+        { state: 'orphaned', endedAt: 20, message: expect.stringContaining('while it ran') as unknown },
+        { state: 'orphaned', endedAt: 20, message: expect.stringContaining('before it had reported') as unknown },
+        { state: 'assigned' },
+      ])
+      expect(after(tasks, { type: 'forget-node', nodeId: 'node-a', now: 30 })).toEqual(tasks)
     })
-    expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t2'])
+
+    it('forgets all its tasks when an earlier release has written the event', () => {
+      const tasks = taskList.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
+      expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
+    })
+  })
+
+  it('notes once that the worker of a running task stops', () => {
+    const stops = report('t1', { state: 'running', message: 'the worker stops' })
+    const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
+    expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
+    expect(taskList.decide(tasks, stops)).toEqual([])
   })
 
   it('remembers the tasks that ended last, as many as the operator says', () => {
@@ -206,7 +229,7 @@ describe('the task list', () => {
         )
         .map(([id, nodeId, state, exitCode]) => report(id, { nodeId, state, exitCode })),
       ids.map((id) => ({ type: 'remove', id }) as const),
-      nodes.map((nodeId) => ({ type: 'forget-node', nodeId }) as const),
+      nodes.map((nodeId) => ({ type: 'forget-node', nodeId, now: 20 }) as const),
       fc.integer({ min: 1, max: 2 }).map((limit) => ({ type: 'set-history', limit }) as const),
     )
     fc.assert(

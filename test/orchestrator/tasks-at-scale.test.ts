@@ -89,7 +89,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
     ['a report', report('complete')],
     ['one task more', run],
     ['one task less', { type: 'remove', id: 'task-5000-3' } as const],
-    ['a node that is gone', { type: 'forget-node', nodeId: nodeIdOf(5000) } as const],
+    ['a node that is gone', { type: 'forget-node', nodeId: nodeIdOf(5000), now: 9 } as const],
   ])('%s copies what lies on its way, and looks at no task of another node', (_what, command) => {
     looks = 0
     const after = decided(full, command)

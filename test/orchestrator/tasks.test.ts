@@ -184,9 +184,24 @@ describe.concurrent('a task', () => {
     },
   )
 
-  it('that is removed is killed at once, with its children, and its files are gone', async () => {
+  it('that is removed and ignores SIGTERM is killed after its grace period, with its children, and its files are gone', async () => {
     await create('removed', 'x')
-    const { id } = await start(['source=removed'], 'sh', '-c', 'trap "" TERM; sleep 61 & sleep 61')
+    const { id } = answerOf<TaskAnswer>(
+      await manager.operate([
+        'task',
+        'run',
+        '--node',
+        worker.nodeId,
+        '--secret',
+        'removed',
+        '--stop-grace',
+        '1s',
+        '--',
+        'sh',
+        '-c',
+        'trap "" TERM; sleep 61 & sleep 61',
+      ]),
+    )
     await reach(id, 'running')
     const { pid } = await worker.process.wait('task-started', (line) => line['taskId'] === id)
     expect(filesOf(id)).toEqual(['..1', '..data', 'removed'])

@@ -2,6 +2,7 @@ import type { Clock } from '@leastwise/identity'
 import { deadlineOf } from './deadline.ts'
 import { ClusterError, codeOf } from './errors.ts'
 import type { Operations } from './manager/find-operation.ts'
+import { untilLost } from './manager/lost-node.ts'
 import type { OperatorRequest } from './manager/operator-server.ts'
 import type { Store } from './manager/store.ts'
 import type { TaskLine } from './manager/task-lines.ts'
@@ -47,7 +48,7 @@ export interface ManagerCalls {
   }
   readonly nodes: {
     readonly list: () => readonly NodeAnswer[]
-    /** Removes the node. All managers and nodes refuse it at once. */
+    /** Removes the node. All managers and nodes refuse it at once. Its ended tasks stay in the list, and the others become `orphaned`. */
     readonly evict: (id: string) => Promise<void>
     /** What to change if the node was stolen. With `change`, the node is removed and tokens are revoked at once. */
     readonly blastRadius: (id: string, options?: { readonly change?: boolean }) => Promise<readonly RadiusStep[]>
@@ -67,6 +68,7 @@ export interface ManagerCalls {
      * Resolves when the task has ended, also if it has failed. While its node is away, nobody knows. With `lostAfterMs` you stop waiting when the node was away for so long.
      *
      * @throws ClusterError `NODE_LOST` then. The task may still run there: remove it before you start another one for the same work.
+     * @throws ClusterError `NOT_FOUND` if the task is removed before its end, or its node is. In the second case `list` shows it as `orphaned`.
      */
     readonly ended: (
       id: string,
@@ -81,6 +83,7 @@ export interface ManagerCalls {
       id: string,
       options?: { readonly follow?: boolean; readonly signal?: AbortSignal },
     ) => AsyncIterable<TaskLine>
+    /** Forgets the task. Its node stops it within its grace period, and then wipes its secrets; this call does not wait for that. */
     readonly remove: (id: string) => Promise<void>
   }
   /** Keeps the manager's key at each renewal, and gives its SHA-256 for the `managers` of a signed policy. `autolock.on` replaces the key. */
@@ -115,20 +118,6 @@ export function managerCalls({
   }
   const read = (path: string, body: object = {}): unknown =>
     operations.here[path]?.(requestOf(body, new TextEncoder().encode(JSON.stringify(body))))
-  /** Rejects when the node of a task has been away for so long. */
-  const untilLost = async (task: string, lostAfterMs: number, until: AbortSignal): Promise<never> => {
-    const isAway = (): boolean => (read('task/inspect', { task }) as AwaitedTask).nodeState !== undefined
-    for (;;) {
-      while (!isAway()) await clock.sleep(LOOK_MS, { signal: until })
-      using lost = deadlineOf(until, lostAfterMs, clock)
-      while (isAway()) {
-        until.throwIfAborted()
-        if (lost.signal.aborted)
-          throw new ClusterError('NODE_LOST', 'the node of the task is away; remove the task before you make it again')
-        await clock.sleep(LOOK_MS, { signal: lost.signal }).catch(() => undefined)
-      }
-    }
-  }
   return {
     secrets: secretCalls({ store, ask, read, clock, closed }),
     tokens: {
@@ -200,12 +189,16 @@ export function managerCalls({
         const until = AbortSignal.any([closed, over.signal, ...(signal === undefined ? [] : [signal])])
         const nodeId = findTask(store.state().tasks, id)?.nodeId
         if (lostAfterMs !== undefined && nodeId !== undefined)
-          untilLost(id, lostAfterMs, until).catch((error: unknown) => {
+          untilLost(
+            { store, clock, inspect: () => read('task/inspect', { task: id }) as AwaitedTask },
+            lostAfterMs,
+            until,
+          ).catch((error: unknown) => {
             over.abort(error)
           })
         try {
           for await (const task of watchTask(store, id, until)) {
-            if (task === null) break
+            if (task === null || task.state === 'orphaned') break
             if (hasEnded(task)) return taskAnswer(task)
           }
           until.throwIfAborted()

@@ -20,6 +20,8 @@ export interface NewTask {
   readonly secrets?: Readonly<Record<string, PinnedSecret | string>>
   /** Sent to the program when its secrets have new values, such as `SIGHUP`, and only if the program handles that signal. */
   readonly secretSignal?: string
+  /** When the task is stopped, it has so long after SIGTERM or the abort of its signal. Ten seconds unless given, at most one hour; 0 kills at once. */
+  readonly stopGraceMs?: number
   /**
    * Configuration files by their names, in which the secrets stand as `{{ FILE }}`. Each value is escaped for the format, which the end of the name tells, or `format`:
    * `json`, `yaml`, `ini`, `shell`, `url`, or `none`.
@@ -40,6 +42,7 @@ const TASK = {
   secretSignal: 'a text?',
   service: 'a text?',
   spec: 'JSON?',
+  stopGraceMs: 'a whole number?',
   templates: 'texts by names, or { text, format }?',
   zone: 'a text?',
 } as const

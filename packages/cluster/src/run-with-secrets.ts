@@ -2,11 +2,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { systemClock } from '@leastwise/identity/node'
 import { deliver, planDelivery, Secret } from '@leastwise/secrets'
 import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { checkArgument, knownOptions } from './options.ts'
+import { DEFAULT_STOP_GRACE_MS, stopGracefully } from './stop-grace.ts'
 import { canProveMemory, dangerouslyWriteSecretsToDisk, openTaskDirectories } from './worker/disk-mount.ts'
 import { clearLeftovers } from './worker/leftovers.ts'
 
@@ -16,8 +18,10 @@ export interface RunWithSecretsOptions {
   readonly env?: NodeJS.ProcessEnv
   /** Where the program starts; by default where this process is. */
   readonly cwd?: string
-  /** Ends the program. */
+  /** Stops the program by SIGTERM, and by SIGKILL after the grace period. The call rejects once the program has ended. */
   readonly signal?: AbortSignal
+  /** The grace period. Ten seconds unless given, at most one hour; 0 kills at once. */
+  readonly stopGraceMs?: number
   /** See the symbol. */
   readonly [dangerouslyWriteSecretsToDisk]?: true
 }
@@ -28,8 +32,17 @@ export interface ProgramEnd {
   readonly signal: NodeJS.Signals | null
 }
 
-const OPTIONS = { cwd: 'the path of a directory?', env: 'an object?', signal: 'an AbortSignal?' } as const
+const OPTIONS = {
+  cwd: 'the path of a directory?',
+  env: 'an object?',
+  signal: 'an AbortSignal?',
+  stopGraceMs: 'a whole number?',
+} as const
 const RUN = 'run'
+
+/** The error with which Node's own `spawn` reports an abort. */
+const abortError = ({ reason }: AbortSignal): Error =>
+  Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
 
 /**
  * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, by the names in `secrets`. The files are in memory only, and only the
@@ -46,6 +59,7 @@ export async function runWithSecrets(
   const {
     env = process.env,
     cwd,
+    stopGraceMs = DEFAULT_STOP_GRACE_MS,
     signal = new AbortController().signal,
   } = knownOptions('runWithSecrets', options, OPTIONS)
   // JavaScript may give a text, as for a shell.
@@ -63,6 +77,7 @@ export async function runWithSecrets(
   }))
   const planned = planDelivery(RUN, references, null)
   signal.throwIfAborted()
+  const isAborted = (): boolean => signal.aborted
   const name = createId(systemRandom)
   const mount = canProveMemory()
     ? chooseTmpfs({ name })
@@ -76,14 +91,21 @@ export async function runWithSecrets(
     const directory = await deliver(mount, planned, { read }, { signal })
     for (const value of values.values()) value.fill(0)
     const [program, ...words] = command
+    if (isAborted()) throw abortError(signal)
     const child = spawn(program, words, {
       ...(cwd === undefined ? {} : { cwd }),
       env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
       stdio: 'inherit',
-      signal,
-      killSignal: 'SIGKILL',
     })
-    const [code, name] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null]
+    const exited = once(child, 'exit')
+    const stop = (): void => {
+      stopGracefully({ signal: (name) => void child.kill(name), exited }, stopGraceMs, systemClock)
+    }
+    signal.addEventListener('abort', stop)
+    const [code, name] = (await exited.finally(() => {
+      signal.removeEventListener('abort', stop)
+    })) as [number | null, NodeJS.Signals | null]
+    if (isAborted()) throw abortError(signal)
     return { code, signal: name }
   } finally {
     await mount.remove()

@@ -32,6 +32,6 @@ export const formerUsage = (): string =>
     // `task run --help` has the options for which a line has no room here.
     ...operatorCommands('leastwise-orchestrator').map(
       ({ usage, summary }) =>
-        `  ${usage.replaceAll(/ \[--(wait|service SERVICE|secret-signal SIGNAL)\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,
+        `  ${usage.replaceAll(/ \[--(wait|service SERVICE|stop-grace DURATION|secret-signal SIGNAL)\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,
     ),
   ].join('\n')

@@ -81,6 +81,7 @@ const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
     ['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none'],
     ['--secret NAME', 'a secret for the task, as a file in the directory $LEASTWISE_SECRETS_DIR; may be repeated'],
     ['--secret source=NAME,...', 'the same, with target=FILE, uid=N, gid=N, mode=0400 and version=N as needed'],
+    ['--stop-grace DURATION', 'the time between SIGTERM and SIGKILL when the task is stopped; 10s unless given'],
     ['--secret-signal SIGNAL', 'tells the program of new values of its secrets, once it handles this signal'],
     [
       '--template source=FILE,...',

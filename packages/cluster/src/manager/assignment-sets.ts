@@ -11,6 +11,7 @@ import {
 import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
 import type { Follower } from '../follow.ts'
 import { differencesOf, emptySharedMap, lookUp, type SharedMap } from '../shared-map.ts'
+import { DEFAULT_STOP_GRACE_MS } from '../stop-grace.ts'
 import { VERSION_LABEL } from '../worker/held-set.ts'
 import { REACH_LABEL } from '../worker/secret-reach.ts'
 import { SIGNAL_LABEL } from '../worker/secret-signal.ts'
@@ -115,7 +116,7 @@ function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
       env: variables.filter(isPlain).map(([name, value]) => `${name}=${value.map(String).join('')}`),
       dir: '',
       user: '',
-      stopGraceMs: 2_000,
+      stopGraceMs: task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS,
       secrets: secrets.map(({ secretId, name, target, uid, gid, mode }) => ({
         secretId,
         secretName: name,

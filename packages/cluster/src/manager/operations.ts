@@ -35,7 +35,7 @@ import { newToken } from './tokens.ts'
 export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clusterId' | 'presence' | 'sleep'> {
   /** Null when the log has the key of the root. */
   readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceBoard, 'get' | 'isEngine' | 'seen'>
+  readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen'>
   /** Where values of secrets come from that are kept elsewhere. */
   readonly outside: Outside
   /** Reads what tasks print. */

@@ -21,6 +21,10 @@ export interface PresenceBoard {
   readonly here: () => readonly string[]
   /** What another manager says it has, with the names of their machines; null when it says nothing any more. */
   readonly elsewhere: (managerId: string, nodes: readonly string[] | null, hosts?: readonly string[]) => void
+  /** What the other managers say is complete from this instant on; infinite while they cannot be heard. */
+  readonly currentFrom: (at: number) => void
+  /** False while a node may be connected to another manager without this one knowing. */
+  readonly isCurrent: () => boolean
   /** The other manager that says that it has the node; null for none. */
   readonly managerOf: (nodeId: string) => string | null
   /** Has those who watch this one given the same again. */
@@ -39,6 +43,7 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
   const others = new Map<string, ReadonlyMap<string, string>>()
   const sleepers = new Set<() => void>()
   let changes = 0
+  let currentFrom = 0
   const tell = (): void => {
     changes += 1
     for (const wake of [...sleepers]) wake()
@@ -61,6 +66,10 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
   return {
     managerOf,
     get,
+    currentFrom: (at) => {
+      currentFrom = at
+    },
+    isCurrent: () => now() >= currentFrom,
     isEngine: (nodeId) => engines.has(nodeId),
     seen: (nodeId) => ({
       host: hosts.get(nodeId) ?? hostElsewhere(nodeId),

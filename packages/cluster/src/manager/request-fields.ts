@@ -14,7 +14,7 @@ const TASK = { body: ['task'] }
 const UNLOCK_KEY = { body: ['unlockKey'] }
 const TOKEN = ['role', 'ttlMs', 'maxUses', 'zone']
 const NEW_TASK = {
-  body: ['node', 'zone', 'service', 'command', 'spec', 'secrets', 'secretSignal', 'templates', 'env'],
+  body: ['node', 'zone', 'service', 'command', 'spec', 'secrets', 'secretSignal', 'stopGraceMs', 'templates', 'env'],
 }
 
 /** An operation that is not listed takes no field. A field stays for good, because released commands send it. */

@@ -66,7 +66,7 @@ function changeByTasks({ tasks }: ClusterState, event: TaskEvent): number {
     case 'ended-forgotten':
       return -sizeOfAll(event.ids.map((id) => findTask(tasks, id)))
     case 'node-forgotten':
-      return -sizeOfAll(valuesOf(tasksOn(tasks, event.nodeId)))
+      return event.orphanedAt === undefined ? -sizeOfAll(valuesOf(tasksOn(tasks, event.nodeId))) : 0
     case 'history-set':
     case 'task-reported':
       return 0

@@ -37,7 +37,7 @@ import {
 } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { Follower } from '../follow.ts'
-import { WORKER_STOPS } from '../worker/task-handler.ts'
+import { WORKER_STOPS } from '../task-message.ts'
 import { assignmentSets } from './assignment-sets.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { foundedCluster } from './issuing/issuing.ts'
@@ -272,8 +272,12 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       }),
 
     taskStatus: async ({ nodeId }, updates) => {
-      // Whoever tries a task again at once is not to be given this node.
-      if (updates.some(({ message }) => message === WORKER_STOPS)) hear(nodeId, 'disconnected')
+      // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.
+      if (updates.length === 0) await store.upToDate()
+      // The message of a complete task is the result of a function, which may say anything.
+      const isStopping = updates.some(({ state, message }) => message === WORKER_STOPS && state !== 'complete')
+      // A host that repeats a task at once must not be given this node.
+      if (isStopping) hear(nodeId, 'disconnected')
       // What a thousand tasks have to say would not fit into one entry of a log in etcd.
       for (let at = 0; at < updates.length; at += UPDATES_PER_ENTRY)
         await store.commit((state) =>

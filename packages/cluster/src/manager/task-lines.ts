@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { LogBroker, TaskOutput } from '@leastwise/swarm'
+import { isEvicted } from '@leastwise/identity'
+import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
 import { ClusterError } from '../errors.ts'
 import type { Store } from './store.ts'
 import { findTask, hasBegun, hasEnded, type TaskRecord } from './task-list.ts'
@@ -99,6 +100,11 @@ export async function* taskLines(
   const task = await begunTask(store, id, follow, signal)
   // Whatever was refused has printed nothing.
   if (!hasBegun(task) || task.state === 'rejected') return
+  if (task.state === 'orphaned' || isEvicted(store.state().membership, task.nodeId))
+    throw new SwarmError(
+      'OUTPUT_FORGOTTEN',
+      'the node of the task was removed, and the output with it; see task inspect',
+    )
   const outputs = follow
     ? outputToItsEnd({ store, logs }, task, { since: 0, signal })
     : logs.read({ nodeId: task.nodeId, taskId: id }, { signal })

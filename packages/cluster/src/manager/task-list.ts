@@ -2,6 +2,8 @@ import type { GrantReference, Template } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 import { ClusterError } from '../errors.ts'
 import { emptySharedMap, lookUp, type SharedMap, valuesOf, withEntry, withoutEntry } from '../shared-map.ts'
+import { MAX_STOP_GRACE_MS } from '../stop-grace.ts'
+import { cutMessage, WORKER_STOPS } from '../task-message.ts'
 import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
 
 /** One secret as a task asked for it; `uid` and `gid` are null when the worker may choose. */
@@ -20,6 +22,8 @@ export interface TaskRecord {
   readonly secrets: readonly TaskSecret[]
   /** Tells the program of a command about new secrets. */
   readonly secretSignal?: string
+  /** Between SIGTERM and SIGKILL; left out for the default. Managers of release 0.2 keep it, and do not use it. */
+  readonly stopGraceMs?: number
   /** By the names of their files. */
   readonly templates?: Readonly<Record<string, Template>>
   /** Variables by their names. */
@@ -40,19 +44,31 @@ type Report = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state'>
 export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & Pick<
       TaskRecord,
-      'command' | 'env' | 'id' | 'nodeId' | 'secretSignal' | 'secrets' | 'service' | 'spec' | 'templates'
+      | 'command'
+      | 'env'
+      | 'id'
+      | 'nodeId'
+      | 'secretSignal'
+      | 'secrets'
+      | 'service'
+      | 'spec'
+      | 'stopGraceMs'
+      | 'templates'
     >)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & Report)
   | { readonly type: 'remove'; readonly id: string }
-  | { readonly type: 'forget-node'; readonly nodeId: string }
+  | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
   | { readonly type: 'set-history'; readonly limit: number }
 
 export type TaskEvent =
   | { readonly type: 'task-created'; readonly task: TaskRecord }
   | ({ readonly type: 'task-reported'; readonly at?: number } & Report)
   | { readonly type: 'task-removed'; readonly id: string }
-  /** All tasks of a node went with it; its grants go, too. */
-  | { readonly type: 'node-forgotten'; readonly nodeId: string }
+  /**
+   * A node was removed, and its grants go with it. With `orphanedAt` its ended tasks stay, and the others become
+   * `orphaned`. Releases before 0.3 neither write nor read that field: there all tasks of the node go.
+   */
+  | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
   | { readonly type: 'history-set'; readonly limit: number }
 
@@ -151,9 +167,22 @@ export const hasEnded = (task: TaskRecord): boolean => !LIVING.includes(task.sta
 export const hasBegun = ({ state }: TaskRecord): boolean =>
   LIVING.indexOf(state) >= LIVING.indexOf('starting') || !LIVING.includes(state)
 
+/** Whether the task is in its grace period because its worker stops. */
+export const isBeingStopped = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
+  LIVING.includes(task.state) && task.message === WORKER_STOPS
+
+/** Ends the living tasks of a node that was removed. The order is the same on every manager. */
+function withOrphans(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
+  const living = [...valuesOf(tasksOn(tasks, nodeId))].filter((task) => !hasEnded(task)).sort(byAge)
+  return living.reduce((list, task) => {
+    const when = hasBegun(task) ? 'while it ran' : 'before it had reported a start'
+    const message = `unknown end: its node was removed ${when}; start a new task if the work has to be done`
+    return withTask(list, { ...task, state: 'orphaned', message, endedAt })
+  }, tasks)
+}
+
 // Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
 const MAX_COMMAND_BYTES = 64 * 1024
-const MAX_MESSAGE_CHARS = 512
 /** Half of the changes that a node takes in one set; the other half are secrets. */
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
 const MAX_TASKS_OF_NODE = 50_000
@@ -199,11 +228,13 @@ function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' 
     throw new ClusterError('TASK_INVALID', 'variables are for commands; put what a handler is to know into the spec')
   if (spec !== undefined && command.secretSignal !== undefined)
     throw new ClusterError('TASK_INVALID', 'a signal is for commands; a handler follows `task.secrets.watch`')
+  if ((command.stopGraceMs ?? 0) > MAX_STOP_GRACE_MS)
+    throw new ClusterError('TASK_INVALID', 'the grace period of a task is at most one hour; give a shorter one')
   const files = [...command.secrets.map((secret) => secret.target), ...Object.keys(templates ?? {})]
   if (new Set(files).size !== files.length) {
     throw new ClusterError('TASK_INVALID', 'two secrets of the task have the same target; give each its own')
   }
-  const { id, nodeId, secrets, secretSignal, service, now: createdAt } = command
+  const { id, nodeId, secrets, secretSignal, service, stopGraceMs, now: createdAt } = command
   const task: TaskRecord = {
     id,
     nodeId,
@@ -212,6 +243,7 @@ function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' 
     ...(service === undefined ? {} : { service }),
     secrets,
     ...(secretSignal === undefined ? {} : { secretSignal }),
+    ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
     ...(templates === undefined ? {} : { templates }),
     ...(env === undefined ? {} : { env }),
     createdAt,
@@ -229,10 +261,10 @@ function decideReport(
   const task = findTask(tasks, id)
   // A node may speak of its own tasks only, and an ended task does not come back to life.
   if (task?.nodeId !== nodeId || hasEnded(task)) return []
-  // Nor does a living one go back, so that a node can say only so much of each.
-  if (LIVING.includes(state) && LIVING.indexOf(state) <= LIVING.indexOf(task.state)) return []
-  const words = message.slice(0, MAX_MESSAGE_CHARS)
-  const reported = { type: 'task-reported', id, state, exitCode, message: words, at } as const
+  // Nor does a living one go back, so that a node can say only so much of each. It can say once that it stops.
+  const isStopNews = state === task.state && message === WORKER_STOPS && !isBeingStopped(task)
+  if (LIVING.includes(state) && LIVING.indexOf(state) <= LIVING.indexOf(task.state) && !isStopNews) return []
+  const reported = { type: 'task-reported', id, state, exitCode, message: cutMessage(message), at } as const
   const ids = LIVING.includes(state) ? [] : overdue(tasks)
   return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
 }
@@ -257,8 +289,10 @@ export const taskList = {
         if (findTask(tasks, command.id) === null)
           throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
         return [{ type: 'task-removed', id: command.id }]
-      case 'forget-node':
-        return tasksOn(tasks, command.nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId: command.nodeId }]
+      case 'forget-node': {
+        const { nodeId, now: orphanedAt } = command
+        return tasksOn(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
+      }
       case 'set-history':
         if (!Number.isSafeInteger(command.limit) || command.limit < 1 || command.limit > MAX_HISTORY)
           throw new ClusterError(
@@ -290,7 +324,9 @@ export const taskList = {
           event.ids.map((id) => findTask(tasks, id)),
         )
       case 'node-forgotten':
-        return without(tasks, valuesOf(tasksOn(tasks, event.nodeId)))
+        return event.orphanedAt === undefined
+          ? without(tasks, valuesOf(tasksOn(tasks, event.nodeId)))
+          : withOrphans(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
         return { ...tasks, history: event.limit }
     }

@@ -8,7 +8,7 @@ import { valuesOf } from '../shared-map.ts'
 import { parseSignal } from '../worker/secret-signal.ts'
 import { chooseNode } from './choose-node.ts'
 import type { ClusterState } from './cluster-state.ts'
-import { text, texts } from './fields.ts'
+import { text, texts, wholeNumberOrNull } from './fields.ts'
 import { taskMeant } from './find-task.ts'
 import { answerList, placeInTime } from './lists.ts'
 import { findNode } from './membership/find-node.ts'
@@ -33,6 +33,7 @@ export const taskAnswer = (task: TaskRecord): TaskAnswer => ({
   createdAt: task.createdAt,
   ...(task.service === undefined ? {} : { service: task.service }),
   ...(task.secretSignal === undefined ? {} : { secretSignal: task.secretSignal }),
+  ...(task.stopGraceMs === undefined ? {} : { stopGraceMs: task.stopGraceMs }),
   ...(task.spec === undefined ? {} : { spec: JSON.parse(task.spec) as unknown }),
   ...(task.templates === undefined ? {} : { templates: Object.keys(task.templates) }),
   ...(task.env === undefined ? {} : { env: Object.keys(task.env) }),
@@ -54,7 +55,9 @@ export function taskOperations(context: OperationContext): Record<string, Operat
   const { store, now, presence, logs, outside } = context
   const awaited = (task: TaskRecord): AwaitedTask => {
     const nodeState = nodeStateOf(context, task.nodeId)
-    return { ...taskAnswer(task), ...(nodeState === 'ready' || hasEnded(task) ? {} : { nodeState }) }
+    // A manager that does not hear the other managers cannot tell whether the node is with one of them.
+    const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
+    return { ...taskAnswer(task), ...(isAway && !hasEnded(task) ? { nodeState } : {}) }
   }
   const run = async (body: Readonly<Record<string, unknown>>): Promise<AwaitedTask> => {
     const references = texts(body, 'secrets').map(parseSourcedReference)
@@ -62,6 +65,8 @@ export function taskOperations(context: OperationContext): Record<string, Operat
     const spec = body['spec'] === undefined ? {} : { spec: JSON.stringify(body['spec']) }
     const service = body['service'] === undefined ? {} : { service: parseService(text(body, 'service')) }
     const signal = body['secretSignal'] === undefined ? {} : { secretSignal: parseSignal(text(body, 'secretSignal')) }
+    const stopGraceMs = wholeNumberOrNull(body, 'stopGraceMs')
+    const grace = stopGraceMs === null ? {} : { stopGraceMs }
     const files = references.map(({ target }) => target)
     const templates = await templatesOf(body['templates'], files)
     const env = await environmentOf(body['env'], { secrets: files, templates: Object.keys(templates.templates ?? {}) })
@@ -86,7 +91,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
           command: {
             type: 'run',
             ...{ id, nodeId, command, secrets, now: now() },
-            ...{ ...spec, ...service, ...signal, ...templates, ...env },
+            ...{ ...spec, ...service, ...signal, ...grace, ...templates, ...env },
           },
         },
       ]

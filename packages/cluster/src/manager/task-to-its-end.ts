@@ -21,7 +21,7 @@ export interface TaskToItsEndOptions extends TaskLinesOptions {
 /**
  * What a task prints, as it comes, and the task itself: at first, whenever its node goes away or comes back, and at last as it has ended. A node that is away is waited for.
  *
- * @throws ClusterError `NOT_FOUND` if the task is removed before its end.
+ * @throws ClusterError `NOT_FOUND` if the task or its node is removed before its end.
  */
 export async function* taskToItsEnd(
   { store, logs, answerOf, now: clock }: TaskToItsEndOptions,
@@ -30,7 +30,7 @@ export async function* taskToItsEnd(
 ): AsyncGenerator<TaskLine | TaskProgress, void, void> {
   const taskOnce = async (isSo: (task: TaskRecord) => boolean): Promise<TaskRecord> => {
     for await (const task of watchTask(store, id, signal)) {
-      if (task === null) break
+      if (task === null || task.state === 'orphaned') break
       if (isSo(task)) return task
     }
     signal.throwIfAborted()

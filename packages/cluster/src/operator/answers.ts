@@ -162,6 +162,8 @@ export interface TaskAnswer {
   readonly service?: string
   /** Tells its program about new secrets; left out when there is none. */
   readonly secretSignal?: string
+  /** Its grace period when it is stopped; left out for the default of ten seconds. */
+  readonly stopGraceMs?: number
   /** The names of the files that templates make; left out when there are none. */
   readonly templates?: readonly string[]
   /** The names of the variables that it was given; left out when there are none. */

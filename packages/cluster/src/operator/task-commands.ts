@@ -1,6 +1,8 @@
 import { basename } from 'node:path'
+import { formatDuration, parseDuration } from '../duration.ts'
 import { ClusterError } from '../errors.ts'
 import type { TaskLine } from '../manager/task-lines.ts'
+import { WHEN_STOPPED } from '../task-message.ts'
 import type { AwaitedTask, TaskAnswer, TaskDetails, TaskProgress } from './answers.ts'
 import {
   type CommandName,
@@ -37,6 +39,12 @@ async function templateOf(given: string): Promise<readonly [string, object]> {
   return [target ?? basename(source), { text: decodeText(bytesAt(source, `the template ${source}`)), format }]
 }
 
+/** Unlike other durations, a grace period may be zero. */
+function graceOf(given: string | undefined): number | undefined {
+  if (given === undefined) return undefined
+  return /^0[smhd]?$/.test(given) ? 0 : parseDuration(given, '--stop-grace')
+}
+
 /** Of two with one name, one would be lost. */
 function byNames<Value>(kind: string, entries: readonly (readonly [string, Value])[]): Readonly<Record<string, Value>> {
   const names = new Set(entries.map(([name]) => name))
@@ -50,9 +58,11 @@ function newsOf(task: AwaitedTask, called: CommandName): string | null {
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
 
-/** Where it has an exit code, that and what it has printed say why. */
+/** Where it has an exit code, that and what it has printed say why, unless its worker was stopped. */
 const endOf = (task: AwaitedTask): string | null =>
-  task.exitCode === null ? `the task ${task.id} ended as ${task.state}: ${reasonFor(task)}` : null
+  task.exitCode === null || task.message.includes(WHEN_STOPPED)
+    ? `the task ${task.id} ended as ${task.state}: ${reasonFor(task)}`
+    : null
 
 const joined = (words: readonly string[]): string => words.join(',') || '-'
 
@@ -71,12 +81,13 @@ function showDetails(task: TaskDetails, { command: called, instant }: Style): st
     ['SECRETS', joined(task.secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)))],
     ...(task.templates === undefined ? [] : [['FILES', joined(task.templates)] as const]),
     ...(task.env === undefined ? [] : [['ENV', joined(task.env)] as const]),
+    ...(task.stopGraceMs === undefined ? [] : [['GRACE', formatDuration(task.stopGraceMs)] as const]),
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
     [task.spec === undefined ? 'COMMAND' : 'SPEC', workOf(task)],
   ])
-  const hasBegun = task.state !== 'rejected' && (task.startedAt ?? task.endedAt) !== null
+  const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
 }
 
@@ -84,7 +95,7 @@ export const taskCommands: readonly OperatorCommand[] = [
   command<AwaitedTask | TaskLine | TaskProgress>({
     name: 'task run',
     usage:
-      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--wait] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
+      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--wait] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
     summary: 'run a command on a node, or on the least loaded one of a zone or of all, with the secrets it is granted',
     options: {
       node: { type: 'string' },
@@ -92,6 +103,7 @@ export const taskCommands: readonly OperatorCommand[] = [
       service: { type: 'string' },
       secret: { type: 'string', multiple: true },
       'secret-signal': { type: 'string' },
+      'stop-grace': { type: 'string' },
       template: { type: 'string', multiple: true },
       env: { type: 'string', multiple: true },
       wait: { type: 'boolean' },
@@ -109,7 +121,8 @@ export const taskCommands: readonly OperatorCommand[] = [
         templates: byNames('template', await Promise.all(listOf(given, 'template').map(templateOf))),
         env: byNames('variable', listOf(given, 'env').map(variableOf)),
       }
-      const body = { node, zone, service: textOf(given, 'service'), ...files, command: given.rest }
+      const stopGraceMs = graceOf(textOf(given, 'stop-grace'))
+      const body = { node, zone, service: textOf(given, 'service'), stopGraceMs, ...files, command: given.rest }
       return given.options['wait'] === true
         ? { path: 'task/run-to-its-end', body, inParts: true }
         : { path: 'task/run', body }

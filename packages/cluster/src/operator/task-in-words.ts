@@ -1,4 +1,5 @@
 import { constants } from 'node:os'
+import { WORKER_STOPS } from '../task-message.ts'
 import type { AwaitedTask } from './answers.ts'
 
 /** What a shell and the launcher of tasks give in place of the command's own exit code. */
@@ -32,10 +33,11 @@ const IN_WORDS: Readonly<Record<AwaitedTask['state'], string>> = {
 }
 
 /** What the task waits for while its node is away; null while that is there. */
-export function waitsFor({ nodeState, state }: AwaitedTask): string | null {
+export function waitsFor({ nodeState, state, message }: AwaitedTask): string | null {
   if (nodeState === undefined) return null
   if (nodeState === 'duplicated')
     return 'waits for an operator, because two machines use its node; see leastwise status'
+  if (message === WORKER_STOPS) return 'is being stopped, because its worker stops'
   const away = nodeState === 'unknown' ? 'not connected' : nodeState
   return state === 'starting' || state === 'running'
     ? `has begun, and its node is ${away} now; how it ends is known once the node is back`

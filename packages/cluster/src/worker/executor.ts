@@ -1,27 +1,33 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/identity'
 import { createHold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, TaskState, Worker } from '@leastwise/swarm'
 import { describeSystemError } from '../data-directory.ts'
+import { deadlineOf } from '../deadline.ts'
 import { publicFace } from '../errors.ts'
 import { sleepUntilWoken } from '../sleepers.ts'
+import { MAX_STOP_GRACE_MS, stopGracefully } from '../stop-grace.ts'
+import { WORKER_STOPS } from '../task-message.ts'
 import type { Admission } from '../trust/admission.ts'
+import { createAssignmentCheck } from './assignment-check.ts'
 import { type HeldTask, isPart, toHold, wipeSet } from './held-set.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
 import { createOutputStore } from './output-store.ts'
-import type { HandledExit } from './run-handler.ts'
+import { createFileWatch } from './put-back.ts'
 import { createSecretNews } from './secret-news.ts'
 import { checkSecretReach } from './secret-reach.ts'
 import { createStatusBoard } from './status-board.ts'
 import { createFileReturn } from './take-back.ts'
-import { WORKER_STOPS } from './task-handler.ts'
+import { fitsProtocol, type StopReason, taskEndOf } from './task-end.ts'
 import { type TaskEnd, type TaskHistory, UNKNOWN_END } from './task-history.ts'
-import type { TaskPrinter } from './task-output.ts'
 import { FRESH, wishOf } from './task-wish.ts'
 
 /** Runs what is assigned to this node, and nothing else. */
 export interface Executor {
   readonly worker: Worker
-  /** Ends every task, takes every file back and wipes every secret, once. */
+  /** Takes no more tasks, and stops those that run, each within its grace period. Resolves when they have ended, or at `wipe`. */
+  readonly stop: () => Promise<void>
+  /** Kills every task, takes every file back and wipes every secret, at once and also during a grace period. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
   /** Resolves when the manager knows how each task has ended, or cannot be told now. */
   readonly told: () => Promise<void>
@@ -29,7 +35,7 @@ export interface Executor {
 
 export interface ExecutorOptions extends Omit<LaunchOptions, 'news'> {
   readonly history: TaskHistory
-  readonly now: () => number
+  readonly clock: Clock
   /** Asked before anything of a task is started or delivered; every task may run unless given. */
   readonly admission?: Admission
   /** Of this node, by its certificate; some secrets are for tasks in other ones. */
@@ -38,10 +44,21 @@ export interface ExecutorOptions extends Omit<LaunchOptions, 'news'> {
 
 /** A task from the moment in which it is started. */
 interface Started {
-  readonly stop: () => void
-  /** Called when there may be other secrets. */
-  readonly renew: () => void
-  readonly ended: Promise<void>
+  /** Fires when the task is to stop: one that has not begun does not begin. */
+  readonly stopped: AbortController
+  readonly graceMs: number
+  stopReason: StopReason | null
+  /** Whether there may be new secrets that came before the task ran. */
+  hasNews: boolean
+  /** Null until the task runs. */
+  launched: LaunchedTask | null
+  ended: Promise<void>
+}
+
+/** A task whose turn has not come, and the number of the set that brought it. */
+interface Waiting {
+  readonly task: Task
+  readonly setNumber: number
 }
 
 /** How long a worker that leaves waits for tasks that it has killed before it forgets the rest. */
@@ -50,71 +67,39 @@ const LONGEST_END_MS = 10_000
 /** How long a worker that leaves tries to tell its manager how its tasks have ended. */
 const LONGEST_REPORT_MS = 2_000
 
-/** How often a worker looks whether the files of its tasks are still there. */
-const LOOK_MS = 2_000
-
 const leaving = (): Error => new Error('this node gives up its tasks')
 
 export function createExecutor(options: ExecutorOptions): Executor {
-  const { mount, history, announce, now } = options
+  const { mount, history, announce, clock } = options
+  const { now } = clock
   const hold = createHold<HeldTask>()
   const board = createStatusBoard()
   const files = createFileReturn(mount, announce)
+  const fileWatch = createFileWatch(mount, announce)
+  const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(now)
   const news = createSecretNews(now)
-  /** Those whose turn has not come. */
-  const waiting = new Map<string, Task>()
+  const waiting = new Map<string, Waiting>()
   const started = new Map<string, Started>()
-  /** Those that run and that the manager wants to end. */
-  const unwanted = new Set<string>()
-  /** Tasks whose files should be there, with what puts them there. */
-  const delivered = new Map<string, () => Promise<string>>()
   const stopping = new AbortController()
+  const killing = new AbortController()
   // What a worker before this one could not wipe.
   let starting = files.takeBackAll()
 
-  const post = (
-    taskId: string,
-    state: TaskState,
-    facts: Partial<TaskEnd> & { readonly pid?: number; readonly message?: string } = {},
-  ): void => {
+  const post = (taskId: string, state: TaskState, facts: Partial<TaskEnd> & { readonly pid?: number } = {}): void => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
-    board.post({ taskId, state, at: now(), message, error, exitCode, pid })
+    // The history of an earlier release may hold a larger code.
+    board.post({ taskId, state, at: now(), message, error, exitCode: fitsProtocol(exitCode) ? exitCode : null, pid })
   }
 
   const takeBack = async (taskId: string): Promise<void> => {
-    delivered.delete(taskId)
+    fileWatch.remove(taskId)
     await files.takeBack(taskId)
     news.wiped(taskId)
     hold.release(taskId)
   }
 
-  /** At the logout of an ordinary user systemd removes what that user has in shared memory, also under a worker that lives on. */
-  const putBack = async (): Promise<void> => {
-    const there = new Set(await mount.list())
-    for (const [taskId, place] of delivered) {
-      if (there.has(taskId) || !delivered.has(taskId)) continue
-      await place()
-      announce({ event: 'files-put-back', taskId })
-    }
-  }
-  /** Looks after the files for as long as there are some. */
-  const putBackAgain = async (): Promise<void> => {
-    while (delivered.size > 0) {
-      await pause(LOOK_MS, undefined, { signal: stopping.signal, ref: false })
-      await putBack().catch((error: unknown) => {
-        if (!stopping.signal.aborted) announce({ event: 'files-missing', ...publicFace(error) })
-      })
-    }
-    puttingBack = null
-  }
-  let puttingBack: Promise<void> | null = null
-  const lookAfter = (taskId: string, place: () => Promise<string>): void => {
-    delivered.set(taskId, place)
-    puttingBack ??= putBackAgain().catch(() => undefined)
-  }
-
-  const launch = async (task: Task, signal: AbortSignal): Promise<LaunchedTask> => {
+  const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
     // Files of its last run, and with them any later attempt to wipe these.
     await files.takeBack(id)
@@ -128,12 +113,17 @@ export function createExecutor(options: ExecutorOptions): Executor {
         versions: () => hold.versions(id),
         openOutput: () => outputs.open(id),
         delivered: (place) => {
-          lookAfter(id, place)
+          fileWatch.add(id, place)
         },
         begin: async () => {
+          await check.confirmed(setNumber, signal)
+          signal.throwIfAborted()
           await history.begin(id).catch((error: unknown) => {
             throw describeSystemError(error, options.dataDirectory)
           })
+          // Only a disk that has stalled makes this ask again.
+          await check.confirmed(setNumber, signal)
+          signal.throwIfAborted()
           post(id, 'starting')
         },
         signal,
@@ -141,118 +131,121 @@ export function createExecutor(options: ExecutorOptions): Executor {
     )
   }
 
-  /** Kept before it is told, so that nobody hears of an end which this node may forget. */
-  const end = async (taskId: string, how: TaskEnd, message = ''): Promise<void> => {
-    await history.end(taskId, how).catch((error: unknown) => {
+  /** An end is stored before it is reported, so that no manager hears of an end which this node may forget. */
+  const store = async (taskId: string, end: TaskEnd): Promise<void> => {
+    await history.end(taskId, end).catch((error: unknown) => {
       announce({
         event: 'task-history-failed',
         taskId,
         ...publicFace(describeSystemError(error, options.dataDirectory)),
       })
     })
-    post(taskId, how.state, { ...how, ...(message === '' ? {} : { message }) })
+  }
+  const report = (taskId: string, end: TaskEnd): void => {
+    post(taskId, end.state, stopping.signal.aborted && end.error !== '' ? { ...end, message: WORKER_STOPS } : end)
   }
 
-  const reject = async (taskId: string, error: unknown, gone: AbortSignal): Promise<void> => {
+  const reject = async (taskId: string, error: unknown, { stopReason }: Started): Promise<void> => {
     await takeBack(taskId)
-    // Nobody has begun it: it is no longer wanted, or the next worker of this node will do it.
-    if (gone.aborted && history.endOf(taskId) === null) return
+    // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
+    if (stopReason !== null && history.endOf(taskId) === null) {
+      if (stopReason === 'unwanted') post(taskId, 'shutdown')
+      return
+    }
     const { code, message } = publicFace(error)
-    await end(taskId, { state: 'rejected', exitCode: null, error: `${code}: ${message}` })
-    announce({ event: 'task-rejected', taskId, code, message })
+    const end: TaskEnd =
+      stopReason === null
+        ? { state: 'rejected', exitCode: null, error: `${code}: ${message}` }
+        : { state: stopReason === 'worker' ? 'failed' : 'shutdown', exitCode: null, error: 'stopped before it began' }
+    await store(taskId, end)
+    report(taskId, end)
+    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message })
   }
 
-  const finish = async (
-    taskId: string,
-    { code, signal, message }: HandledExit,
-    printer: TaskPrinter,
-  ): Promise<void> => {
-    await takeBack(taskId)
-    await printer.end()
-    const how = signal === null ? `exit code ${code ?? '?'}` : `ended by ${signal}`
-    const why = stopping.signal.aborted ? `${how} when its worker was stopped` : how
-    const state = code === 0 ? 'complete' : unwanted.has(taskId) ? 'shutdown' : 'failed'
-    unwanted.delete(taskId)
-    const error = code === 0 ? '' : message === '' ? why : message
-    await end(taskId, { state, exitCode: code, error }, code !== 0 && stopping.signal.aborted ? WORKER_STOPS : message)
-    announce({ event: 'task-ended', taskId, exitCode: code, signal })
+  const finish = async (taskId: string, { exited, printer }: LaunchedTask, run: Started): Promise<void> => {
+    const exit = await exited
+    const end = taskEndOf({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
+    await Promise.all([store(taskId, end), takeBack(taskId).then(printer.end)])
+    report(taskId, end)
+    announce({ event: 'task-ended', taskId, exitCode: exit.code, signal: exit.signal })
   }
 
   /** Settles when the task runs, or will not. */
-  const start = async (task: Task): Promise<void> => {
-    const gone = new AbortController()
-    const launched = launch(task, gone.signal)
-    const ended = launched
+  const start = async (turn: Waiting): Promise<void> => {
+    const { id, container } = turn.task
+    const run: Started = {
+      ...{ stopped: new AbortController(), graceMs: container.stopGraceMs, stopReason: null },
+      ...{ hasNews: false, launched: null, ended: Promise.resolve() },
+    }
+    const { signal } = run.stopped
+    const launching = launch(turn, signal)
+    run.ended = launching
       .then(
-        async ({ running, exited, printer }) => {
-          const kill = (): void => {
-            // No grace: a task that lost its grant must lose its secrets now, and a process that goes on has them open.
-            running.signal('SIGKILL')
+        async (launched) => {
+          const { running, exited } = launched
+          const stop = (): void => {
+            // The manager gives this node no more tasks, and those who wait for this one allow for its grace period.
+            if (run.stopReason === 'worker') post(id, 'running', { pid: running.pid, message: WORKER_STOPS })
+            stopGracefully({ ...running, exited }, killing.signal.aborted ? 0 : run.graceMs, clock)
           }
-          if (gone.signal.aborted) kill()
-          else gone.signal.addEventListener('abort', kill)
-          post(task.id, 'running', { pid: running.pid })
-          await finish(task.id, await exited, printer)
+          run.launched = launched
+          if (run.hasNews) launched.renew()
+          post(id, 'running', { pid: running.pid })
+          if (signal.aborted) stop()
+          else signal.addEventListener('abort', stop)
+          const finishing = finish(id, launched, run)
+          await exited.finally(() => {
+            signal.removeEventListener('abort', stop)
+          })
+          await finishing
         },
         async (error: unknown) => {
-          await reject(task.id, error, gone.signal)
+          await reject(id, error, run)
         },
       )
-      .finally(() => started.delete(task.id))
-    started.set(task.id, {
-      ended,
-      stop: () => {
-        gone.abort(leaving())
-      },
-      renew: () => {
-        launched.then(
-          ({ renew }) => {
-            renew()
-          },
-          () => undefined,
-        )
-      },
+      .finally(() => started.delete(id))
+    started.set(id, run)
+    await launching.catch(async () => {
+      await run.ended
     })
-    await launched.catch(async () => {
-      await ended
-    })
+  }
+
+  const stop = (run: Started, reason: StopReason): void => {
+    run.stopReason ??= reason
+    run.stopped.abort(leaving())
   }
 
   /** One after the other, and whatever else happens has its turn between two of them: ends, signals, the manager. */
   const startWaiting = async (): Promise<void> => {
-    for (const [taskId, task] of waiting) {
+    for (const [taskId, turn] of waiting) {
       waiting.delete(taskId)
-      await start(task)
+      await start(turn)
       await nextTurn()
     }
   }
 
-  const stop = (taskId: string): void => {
+  const remove = (taskId: string): void => {
     waiting.delete(taskId)
-    const running = started.get(taskId)
     board.forget(taskId)
-    if (running === undefined) return
-    running.stop()
-    delivered.delete(taskId)
-    void files.takeBack(taskId)
-    void running.ended.then(() => {
+    const run = started.get(taskId)
+    if (run === undefined) return
+    stop(run, 'unwanted')
+    void run.ended.then(() => {
       board.forget(taskId)
     })
   }
 
-  const take = (task: Task): void => {
+  const take = (task: Task, setNumber: number): void => {
     const wish = wishOf(task)
-    const running = started.get(task.id)
-    if (running !== undefined) {
-      if (wish !== 'end') return
-      unwanted.add(task.id)
-      running.stop()
+    const run = started.get(task.id)
+    if (run !== undefined) {
+      if (wish === 'end') stop(run, 'unwanted')
       return
     }
     // The manager knows more of it than this node: the node was set back to an earlier state of its disk.
     const past = history.endOf(task.id) ?? (FRESH.has(task.state) ? null : UNKNOWN_END)
     if (past === null && wish === 'run') {
-      waiting.set(task.id, task)
+      waiting.set(task.id, { task, setNumber })
       return
     }
     waiting.delete(task.id)
@@ -277,7 +270,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
     for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
   }
 
-  const apply = (set: AssignmentSet): void => {
+  const apply = (set: AssignmentSet, setNumber: number): void => {
     const held = toHold(set)
     const change = (() => {
       try {
@@ -286,23 +279,31 @@ export function createExecutor(options: ExecutorOptions): Executor {
         wipeSet(held)
       }
     })()
-    for (const taskId of change.removed) stop(taskId)
-    for (const { task } of change.updated) take(task)
-    for (const { id } of change.renewed ?? []) started.get(id)?.renew()
+    for (const taskId of change.removed) remove(taskId)
+    for (const { task } of change.updated) take(task, setNumber)
+    for (const { id } of change.renewed ?? []) {
+      const run = started.get(id)
+      if (run === undefined) continue
+      run.hasNews = true
+      run.launched?.renew()
+    }
     refuse(set, change.refused ?? [])
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })
   }
 
-  const wipe = async (): Promise<{ readonly held: number; readonly files: number }> => {
+  const stopAll = async (): Promise<void> => {
     stopping.abort(leaving())
     waiting.clear()
-    delivered.clear()
-    await puttingBack
-    const running = [...started.values()]
-    for (const task of running) task.stop()
+    for (const run of started.values()) stop(run, 'worker')
+    await Promise.all([starting, ...[...started.values()].map(({ ended }) => ended)])
+  }
+  const wipe = async (): Promise<{ readonly held: number; readonly files: number }> => {
+    killing.abort()
+    const ended = stopAll()
+    for (const { launched } of started.values()) launched?.running.signal('SIGKILL')
+    await fileWatch.close()
     await files.takeBackAll()
     hold.clear()
-    const ended = Promise.all([starting, ...running.map((task) => task.ended)])
     await Promise.race([ended, pause(LONGEST_END_MS, undefined, { ref: false })])
     return { held: hold.size(), files: await files.leave() }
   }
@@ -310,17 +311,27 @@ export function createExecutor(options: ExecutorOptions): Executor {
 
   return {
     worker: {
-      applyAssignments: async (set, { signal }) => {
+      applyAssignments: async (set, { signal, confirm }) => {
         // Whoever leaves takes nothing more: the next worker of this node begins with a complete set.
         if (stopping.signal.aborted) await sleepUntilWoken(new Set(), signal)
         await Promise.resolve()
         stopping.signal.throwIfAborted()
-        apply(set)
+        apply(set, check.received(confirm))
         starting = starting.then(startWaiting)
       },
       taskStatuses: board.updates,
       taskOutput: outputs.read,
       secretReports: news.queue,
+    },
+    stop: async () => {
+      const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
+      // A process that survives SIGKILL must not keep the worker.
+      using limit = deadlineOf(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + LONGEST_END_MS, clock)
+      // The timers of an injected clock may not keep the process alive.
+      const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
+      await Promise.race([stopAll(), sleepUntilWoken(new Set(), limit.signal)]).finally(() => {
+        clearInterval(alive)
+      })
     },
     wipe: async () => await (wiping ??= wipe()),
     told: async () => {

@@ -17,9 +17,10 @@ import type { DeliveryMount } from './mount.ts'
 import { openOutputPipes } from './output-pipes.ts'
 import type { OutputWriter } from './output-store.ts'
 import { createRenewal } from './renewal.ts'
-import { type HandledExit, type ProgramPlace, runHandler } from './run-handler.ts'
+import { type ProgramPlace, runHandler } from './run-handler.ts'
 import type { SecretNews } from './secret-news.ts'
 import { parseSignal, SIGNAL_LABEL } from './secret-signal.ts'
+import type { HandledExit } from './task-end.ts'
 import { environmentOf, withPathsTo } from './task-environment.ts'
 import { ENV_LABEL, SPEC_LABEL, type TaskHandler, TEMPLATES_LABEL } from './task-handler.ts'
 import { createTaskPrinter, type TaskPrinter } from './task-output.ts'
@@ -213,6 +214,7 @@ export async function launchTask(
   const start = async (): Promise<RunningTask> => {
     // On a machine without room or program for them the command has those of Node.
     using pipes = await openOutputPipes().catch(() => null)
+    signal.throwIfAborted()
     const started = await startTask(plan, { stdio: [...(pipes?.stdio ?? (['ignore', 'pipe', 'pipe'] as const))] })
     printer.take(pipes ?? started.child)
     return started
@@ -229,6 +231,13 @@ export async function launchTask(
     secretsDirectory: plan.secretsDirectory,
     deliveredTo: join(mount.root, id),
   })
-  const exited = running.exited.then((exit) => ({ ...exit, message: '' }))
-  return launched(running, exited, printer, () => (signalName === null ? null : running.tell(signalName)))
+  let isInterrupted = false
+  const stop = (name: NodeJS.Signals): void => {
+    isInterrupted ||= running.child.exitCode === null && running.child.signalCode === null
+    running.signal(name)
+  }
+  const exited = running.exited.then((exit) => ({ ...exit, message: '', isInterrupted }))
+  return launched({ pid: running.pid, signal: stop }, exited, printer, () =>
+    signalName === null ? null : running.tell(signalName),
+  )
 }

@@ -3,10 +3,11 @@ import { constants } from 'node:os'
 import type { Secret } from '@leastwise/secrets'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../announce.ts'
-import { ClusterError, codeOf } from '../errors.ts'
-import { checkArgument } from '../options.ts'
+import { ClusterError } from '../errors.ts'
 import { sleepUntilWoken } from '../sleepers.ts'
-import type { HandledTask, ProgramOutput, TaskHandler, TaskResult } from './task-handler.ts'
+import { describeThrown, isAbort, resultOf } from './handler-result.ts'
+import type { HandledExit } from './task-end.ts'
+import type { HandledTask, ProgramOutput, TaskHandler } from './task-handler.ts'
 import type { TaskPrinter } from './task-output.ts'
 import type { TaskSecrets } from './task-secrets.ts'
 
@@ -17,11 +18,6 @@ const SIGNALLED = 128
 
 /** A program that opens its node again gives the handler only after that, when tasks may have come already. */
 const PATIENCE_MS = 1000
-
-/** How a task ended, with what its handler had to say. */
-export interface HandledExit extends TaskExit {
-  readonly message: string
-}
 
 /** What a program of a task finds around it. */
 export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
@@ -55,7 +51,7 @@ function asEnded({ code, signal }: TaskExit): TaskExit {
   return name === undefined ? { code, signal } : { code: null, signal: name as NodeJS.Signals }
 }
 
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : 'the handler threw no error')
+const endedBy = (signal: NodeJS.Signals): HandledExit => ({ code: null, signal, message: '', isInterrupted: true })
 
 /** Copies of a task's secrets for its handler, until the task is over. */
 function copiesOf({ valueOf }: HandlerWork['secrets']): {
@@ -77,24 +73,11 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
   }
 }
 
-/** Functions that gave something else than a result, which is said once. */
-const misunderstood = new WeakSet<TaskHandler>()
-
-/** JavaScript may give anything: a text, or facts of the host's own. */
-function resultOf(work: TaskHandler, given: unknown): TaskResult {
-  const result = Object(given ?? {}) as TaskResult
-  const isKnown = Object.keys(result).every((name) => name === 'exitCode' || name === 'message')
-  if (!isKnown && !misunderstood.has(work)) {
-    misunderstood.add(work)
-    process.emitWarning('A function of node.run gives { exitCode, message } or nothing. What else it gave is not kept.')
-  }
-  const { exitCode, message } = result
-  if (exitCode !== undefined && exitCode !== null) checkArgument('node.run', 'exitCode', exitCode, 'a whole number')
-  if (message !== undefined) checkArgument('node.run', 'message', message, 'a text')
-  return result
-}
-
-/** Lets a host's function do a task. What it started, and has not waited for, ends with the task. */
+/**
+ * Lets a host's function do a task. Programs that the function has not waited for end with the task.
+ *
+ * SIGTERM aborts the function's signal and goes to its programs. SIGKILL kills the programs and gives the function up.
+ */
 export function runHandler(
   handler: Promise<TaskHandler>,
   { id, spec, secrets, taken, planOf, printer, announce }: HandlerWork,
@@ -107,14 +90,23 @@ export function runHandler(
   const stop = new AbortController()
   const over = new AbortController()
   const programs = new Set<Promise<RunningTask>>()
+  const running = new Set<RunningTask>()
+  /** Programs that have got SIGTERM. Only the end of the grace period kills them. */
+  const terminated = new Set<RunningTask>()
+  const programCodes = new Set<number | null>()
   const { copyOf, wipe } = copiesOf(secrets)
   const watchers = new Set<() => void>()
-  const isOver = (): boolean => over.signal.aborted
+  /** Whether the function can know of a stop. One that cannot has done all its work when it returns. */
+  let mayKnowOfStop = false
+  const isStopping = (): boolean => stop.signal.aborted
+  const wakeWatchers = (): void => {
+    for (const wake of [...watchers]) wake()
+  }
   async function* watch(name: string): AsyncGenerator<Buffer, void, void> {
     over.signal.throwIfAborted()
     let last = copyOf(name)
     yield last
-    while (!isOver()) {
+    while (!over.signal.aborted && !stop.signal.aborted) {
       // The other value of a rotation goes with it.
       if (!secrets.has(name)) return
       const value = copyOf(name)
@@ -126,20 +118,36 @@ export function runHandler(
       last = value
       yield value
     }
+    mayKnowOfStop = true
   }
   const start = async (plan: Promise<IsolationPlan>, until: AbortSignal): Promise<RunningTask> => {
+    // A program that is started after the stop belongs to the clean-up, and may use the rest of the grace period.
+    const isCleanUp = stop.signal.aborted
+    const isStopped = (): boolean => stop.signal.aborted && !isCleanUp
     const planned = await plan
     until.throwIfAborted()
+    if (isStopped()) {
+      mayKnowOfStop = true
+      throw stop.signal.reason
+    }
     const started = await startTask(planned, { stdio: ['ignore', 'pipe', 'pipe'] })
     const kill = (): void => {
-      started.signal('SIGKILL')
+      if (!terminated.has(started)) started.signal('SIGKILL')
     }
+    running.add(started)
     until.addEventListener('abort', kill)
     void started.exited.then(() => {
+      running.delete(started)
       until.removeEventListener('abort', kill)
     })
     if (until.aborted) kill()
+    else if (isStopped()) terminate(started)
     return started
+  }
+  const terminate = (program: RunningTask): void => {
+    if (program.child.exitCode !== null || program.child.signalCode !== null) return
+    terminated.add(program)
+    program.signal('SIGTERM')
   }
   const spawn: HandledTask['spawn'] = async (program, args = [], { signal, ...where } = {}): Promise<ProgramOutput> => {
     const until = signal === undefined ? over.signal : AbortSignal.any([over.signal, signal])
@@ -158,17 +166,13 @@ export function runHandler(
       })
       const exit = await exited
       await printed
-      const { level } = await plan
-      return { ...(level === 'namespace' ? asEnded(exit) : exit), stdout: stdout(), stderr: stderr() }
+      const end = (await plan).level === 'namespace' ? asEnded(exit) : exit
+      programCodes.add(end.code)
+      return { ...end, stdout: stdout(), stderr: stderr() }
     } finally {
       programs.delete(starting)
     }
   }
-  const stopped = new Promise<never>((_resolve, reject) => {
-    stop.signal.addEventListener('abort', () => {
-      reject(new ClusterError('TASK_INVALID', 'the task was ended'))
-    })
-  })
   const waiting = setTimeout(() => {
     announce({ event: 'handler-missing', taskId: id })
   }, PATIENCE_MS).unref()
@@ -187,34 +191,50 @@ export function runHandler(
       return output
     },
   }
-  const act = async (): Promise<TaskResult> => {
+  let hasBegun = false
+  const act = async (): Promise<HandledExit> => {
     const work = await handler
     clearTimeout(waiting)
-    return resultOf(work, await work(task, { signal: stop.signal }))
-  }
-  const exited = Promise.race([act(), stopped])
-    .then(({ exitCode = 0, message = '' }) => ({ code: exitCode, signal: null, message }))
-    .catch((error: unknown) =>
-      stop.signal.aborted
-        ? { code: null, signal: 'SIGKILL' as const, message: '' }
-        : { code: 1, signal: null, message: `${codeOf(error) ?? 'the handler failed'}: ${messageOf(error)}` },
-    )
-    .finally(async () => {
-      clearTimeout(waiting)
-      over.abort(new ClusterError('TASK_INVALID', 'the task has ended'))
-      wipe()
-      await Promise.allSettled([...programs].map(async (program) => await (await program).exited))
-    })
-  return {
-    exited,
-    renewed: () => {
-      for (const wake of [...watchers]) wake()
-    },
-    running: {
-      pid: 0,
-      signal: () => {
-        stop.abort()
+    if (isStopping()) return endedBy('SIGTERM')
+    hasBegun = true
+    const options = {
+      get signal() {
+        mayKnowOfStop = true
+        return stop.signal
       },
-    },
+    }
+    try {
+      const { isStated, ...exit } = resultOf(work, await work(task, options), programCodes)
+      if (!stop.signal.aborted) return { ...exit, isInterrupted: false }
+      if (!isStated && (mayKnowOfStop || terminated.size > 0)) return endedBy('SIGTERM')
+      return { ...exit, isInterrupted: terminated.size > 0 }
+    } catch (thrown) {
+      if (stop.signal.aborted && isAbort(thrown)) return endedBy('SIGTERM')
+      return { code: 1, signal: null, message: describeThrown(thrown), isInterrupted: isStopping() }
+    }
   }
+  let giveUp: (exit: HandledExit) => void = () => undefined
+  const givenUp = new Promise<HandledExit>((resolve) => {
+    giveUp = resolve
+  })
+  const end = (): void => {
+    over.abort(new ClusterError('TASK_INVALID', 'the task has ended'))
+  }
+  const exited = Promise.race([act(), givenUp]).finally(async () => {
+    clearTimeout(waiting)
+    end()
+    wipe()
+    await Promise.allSettled([...programs].map(async (program) => await (await program).exited))
+  })
+  const signal = (name: NodeJS.Signals): void => {
+    if (name === 'SIGKILL') {
+      giveUp(endedBy(name))
+      end()
+      for (const program of running) program.signal(name)
+    } else if (!hasBegun) giveUp(endedBy(name))
+    else if (!over.signal.aborted) for (const program of running) terminate(program)
+    stop.abort()
+    wakeWatchers()
+  }
+  return { exited, renewed: wakeWatchers, running: { pid: 0, signal } }
 }

@@ -130,13 +130,13 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       history,
       echo,
       announce,
-      now: clock.now,
+      clock,
     })
     let evicted = false
-    // The session outlives the tasks, so that the manager hears how they ended.
+    // The session outlives the tasks, so that the manager hears how they ended, and the node hears of an eviction.
     const session = new AbortController()
     const leave = (): void => {
-      const told = executor.wipe().then(executor.told)
+      const told = executor.stop().then(executor.wipe).then(executor.told)
       void told
         .catch(() => undefined)
         .then(() => {

@@ -1,10 +1,11 @@
 import type { Secret } from '@leastwise/secrets'
+import { cutMessage, MAX_MESSAGE_CHARS } from '../task-message.ts'
 
 /** Hides secrets in what is printed, wherever that is cut. */
 export interface SecretMask {
   /** What may be shown by now: the beginning of a secret waits for what follows it. */
   readonly next: (printed: Uint8Array) => Uint8Array
-  /** What is left at the end. The beginning of a secret is hidden there, too. */
+  /** What is left at the end. Bytes that only begin like a secret are shown. */
   readonly end: () => Uint8Array
 }
 
@@ -76,7 +77,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   /** Whether the last that was shown is a mask, which what follows may belong to. */
   let isMasked = false
 
-  const next = (printed: Uint8Array): Uint8Array => {
+  const next = (printed: Uint8Array, isLast = false): Uint8Array => {
     const before = held.length
     const bytes = Buffer.concat([held, printed])
     const ranges = hidden.map(([from, to]): [number, number] => [from, to])
@@ -88,7 +89,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
     }
     const fresh = bytes.subarray(before)
     const waiting = secrets.reduce((most, secret) => Math.max(most, finderFor(secret)(fresh, found)), 0)
-    const end = bytes.length - waiting
+    const end = bytes.length - (isLast ? 0 : waiting)
     const shown: Uint8Array[] = []
     let at = 0
     for (const [from, to] of ranges.sort((a, b) => a[0] - b[0])) {
@@ -110,11 +111,19 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
 
   return {
     next: (printed) => (secrets.length === 0 && held.length === 0 ? printed : next(printed)),
-    end: () => {
-      const isCut = held.length > 0 && !isMasked
-      held.fill(0)
-      held = NOTHING
-      return isCut ? MASK : NOTHING
-    },
+    end: () => next(NOTHING, true),
   }
+}
+
+/** So much of a message is read. A secret of the largest size still leaves room for the text behind it. */
+const MAX_READ_CHARS = 1024 * 1024
+
+/** A result or an error as it may leave the worker: masked first, and then cut to the length that the manager keeps. */
+export function maskMessage(secrets: readonly Secret[], message: string): string {
+  if (message === '') return message
+  const mask = createSecretMask(secrets)
+  const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
+  // The cut may have gone through a secret.
+  const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? NOTHING : mask.end()])
+  return cutMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

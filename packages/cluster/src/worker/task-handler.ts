@@ -19,7 +19,7 @@ export interface HandledTask<Spec = unknown> {
   readonly secret: (name: string) => Buffer
   readonly secrets: {
     /**
-     * The value now and after each change, until the task ends: `for await (const value of task.secrets.watch('db')) …`. A value counts as taken up when
+     * The value now and after each change, until the task is stopped or ends: `for await (const value of task.secrets.watch('db')) …`. A value counts as taken up when
      * the loop asks for the next one.
      */
     readonly watch: (name: string) => AsyncIterableIterator<Buffer>
@@ -29,6 +29,8 @@ export interface HandledTask<Spec = unknown> {
    *
    * The program starts in `/`, with no variable of this process's environment. If this process is root, the program runs as a user of its own; otherwise, on
    * Linux, it sees only the system's directories, `cwd` and the directories in the option `share` of the node.
+   *
+   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. At other times `signal` kills it at once.
    */
   readonly spawn: (
     program: string,
@@ -42,19 +44,24 @@ export interface HandledTask<Spec = unknown> {
   ) => Promise<ProgramOutput>
 }
 
-/** How a task has ended. Without an exit code, or with 0, it is complete. */
+/** How a task has ended. Without an exit code, or with 0, it is complete. With `null`, as after a signal, it has failed. */
 export interface TaskResult {
   readonly exitCode?: number | null
-  /** For the manager, which keeps the first 512 characters. Never put secrets here. */
+  /** For the manager, which keeps the first 512 characters. Secrets of the task are masked. */
   readonly message?: string
 }
 
-/** Does one task. The signal fires when the task has to end. If the function throws, the task has failed. */
+/**
+ * Does one task. It may return the end of a program as it is. If the function throws, the task has failed.
+ *
+ * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
+ * if its work is done, and otherwise throws or returns nothing.
+ */
 export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,
   options: { readonly signal: AbortSignal },
   // biome-ignore lint/suspicious/noConfusingVoidType: a function may return nothing
-) => Promise<TaskResult | void> | TaskResult | void
+) => Promise<TaskResult | ProgramEnd | void> | TaskResult | ProgramEnd | void
 
 /** The label in which a task's specification travels; engines of others leave it alone. */
 export const SPEC_LABEL = 'leastwise.spec'
@@ -64,6 +71,3 @@ export const TEMPLATES_LABEL = 'leastwise.templates'
 
 /** The label for variables in which secrets stand, as JSON by their names. */
 export const ENV_LABEL = 'leastwise.env'
-
-/** The message with which a worker that is stopped reports its tasks: it takes no others. */
-export const WORKER_STOPS = 'the worker stops'

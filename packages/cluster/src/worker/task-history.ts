@@ -10,6 +10,8 @@ export interface TaskEnd {
   readonly state: Extract<TaskState, 'complete' | 'failed' | 'rejected' | 'shutdown'>
   readonly exitCode: number | null
   readonly error: string
+  /** The result of a complete task. Releases before 0.3 do not store it, and pass over it. */
+  readonly message?: string
 }
 
 /** Which tasks this node has begun, and how they ended. What is kept here is never begun again. */
@@ -44,9 +46,11 @@ const ENDED: ReadonlySet<string> = new Set(['complete', 'failed', 'rejected', 's
 type Line = readonly [taskId: string, end?: TaskEnd]
 
 const isEnd = (value: unknown): value is TaskEnd => {
-  const { state, exitCode, error } = Object(value) as Readonly<Record<string, unknown>>
+  const { state, exitCode, error, message = '' } = Object(value) as Readonly<Record<string, unknown>>
   const isCode = exitCode === null || Number.isInteger(exitCode)
-  return typeof state === 'string' && ENDED.has(state) && isCode && typeof error === 'string'
+  return (
+    typeof state === 'string' && ENDED.has(state) && isCode && typeof error === 'string' && typeof message === 'string'
+  )
 }
 
 function lineOf(text: string): Line | null {

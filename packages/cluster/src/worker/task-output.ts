@@ -3,7 +3,7 @@ import type { Readable, Writable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Secret } from '@leastwise/secrets'
 import type { OutputWriter } from './output-store.ts'
-import { createSecretMask } from './secret-mask.ts'
+import { createSecretMask, maskMessage } from './secret-mask.ts'
 
 /** How long the end of a task waits for the last that it printed, or for somebody who reads it. */
 const LONGEST_COPY_MS = 2_000
@@ -17,6 +17,8 @@ const MAX_UTF8_BYTES = 4
 export interface TaskPrinter {
   /** Takes what a program prints, to its end. */
   readonly take: (program: Readonly<Record<'stderr' | 'stdout', Readable | null>>) => void
+  /** Masks a result or an error of the task. To be called before `end`, which wipes the secrets. */
+  readonly mask: (message: string) => string
   /** Waits until everything is taken, and for no more than two seconds. What comes later is dropped. */
   readonly end: () => Promise<void>
 }
@@ -35,18 +37,18 @@ function wholeCharacters(bytes: Uint8Array): number {
  * Hides the secrets of a task in what it prints, and keeps the rest.
  *
  * @param secrets - Read each time: there may be new ones.
- * @param echo - Gets it as it is printed. While nobody reads there, the task waits, and the worker goes on.
+ * @param echo - Gets the masked output as it comes. While nobody reads there, the task waits, and the worker goes on.
  */
 export function createTaskPrinter(
   writer: OutputWriter,
   { secrets, echo }: { readonly secrets: readonly Secret[]; readonly echo: Writable | null },
 ): TaskPrinter {
-  const streams = new Set<Readable>()
+  /** The open streams, each with the function that passes on its last bytes. */
+  const streams = new Map<Readable, () => void>()
   const taken: Promise<void>[] = []
   let isOver = false
   const copy = async (name: 'stderr' | 'stdout', from: Readable): Promise<void> => {
     const mask = createSecretMask(secrets)
-    streams.add(from)
     let line: Uint8Array = new Uint8Array()
     const keep = (shown: Uint8Array): void => {
       const bytes = Buffer.concat([line, shown])
@@ -55,36 +57,49 @@ export function createTaskPrinter(
       if (end > 0) writer.write(name, bytes.subarray(0, end))
       line = Uint8Array.from(bytes.subarray(end))
     }
-    const pass = (printed: Uint8Array, to: Writable): void => {
+    const pass = (shown: Uint8Array, to: Writable): void => {
       from.pause()
-      to.write(printed, () => {
+      to.write(shown, () => {
         from.resume()
       })
     }
+    const show = (shown: Uint8Array): void => {
+      if (shown.length === 0) return
+      keep(shown)
+      if (echo !== null) pass(shown, echo)
+    }
+    const flush = (): void => {
+      if (line.length > 0) writer.write(name, line)
+    }
+    streams.set(from, flush)
     // It keeps no worker alive.
     if (from instanceof Socket) from.unref()
     await new Promise<void>((resolve) => {
       from.on('data', (printed: Buffer) => {
-        if (isOver) return
-        keep(mask.next(printed))
-        if (echo !== null) pass(printed, echo)
+        if (!isOver) show(mask.next(printed))
       })
       from.once('error', resolve).once('close', resolve)
     })
+    streams.delete(from)
     if (isOver) return
-    keep(mask.end())
-    if (line.length > 0) writer.write(name, line)
+    show(mask.end())
+    flush()
   }
   return {
     take: ({ stdout, stderr }) => {
       if (stdout !== null) taken.push(copy('stdout', stdout))
       if (stderr !== null) taken.push(copy('stderr', stderr))
     },
+    mask: (message) => maskMessage(secrets, message),
     end: async () => {
       await Promise.race([Promise.all(taken), pause(LONGEST_COPY_MS, undefined, { ref: false })])
       isOver = true
-      // To their ends, so that they are closed.
-      for (const stream of streams) stream.resume()
+      for (const [stream, flush] of streams) {
+        flush()
+        // To its end, so that it is closed.
+        stream.resume()
+      }
+      streams.clear()
       writer.end()
     },
   }

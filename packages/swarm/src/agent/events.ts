@@ -26,8 +26,17 @@ export interface Worker {
   /**
    * Applies one set. Its changes stand in the order to apply them in: new secrets, then tasks, then secrets that go. Sets arrive in order and one at a time; the next waits for this promise. Throwing an error makes the
    * agent open a fresh stream, which begins with a complete set.
+   *
+   * A set may have been on its way for long. `confirm` asks the manager whether the session is still alive, and rejects if
+   * it is not, or if the stream of this set has ended. Call it before a task begins, without holding up the next set.
    */
-  readonly applyAssignments: (set: AssignmentSet, options: { readonly signal: AbortSignal }) => Promise<void>
+  readonly applyAssignments: (
+    set: AssignmentSet,
+    options: {
+      readonly signal: AbortSignal
+      readonly confirm?: (options: { readonly signal: AbortSignal }) => Promise<void>
+    },
+  ) => Promise<void>
   /**
    * What to report of tasks, for as long as a session lives; the newest state of each running or just ended task first.
    * Called again for each new session. An update that could not be delivered comes back through a new call, so begin with

@@ -123,22 +123,33 @@ async function reject(running: Running, unreadable: readonly UnreadableItem[]): 
 }
 
 async function oneAssignmentStream(running: Running, lastFailure: string): Promise<void> {
-  const { streams, sessionId, worker, emit, signal } = running
+  const { streams, calls, sessionId, worker, emit, signal } = running
+  using stream = linkSignals(signal)
+  // Every manager checks the session of a report, also of an empty one.
+  const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
+    using both = linkSignals(stream.signal, options.signal)
+    both.signal.throwIfAborted()
+    await call(both.signal, async (sent) => await calls().dispatcher.updateTaskStatus({ sessionId, updates: [] }, sent))
+  }
   let cursor = ''
   const whole = joinParts()
   const headers = { [PARTS_HEADER]: lastFailure }
   const open = (options: { signal: AbortSignal }) =>
     streams.dispatcher.assignments({ sessionId }, { ...options, headers })
-  for await (const message of streamOf(signal, open)) {
-    const next = decodeAssignmentSet(message)
-    if (next.appliesTo !== cursor)
-      throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream starts anew')
-    cursor = next.resultsIn
-    await reject(running, next.unreadable ?? [])
-    const set = whole(next)
-    if (set === null) continue
-    await worker.applyAssignments(set, { signal })
-    emit({ type: 'assignments', kind: set.kind, resultsIn: set.resultsIn, changes: set.changes.length })
+  try {
+    for await (const message of streamOf(signal, open)) {
+      const next = decodeAssignmentSet(message)
+      if (next.appliesTo !== cursor)
+        throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream starts anew')
+      cursor = next.resultsIn
+      await reject(running, next.unreadable ?? [])
+      const set = whole(next)
+      if (set === null) continue
+      await worker.applyAssignments(set, { signal, confirm })
+      emit({ type: 'assignments', kind: set.kind, resultsIn: set.resultsIn, changes: set.changes.length })
+    }
+  } finally {
+    stream.abort(ended())
   }
   throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the assignment stream')
 }

@@ -10,9 +10,15 @@ import { idField, malformed, present, readAnyText, writeAnyText } from './fields
 import { durationMs, durationOf } from './instant.ts'
 import { MAX_REQUEST_BYTES, MAX_STATUS_UPDATES, MAX_TEXT_CHARS } from './limits.ts'
 
-/** Writes what a node says of one task. */
+const isInt32 = (value: number): boolean => value === (value | 0)
+
+/** Writes what a node says of one task. An exit code or process id that does not fit into 32 bits is left out. */
 export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequest_TaskStatusUpdate {
-  const { taskId, state, at, message, error, exitCode, pid } = update
+  const { taskId, state, at, message, error } = update
+  // A report that cannot be encoded would end each session of the node. Beside a process id, a missing code reads as 0.
+  const isCodeLost = update.exitCode !== null && !isInt32(update.exitCode)
+  const exitCode = isCodeLost ? null : update.exitCode
+  const pid = isCodeLost || !isInt32(update.pid) ? 0 : update.pid
   return create(UpdateTaskStatusRequest_TaskStatusUpdateSchema, {
     taskId,
     status: {

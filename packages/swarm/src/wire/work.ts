@@ -76,6 +76,9 @@ export function encodeTask(task: Task): WireTask {
   })
 }
 
+/** The grace period of a task that names none, as in Docker. */
+const DOCKER_GRACE_MS = 10_000
+
 /** The part of Go's file mode that is ours to honour: permission bits. */
 const PERMISSIONS = 0o7777
 
@@ -125,7 +128,8 @@ export function decodeTask(wire: WireTask): Task {
       env: [...container.env],
       dir: textField(container.dir, 'manager', 'directory'),
       user: textField(container.user, 'manager', 'user'),
-      stopGraceMs: durationMs(container.stopGracePeriod, 'manager'),
+      stopGraceMs:
+        container.stopGracePeriod === undefined ? DOCKER_GRACE_MS : durationMs(container.stopGracePeriod, 'manager'),
       secrets: container.secrets.flatMap(decodeReference),
       ...(unsupported.length === 0 ? {} : { unsupported }),
     },

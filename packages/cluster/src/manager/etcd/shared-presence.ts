@@ -74,7 +74,7 @@ export async function tellPresence(options: SharedPresenceOptions): Promise<void
 
 /** Hears what the other managers tell, until the signal fires or etcd fails. */
 export async function hearPresence(options: SharedPresenceOptions): Promise<void> {
-  const { etcd, nodeId: self, store, presence, signal, holder, onRival } = options
+  const { etcd, nodeId: self, store, presence, clock, signal, holder, onRival } = options
   const range = folderOf(foundedCluster(store.state()).clusterId)
   const newest = new Map<string, number>()
   const managerIn = (key: string): string => key.slice(range.key.length)
@@ -94,10 +94,12 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
     newest.set(managerId, heard.at)
     presence.elsewhere(managerId, heard.nodes, heard.hosts)
   }
-  const now = await etcd.range(range, { signal })
-  // What is left under its own name may be from the process before this one.
-  for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
   try {
+    const now = await etcd.range(range, { signal })
+    // What is left under its own name may be from the process before this one.
+    for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
+    // If etcd was away for all, the other managers need a moment to tell again.
+    if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)
     for await (const { events } of etcd.watch(range, now.revision + 1n, { signal })) {
       for (const { kind, key, value } of events) {
         if (kind === 'put') await take(key, value)
@@ -106,6 +108,7 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
     }
   } finally {
     // What is not heard of is not known.
+    presence.currentFrom(Number.POSITIVE_INFINITY)
     for (const managerId of newest.keys()) presence.elsewhere(managerId, null)
   }
 }

@@ -1,0 +1,32 @@
+import type { Clock } from '@leastwise/identity'
+
+/** The time between SIGTERM and SIGKILL, unless the task has its own. */
+export const DEFAULT_STOP_GRACE_MS = 10_000
+
+/** A worker enforces this too, so that no manager can keep it from stopping. */
+// Limit (Secrets and tasks): grace period of a task that is stopped | 10 seconds, or `task run --stop-grace` up to 1 hour | `TASK_INVALID`
+export const MAX_STOP_GRACE_MS = 3_600_000
+
+/** A program or a function that can be stopped. */
+export interface Stoppable {
+  readonly signal: (name: 'SIGKILL' | 'SIGTERM') => void
+  readonly exited: Promise<unknown>
+}
+
+/** Sends SIGTERM, and SIGKILL unless the work exits within the grace period. A period of 0 sends only SIGKILL. */
+export function stopGracefully({ signal, exited }: Stoppable, graceMs: number, clock: Pick<Clock, 'sleep'>): void {
+  const kill = (): void => {
+    signal('SIGKILL')
+  }
+  if (graceMs <= 0) {
+    kill()
+    return
+  }
+  const over = new AbortController()
+  const cancel = (): void => {
+    over.abort()
+  }
+  exited.then(cancel, cancel)
+  clock.sleep(Math.min(graceMs, MAX_STOP_GRACE_MS), { signal: over.signal }).then(kill, () => undefined)
+  signal('SIGTERM')
+}
