@@ -1,4 +1,5 @@
 import { acceptRolledBackLog } from '@leastwise/raftlog'
+import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node'
 import { knownOptions } from '../../options.ts'
 import type { SharedLog } from '../shared-log.ts'
@@ -23,9 +24,14 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
   etcdClient(options)
     .close()
     .catch(() => undefined)
+  return logThrough(() => etcdClient(options), options[acceptRolledBackLog] ?? null)
+}
+
+/** The managers' log in the etcd that `connect` reaches. Each client that it gives is closed after its use. */
+export function logThrough(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {
     found: async (directory, founding) => {
-      await using etcd = etcdClient(options)
+      await using etcd = connect()
       return await foundInEtcd(directory, etcd, founding)
     },
     join: joinAsManager,
@@ -37,9 +43,9 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
         await keys.saveCompanion(MEMBERSHIP, bytes)
         wrapper.forget()
       }
-      const etcd = etcdClient(options)
+      const etcd = connect()
       try {
-        return await openMember({ ...manager, bytes, etcd, accepted: options[acceptRolledBackLog] ?? null })
+        return await openMember({ ...manager, bytes, etcd, accepted })
       } catch (error) {
         await etcd.close()
         throw error

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { trustBundleOf } from '@leastwise/identity'
-import type { Snapshot } from '@leastwise/raftlog'
+import { MAX_FRAME_ENTRIES, type Snapshot } from '@leastwise/raftlog'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../errors.ts'
 import { createFollow } from '../../follow.ts'
@@ -42,9 +42,9 @@ interface Decided {
   readonly waiting: Waiting
   readonly events: readonly ClusterEvent[]
   readonly entry: Uint8Array
+  /** The state right after its events. */
+  readonly state: ClusterState
 }
-
-const sizeOf = (entries: readonly Uint8Array[]): number => entries.reduce((sum, { length }) => sum + length, 0)
 
 const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
@@ -138,49 +138,46 @@ export async function openSharedStore(
     await reached((await log.refresh({ signal })).index)
   }
 
+  /** Decides the first commands of the batch, as many as one append can hold. The others go back into the queue. */
   const decideAll = (
-    batch: readonly Waiting[],
+    batch: Waiting[],
   ): {
-    readonly writing: readonly Decided[]
-    readonly idle: readonly Waiting[]
+    readonly decided: readonly Decided[]
     readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
   } => {
     let state = durable
-    const writing: Decided[] = []
-    const idle: Waiting[] = []
+    let bytes = 0
+    const decided: Decided[] = []
     const refused: { waiting: Waiting; error: unknown }[] = []
-    for (const waiting of batch) {
+    for (const [at, waiting] of batch.entries()) {
       try {
         const events = decide(state, waiting.plan(state))
         const entry = entryOf(events, MAX_SHARED_APPEND_BYTES)
+        bytes += entry.length
+        if (bytes > MAX_SHARED_APPEND_BYTES) {
+          queue.unshift(...batch.splice(at))
+          break
+        }
         state = events.reduce(evolve, state)
-        if (events.length > 0) writing.push({ waiting, events, entry })
-        else idle.push(waiting)
+        decided.push({ waiting, events, entry, state })
       } catch (error) {
         refused.push({ waiting, error })
       }
     }
-    return { writing, idle, refused }
+    return { decided, refused }
   }
 
-  /** Settles every command of the batch, however many other managers get in between. */
-  const settle = async (batch: readonly Waiting[]): Promise<void> => {
-    for (;;) {
+  /** Settles every command that stays in the batch, however many other managers get in between. */
+  const settle = async (batch: Waiting[]): Promise<void> => {
+    for (let isFresh = false; ; isFresh = true) {
       const decidedOn = durableIndex
-      const { writing, idle, refused } = decideAll(batch)
-      // A refusal, or finding nothing to do, may rest on what has changed elsewhere.
-      if (idle.length + refused.length > 0) {
-        await upToDate()
+      const { decided, refused } = decideAll(batch)
+      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      if (entries.length === 0) {
+        // A refusal, or finding nothing to do, may rest on what has changed elsewhere. An append proves that it does not.
+        if (!isFresh) await upToDate()
         if (durableIndex !== decidedOn) continue
-      }
-      if (writing.length > 0) {
-        const entries = writing.map(({ entry }) => entry)
-        if (writing.length > 1 && sizeOf(entries) > MAX_SHARED_APPEND_BYTES) {
-          // Together they are too large for etcd, which says nothing about each of them.
-          await settleEach(batch.slice(0, batch.length >> 1))
-          await settleEach(batch.slice(batch.length >> 1))
-          return
-        }
+      } else
         try {
           const { last } = await log.append(entries, { at: decidedOn + 1n })
           await reached(last)
@@ -189,14 +186,13 @@ export async function openSharedStore(
           await upToDate()
           continue
         }
-      }
-      for (const { waiting, events } of writing) if (!takesAway(events)) waiting.resolve(durable)
-      const taking = writing.filter(({ events }) => takesAway(events)).map(({ waiting }) => waiting)
-      // Who finds nothing to do may ask again for what was taken away already.
-      for (const waiting of [...taking, ...idle])
+      // A caller who finds nothing to do may ask again for what was taken away already.
+      const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
+      for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
+      for (const { waiting, state } of decided.filter(mustWait))
         try {
           await beRemembered()
-          waiting.resolve(durable)
+          waiting.resolve(state)
         } catch (error) {
           waiting.reject(error)
         }
@@ -204,22 +200,16 @@ export async function openSharedStore(
       return
     }
   }
-  /** The same; what fails is told to everybody who waits. */
-  const settleEach = async (batch: readonly Waiting[]): Promise<void> => {
-    try {
-      await settle(batch)
-    } catch (error) {
-      for (const { reject } of batch) reject(broken ?? error)
-    }
-  }
   const work = async (): Promise<void> => {
     if (working) return
     working = true
-    try {
-      while (queue.length > 0) await settleEach(queue.splice(0))
-    } finally {
-      working = false
+    while (queue.length > 0) {
+      const batch = queue.splice(0, MAX_FRAME_ENTRIES)
+      await settle(batch).catch((error: unknown) => {
+        for (const { reject } of batch) reject(broken ?? error)
+      })
     }
+    working = false
   }
 
   const following = follow().catch((error: unknown) => {
