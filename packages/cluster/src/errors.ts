@@ -98,6 +98,14 @@ export const CLUSTER_ERROR_CODES = [
   'SOURCE_FAILED',
   // The manager has not opened its state yet. Cause: The command came too early. Remedy: Try again in a moment.
   'STARTING',
+  // A snapshot cannot hold a state of your own, so the log keeps its events and grows. Only the event `background-failed` has this code. Cause: `evolve` has put a value into a large state that is not plain data, such as `NaN`. Remedy: Commit an event that removes the value, or correct `evolve`.
+  'STATE_NOT_KEPT',
+  // The states of your own in a manager, or the state of a journal, would take more than 256 MiB. Cause: They only grow, or hold a value that is not plain data. Remedy: Commit events that remove data.
+  'STATE_TOO_LARGE',
+  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was set back. Remedy: Use a manager that runs the new version, or update this one.
+  'STATE_TOO_NEW',
+  // `evolve` or `migrate` fails on what is stored. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](own-state.md#repair-a-state).
+  'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
   // The operators have not signed the task, or not with its secrets. The message says why. Cause: The command is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or `leastwise trust renew`. See [content trust](content-trust.md).

@@ -13,7 +13,7 @@ export interface LogStore<State, Command> {
   readonly upToDate: () => Promise<void>
   /**
    * Decides what `plan` asks for on the newest state and resolves when its events are durable; all of them in one log
-   * entry, so that a crash leaves all or none. Rejects with the decider's coded error, and then nothing has changed.
+   * entry, so that a crash leaves all or none. It resolves with the state right after them. Rejects with the decider's coded error, and then nothing has changed.
    */
   readonly commit: (plan: (state: State) => readonly Command[]) => Promise<State>
   /** The durable state now, and again after changes; states that were passed over quickly are left out. */
@@ -29,7 +29,9 @@ export interface StoreRules<State, Command, Event> {
   readonly initial: State
   readonly decide: (state: State, commands: readonly Command[]) => readonly Event[]
   readonly evolve: (state: State, event: Event) => State
-  /** The state after an entry that {@link entryOf} made. */
+  /** The events of one commit as an entry; a plain list unless given. */
+  readonly encode?: (events: readonly Event[]) => Uint8Array
+  /** The state after such an entry. */
   readonly replay: (state: State, entry: Uint8Array) => State
   readonly restore: (snapshot: Uint8Array) => State
   readonly snapshotOf: (state: State, index: bigint, term: bigint) => Promise<Snapshot>
@@ -56,8 +58,12 @@ const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
  *
  * @throws RaftLogError `ENTRY_TOO_LARGE`, which costs this commit and no other.
  */
-export function entryOf(events: readonly unknown[], maxBytes: number): Uint8Array {
-  const entry = encodePlain(events)
+export function entryOf<Event>(
+  events: readonly Event[],
+  maxBytes: number,
+  encode: (events: readonly Event[]) => Uint8Array = encodePlain,
+): Uint8Array {
+  const entry = encode(events)
   if (entry.length <= maxBytes) return entry
   throw new RaftLogError(
     'ENTRY_TOO_LARGE',
@@ -68,7 +74,7 @@ export function entryOf(events: readonly unknown[], maxBytes: number): Uint8Arra
 /** @param onBroken - is told once, when a write failed: from then on the store gives what is durable and takes nothing more. */
 export async function openLogStore<State, Command, Event>(
   log: SealedLog,
-  { initial, decide, evolve, replay, restore, snapshotOf, sizeOf }: StoreRules<State, Command, Event>,
+  { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf }: StoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
 ): Promise<LogStore<State, Command>> {
   const kept = await log.loadSnapshot()
@@ -148,7 +154,7 @@ export async function openLogStore<State, Command, Event>(
       let entry: Uint8Array
       try {
         events = decide(ahead, plan(ahead))
-        entry = entryOf(events, MAX_ENTRY_BYTES)
+        entry = entryOf(events, MAX_ENTRY_BYTES, encode)
       } catch (refusal) {
         // What it was refused for may not be durable yet, and then it never was.
         await lastWrite

@@ -7,7 +7,6 @@ import type { EventStream } from './event-stream.ts'
 import type { ManagerAnnouncement, ManagerEvent } from './events.ts'
 import { connectionLimits } from './manager/connection-limits.ts'
 import type { JoinAsManager } from './manager/founding/first-start.ts'
-import { type HostDecider, historyIn } from './manager/host-state.ts'
 import type { IssueFrom } from './manager/issuing/issue-from.ts'
 import { foundedCluster } from './manager/issuing/issuing.ts'
 import type { RootPlace } from './manager/root/root-place.ts'
@@ -17,13 +16,17 @@ import { checkSources } from './manager/sources/outside.ts'
 import { type ManagerSettings, startManager } from './manager/start-manager.ts'
 import { type ManagerCalls, managerCalls } from './manager-calls.ts'
 import { checkMember, knownOptions } from './options.ts'
+import type { Versioned } from './own-state/rules.ts'
 import { privateKeyIn } from './private-key.ts'
 import type { ServiceTls } from './service-tls.ts'
 import type { SecretSource } from './sources/secret-source.ts'
+import { type Deciders, decidersOf, stateCalls } from './state-calls.ts'
 import { typedCredential } from './typed-text.ts'
 
 /** A decider with any commands, events and state. */
-export interface AnyDecider {
+export interface AnyDecider extends Pick<Versioned, 'migrate' | 'previous' | 'version'> {
+  /** See {@link Versioned.recover}. */
+  readonly recover?: (state: never, event: never, error: unknown) => unknown
   readonly initial: unknown
   readonly decide: (state: never, command: never) => readonly unknown[]
   readonly evolve: (state: never, event: never) => unknown
@@ -92,13 +95,19 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly tls: ServiceTls
   /** Events for operators: the recent ones, and then each new one until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
-  /** The present state of one of your deciders. */
+  /**
+   * The state of one of your deciders, as far as this manager has read the log. Only read it: a change to it is never stored.
+   *
+   * @throws ClusterError `STATE_TOO_NEW` if a higher version of the decider has written, `STATE_UNREADABLE` if `evolve` fails on a stored event.
+   */
   readonly state: <Name extends keyof States & string>(name: Name) => StateOf<States[Name]>
-  /** Passes a command to one of your deciders. Its events are durable when this resolves. If the decider throws, this rejects with the same error, and nothing has changed. */
+  /** Passes a command to one of your deciders. It resolves with the state right after its events, when they are durable. If `decide` or `evolve` throws, this rejects with the same error, and nothing has changed. */
   readonly commit: <Name extends keyof States & string>(
     name: Name,
     command: CommandOf<States[Name]>,
   ) => Promise<StateOf<States[Name]>>
+  /** Resolves when `state` and all lists show everything that any manager had acknowledged before the call. It rejects if the log cannot be reached. */
+  readonly sync: () => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -206,35 +215,30 @@ export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
   const settings = settingsOf(options)
-  const { state } = options
+  const deciders = decidersOf(options.state)
   const running = await startManager(settings).catch((error: unknown) => {
     throw asKeysError(error)
   })
   const serving = running.serving()
   if (serving === null)
     throw (await running.ended) ?? new ClusterError('INTERNAL', 'the manager was closed while it opened')
-  return managerOf(serving, { ...running, state })
+  return managerOf(serving, { ...running, deciders })
 }
 
 /** A manager as a host has it, on one that serves. The signal ends what waits. */
 export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
   { store, operations, clock, services, events, address, clusterId, nodeId }: Serving,
   {
-    state,
+    deciders,
     signal,
     close,
-  }: { readonly state: States | undefined; readonly signal: AbortSignal; readonly close: () => Promise<void> },
+  }: { readonly deciders: Deciders; readonly signal: AbortSignal; readonly close: () => Promise<void> },
 ): Manager<States> {
-  const deciderOf = (name: string): HostDecider<unknown, unknown, unknown> => {
-    const decider = state !== undefined && Object.hasOwn(state, name) ? state[name] : undefined
-    if (decider === undefined) throw new TypeError(`the manager was opened without a state ${JSON.stringify(name)}`)
-    return decider as HostDecider<unknown, unknown, unknown>
-  }
   const closed = new AbortController()
   signal.addEventListener('abort', () => {
     closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
   })
-  const stateOf = (name: string): unknown => historyIn(store.state().host, name).stateBy(deciderOf(name))
+  const own = stateCalls(deciders, { store, events, closed: closed.signal })
   return {
     ...managerCalls({ store, operations, clock, closed: closed.signal }),
     id: nodeId,
@@ -245,17 +249,14 @@ export function managerOf<const States extends Readonly<Record<string, AnyDecide
     },
     tls: services,
     events: events.read,
-    state: (name) => stateOf(name) as never,
-    commit: async (name, command) => {
-      const decider = deciderOf(name)
+    state: own.state as Manager<States>['state'],
+    commit: own.commit as Manager<States>['commit'],
+    sync: async () => {
       closed.signal.throwIfAborted()
-      await store.commit(({ host }) => {
-        const events: unknown = decider.decide(historyIn(host, name).stateBy(decider), command)
-        if (!Array.isArray(events))
-          throw new TypeError(`commit: decide of ${name} has to return a list of events, and not a promise`)
-        return [{ part: 'host', command: { name, events } }]
+      await store.upToDate().catch((error: unknown) => {
+        closed.signal.throwIfAborted()
+        throw error
       })
-      return stateOf(name) as never
     },
     close,
     [Symbol.asyncDispose]: close,

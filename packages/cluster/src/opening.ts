@@ -33,8 +33,8 @@ export async function openNode(options: NodeOptions): Promise<Node> {
 /**
  * Opens the journal in a directory. The first time, it makes one.
  *
- * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if another key is given, `LOG_BUSY` if it is open already.
- * @throws ClusterError `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and the like if the directory is not safe.
+ * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if another key is given, `LOG_BUSY` if it is open already, `LOG_MISSING` if it has lost its log or its keys.
+ * @throws ClusterError `STATE_TOO_NEW` if a higher `version` has written, `STATE_UNREADABLE` if `evolve` fails on a stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and the like if the directory is not safe.
  * @throws TypeError for an option that does not exist, and for a state that is not plain data.
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {

@@ -15,7 +15,7 @@ import { catalogueHistory, secretCatalogue } from '@leastwise/secrets'
 import { type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
 import { ClusterError } from '../errors.ts'
 import { valuesOf } from '../shared-map.ts'
-import { EVENT_GENERATION, generationOf } from './event-kinds.ts'
+import { generationOf } from './event-kinds.ts'
 import { hostEvents, hostStates } from './host-state.ts'
 import { issuerEvents, issuerList } from './intermediate/issuer-list.ts'
 import { type ListedManager, managerEvents, managerList } from './manager-list.ts'
@@ -118,9 +118,12 @@ const decidePart = <Part extends Name>(state: States, { part, command }: Command
 const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
   [...managers].find(([, { reads }]) => reads < generation) ?? null
 
+/** The first generation of events that has receipts. */
+const RECEIPTS_GENERATION = 2
+
 function decideOne(state: ClusterState, order: ClusterCommand): readonly ClusterEvent[] {
   // Nobody is kept from anything because release 0.1 cannot read receipts.
-  if (order.part === 'receipts' && olderManager(state, EVENT_GENERATION) !== null) return []
+  if (order.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
   if (order.part === 'membership') return decideMembership(state, order.command, order.now ?? 0)
   if (order.part === 'operators') return decideOperators(state, order.command)
   if (order.part !== 'secrets' || order.command.type !== 'grant') return decidePart(state, order)
@@ -194,8 +197,8 @@ export function decide(state: ClusterState, orders: readonly ClusterCommand[]): 
       const after = evolveAnew(current, event)
       decided.set(event, { before: current, after })
       current = after
+      events.push(event)
     }
-    events.push(...made)
     return made
   }
   for (const order of orders) {

@@ -92,8 +92,8 @@ const EFFECTS: { readonly [Part in Typed['part']]: Readonly<Record<KindOf<Part>,
   host: { 'host-recorded': 'takes', 'host-kept': 'kept' },
 }
 
-/** Each release that adds kinds to {@link LATER_KINDS} counts this up. */
-export const EVENT_GENERATION = 2
+/** Each release that adds a case to {@link generationOf} counts this up. */
+export const EVENT_GENERATION = 3
 
 /** Since which generation a kind of event is there, as far as a manager that does not know it would lose a part of its state over it. Release 0.1 has the first. */
 const LATER_KINDS: ReadonlyMap<string, number> = new Map([
@@ -118,6 +118,8 @@ export function generationOf(change: ClusterEvent): number {
   if (event.type === 'task-created' && LATER_MEMBERS.task.some((name) => event.task[name] !== undefined)) return 2
   // Such a task would get the current value.
   if (event.type === 'task-granted' && event.references.some(({ version }) => version !== undefined)) return 2
+  // Release 0.2 would apply the event with a decider of any version, and drop it in its next snapshot.
+  if (event.type === 'host-recorded' && event.version !== undefined) return 3
   return LATER_KINDS.get(event.type) ?? 1
 }
 

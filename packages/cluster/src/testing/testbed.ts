@@ -19,6 +19,7 @@ import {
 import { type Node, type NodeOptions, nodeOptions, openNodeWith } from '../open-node.ts'
 import type { openManager, openNode } from '../opening.ts'
 import { checkArgument, knownOptions } from '../options.ts'
+import { decidersOf } from '../state-calls.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
@@ -99,6 +100,7 @@ export function createTestbed(): Testbed {
     options: ManagerOptions<States>,
   ): Promise<Manager<States>> => {
     const settings = settingsOf(options)
+    const deciders = decidersOf(options.state)
     const { listen, advertise, issueFrom, trustDomain, networkKeys, sources, root, trustPublic, signal } = settings
     if (settings.join !== null)
       throw new TypeError(
@@ -149,7 +151,7 @@ export function createTestbed(): Testbed {
       signal.addEventListener('abort', stop)
       const { clusterId, nodeId, address } = serving
       events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
-      return managerOf(serving, { state: options.state, signal: stopped.signal, close })
+      return managerOf(serving, { deciders, signal: stopped.signal, close })
     } catch (error) {
       await close()
       throw asKeysError(error)

@@ -1,0 +1,104 @@
+import { decodeState, encodeState, type StateText } from './state-text.ts'
+
+/** The version of a decider that names none. Records of this version do not name it either. */
+export const FIRST_VERSION = 1
+
+/** What the log holds of a host's own state. */
+export type OwnRecord =
+  | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
+  /** In snapshots only. `exact` is the text of `state-text.ts`, if `state` has lost details. */
+  | { readonly type: 'host-kept'; readonly state: unknown; readonly version?: number; readonly exact?: string }
+
+/** What a record takes in a snapshot beside its event or state. */
+const RECORD_BYTES = 160
+
+export const versionField = (version: number): { readonly version?: number } =>
+  version === FIRST_VERSION ? {} : { version }
+
+/**
+ * A host's own state at one point of the log: a checkpoint, and the events after it. It holds strings only, so no code
+ * of the host can change it. It needs no decider, so a manager without one loses nothing.
+ */
+export class History {
+  static readonly EMPTY: History = new History(null, '', FIRST_VERSION)
+
+  /** The version of the decider that has written the last event. */
+  readonly version: number
+  /** Counts the records that this process has seen. */
+  readonly length: number
+  /** The last event, encoded. */
+  readonly event: string
+  #before: History | null
+  #checkpoint: StateText | null = null
+  #bytes: number
+  #next: WeakRef<History> | null = null
+
+  private constructor(before: History | null, event: string, version: number) {
+    this.version = version
+    this.length = before === null ? 0 : before.length + 1
+    this.event = event
+    this.#before = before
+    this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(event) + RECORD_BYTES
+  }
+
+  /** Null for the empty history, and at a checkpoint. */
+  get before(): History | null {
+    return this.#before
+  }
+
+  get checkpoint(): StateText | null {
+    return this.#checkpoint
+  }
+
+  /** About what {@link records} takes in a snapshot. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** The same event gives the same object again, so a state that was computed before the write is valid after it. */
+  after(record: OwnRecord): History {
+    const { version = FIRST_VERSION } = record
+    if (record.type === 'host-kept') {
+      const kept = new History(this, '', version)
+      kept.fold(encodeState(record.exact === undefined ? record.state : decodeState(record.exact), Infinity))
+      return kept
+    }
+    const { text } = encodeState(record.event, Infinity)
+    const known = this.#next?.deref()
+    if (known?.event === text && known.version === version) return known
+    const next = new History(this, text, version)
+    // All logs of a process begin with the same empty history.
+    if (this !== History.EMPTY) this.#next = new WeakRef(next)
+    return next
+  }
+
+  /** Replaces the events up to here by the state that they lead to. */
+  fold(checkpoint: StateText): void {
+    this.#checkpoint = checkpoint
+    this.#before = null
+    this.#bytes = checkpoint.bytes + RECORD_BYTES
+  }
+
+  /** The histories after the nearest one that `isStart` accepts, the oldest first. A checkpoint is always a start. */
+  since(isStart: (at: History, next: History | undefined) => boolean): { start: History; steps: readonly History[] } {
+    const steps: History[] = []
+    const back = (from: History): History => {
+      let at = from
+      for (; at.#before !== null && !isStart(at, steps.at(-1)); at = at.#before) steps.push(at)
+      return at
+    }
+    return { start: back(this), steps: steps.reverse() }
+  }
+
+  /** The fewest records that lead here. */
+  *records(): Generator<OwnRecord, void, void> {
+    const { start, steps } = this.since(() => false)
+    if (start.#checkpoint !== null) {
+      const { text, isPlain } = start.#checkpoint
+      const more = { ...versionField(start.version), ...(isPlain ? {} : { exact: text }) }
+      yield { type: 'host-kept', state: decodeState(text), ...more }
+    }
+    for (const { event, version } of steps)
+      yield { type: 'host-recorded', event: decodeState(event), ...versionField(version) }
+  }
+}

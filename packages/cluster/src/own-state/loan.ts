@@ -1,0 +1,65 @@
+import type { History } from './history.ts'
+import type { Replica } from './replica.ts'
+import { type StateText, textOrNull } from './state-text.ts'
+
+/** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
+export const SMALL_BYTES = 4096
+/** A larger state is copied while a credit lasts. It begins with this, and never has more. */
+const MAX_CREDIT_BYTES = 1024 * 1024
+const CREDIT_PER_USE_BYTES = 64
+
+/** Where a loan gets exact copies. */
+export interface Lender {
+  /** The size of the state when it was last measured. */
+  readonly size: () => number
+  /** Null if the state cannot be encoded there, or only by a replay. */
+  readonly encodedAt: (history: History) => StateText | null
+}
+
+/**
+ * A replica for code of the host that should only read it: `decide`, or a caller. A change to it reaches no other
+ * replica and no snapshot.
+ *
+ * A copy for each use would make each use cost as much as the state is large. So a large state is lent again and again,
+ * and only checked now and then. A borrower that was found to change it gets a checked one each time from then on.
+ */
+export class Loan {
+  readonly #replica: Replica
+  readonly #lender: Lender
+  #credit = MAX_CREDIT_BYTES
+  #wasChanged = false
+  /** The last value that was lent as an exact copy. */
+  #copy: { readonly value: unknown; readonly text: string } | null = null
+
+  constructor(replica: Replica, lender: Lender) {
+    this.#replica = replica
+    this.#lender = lender
+  }
+
+  /** Whether `evolve` will change the last value that was lent. */
+  get isShared(): boolean {
+    return this.#copy === null && !this.#wasChanged
+  }
+
+  valueAt(history: History): unknown {
+    const copy = this.#copy
+    this.#copy = null
+    const isIntact = copy !== null && textOrNull(copy.value) === copy.text
+    if (copy !== null && !isIntact) this.#wasChanged = true
+    const exact = this.#pay() ? this.#lender.encodedAt(history) : null
+    const isSameAgain = isIntact && this.#replica.at === history
+    if (!isSameAgain && (copy !== null || exact !== null || this.#wasChanged)) this.#replica.forget()
+    const value = this.#replica.valueAt(history)
+    if (exact !== null) this.#copy = { value, text: exact.text }
+    return value
+  }
+
+  #pay(): boolean {
+    const size = this.#lender.size()
+    if (size <= SMALL_BYTES || this.#wasChanged) return true
+    this.#credit = Math.min(MAX_CREDIT_BYTES, this.#credit + CREDIT_PER_USE_BYTES)
+    if (size > this.#credit) return false
+    this.#credit -= size
+    return true
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * A host's value as a string from which an exact copy can be made.
+ *
+ * The form of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null prototype.
+ * A state that lost them in a snapshot would go on differently from one that was replayed.
+ */
+
+/** A value, encoded. */
+export interface StateText {
+  /** JSON. Strings, booleans, null and finite numbers stand for themselves. Anything else is an array with a tag first. */
+  readonly text: string
+  /** Whether the form of `plain-data.ts` keeps every detail, too. */
+  readonly isPlain: boolean
+  /** Why the form of `plain-data.ts` cannot hold the value; null if it can. */
+  readonly flaw: string | null
+  /** About what the value takes in a snapshot. */
+  readonly bytes: number
+}
+
+/** Every manager has to parse the value, and a parser needs stack for each level. */
+// Limit (The log): nesting of a host's own event or state | $ levels | `TypeError`
+export const MAX_DEPTH = 500
+
+/** The tags of the plain form are longer by at most this. */
+const LONGER_TAG = 12
+
+const notKept = (what: string): string => `${what} cannot be kept; give texts, numbers, lists and plain objects`
+
+class Encoder {
+  isPlain = true
+  flaw: string | null = null
+  /** How much longer the plain form is. It repeats an object in each place. */
+  extra = 0
+  /** The length is null while the object is being encoded. */
+  readonly #seen = new Map<object, { readonly index: number; length: number | null }>()
+
+  encode(value: unknown, levels: number): string {
+    if (typeof value === 'string') return JSON.stringify(value)
+    if (typeof value === 'boolean' || value === null) return String(value)
+    if (typeof value === 'number') return this.#number(value)
+    if (typeof value === 'bigint') return `["bigint","${value}"]`
+    if (value === undefined) {
+      this.flaw ??= notKept('undefined')
+      return '["undefined"]'
+    }
+    if (typeof value !== 'object') throw new TypeError(notKept(typeof value))
+    const known = this.#seen.get(value)
+    if (known !== undefined) {
+      if (known.length === null) this.flaw ??= notKept('an object that contains itself')
+      this.extra += known.length ?? 0
+      return this.#detail(`["same",${known.index}]`)
+    }
+    if (levels === 0) throw new TypeError(`a value with more than ${MAX_DEPTH} levels cannot be kept; nest it less`)
+    const place = { index: this.#seen.size, length: null as number | null }
+    this.#seen.set(value, place)
+    const extraBefore = this.extra
+    const text = this.#object(value, levels - 1)
+    place.length = text.length + this.extra - extraBefore
+    return text
+  }
+
+  #detail(text: string): string {
+    this.isPlain = false
+    return text
+  }
+
+  #number(value: number): string {
+    if (Object.is(value, -0)) return this.#detail('-0')
+    if (Number.isFinite(value)) return String(value)
+    this.flaw ??= `${value} cannot be kept; give a finite number`
+    return `["number","${value}"]`
+  }
+
+  #list(tag: string, items: Iterable<unknown>, levels: number): string {
+    let text = `["${tag}"`
+    for (const item of items) text += `,${this.encode(item, levels)}`
+    return `${text}]`
+  }
+
+  #record(tag: string, value: object, levels: number): string {
+    let text = `["${tag}"`
+    for (const key of Object.keys(value)) {
+      const field = Object.getOwnPropertyDescriptor(value, key)
+      if (field === undefined || !('value' in field)) throw new TypeError(notKept('a getter'))
+      const item = field.value === undefined ? this.#detail('["undefined"]') : this.encode(field.value, levels)
+      text += `,${JSON.stringify(key)},${item}`
+    }
+    return `${text}]`
+  }
+
+  #object(value: object, levels: number): string {
+    const prototype: unknown = Object.getPrototypeOf(value)
+    if (prototype === Object.prototype) return this.#record('o', value, levels)
+    if (prototype === null) return this.#detail(this.#record('bare', value, levels))
+    // An array of another realm, such as one that a test runner makes, is an array all the same.
+    if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levels)
+    this.extra += LONGER_TAG
+    if (prototype === Set.prototype) return this.#list('set', value as Set<unknown>, levels)
+    if (prototype === Map.prototype) {
+      const map = value as Map<unknown, unknown>
+      this.extra += 2 * map.size
+      return this.#list('map', [...map].flat(), levels)
+    }
+    if (prototype === Date.prototype) {
+      const time = (value as Date).getTime()
+      if (Number.isNaN(time)) this.flaw ??= 'an invalid date cannot be kept'
+      return `["date","${time}"]`
+    }
+    if (value instanceof Uint8Array) {
+      const base64 = Buffer.from(value).toString('base64')
+      return Buffer.isBuffer(value) ? this.#detail(`["buffer","${base64}"]`) : `["bytes","${base64}"]`
+    }
+    throw new TypeError(
+      notKept((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
+    )
+  }
+}
+
+/**
+ * @param levels - Values that an earlier release has stored have no limit.
+ * @throws TypeError for a value that cannot be copied, such as a function or an instance of a class.
+ */
+export function encodeState(value: unknown, levels: number = MAX_DEPTH): StateText {
+  const encoder = new Encoder()
+  const text = encoder.encode(value, levels)
+  const { isPlain, flaw, extra } = encoder
+  return { text, isPlain, flaw, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extra }
+}
+
+/** The text of a value; null if it cannot be copied. */
+export function textOrNull(value: unknown): string | null {
+  try {
+    return encodeState(value).text
+  } catch {
+    return null
+  }
+}
+
+function decode(json: unknown, seen: unknown[]): unknown {
+  if (!Array.isArray(json)) return json
+  const parts: readonly unknown[] = json
+  const [tag, first] = parts
+  const remember = <Value>(value: Value): Value => {
+    seen.push(value)
+    return value
+  }
+  switch (tag) {
+    case 'o':
+    case 'bare': {
+      const record = remember((tag === 'o' ? {} : Object.create(null)) as Record<string, unknown>)
+      for (let at = 1; at < parts.length; at += 2) {
+        const [key, value] = [String(parts[at]), decode(parts[at + 1], seen)]
+        if (key !== '__proto__') record[key] = value
+        else Object.defineProperty(record, key, { value, configurable: true, enumerable: true, writable: true })
+      }
+      return record
+    }
+    case 'a': {
+      const list = remember<unknown[]>([])
+      for (let at = 1; at < parts.length; at += 1) list.push(decode(parts[at], seen))
+      return list
+    }
+    case 'set': {
+      const set = remember(new Set())
+      for (let at = 1; at < parts.length; at += 1) set.add(decode(parts[at], seen))
+      return set
+    }
+    case 'map': {
+      const map = remember(new Map())
+      for (let at = 1; at < parts.length; at += 2) map.set(decode(parts[at], seen), decode(parts[at + 1], seen))
+      return map
+    }
+    case 'date':
+      return remember(new Date(Number(first)))
+    case 'bytes':
+      return remember(new Uint8Array(Buffer.from(String(first), 'base64')))
+    case 'buffer':
+      return remember(Buffer.from(String(first), 'base64'))
+    case 'same':
+      return seen[Number(first)]
+    case 'bigint':
+      return BigInt(String(first))
+    case 'number':
+      return Number(first)
+    case 'undefined':
+      return undefined
+    default:
+      throw new TypeError('the text is not one that encodeState has made')
+  }
+}
+
+/** A new copy of the value that {@link encodeState} was given. */
+export const decodeState = (text: string): unknown => decode(JSON.parse(text), [])
