@@ -187,6 +187,8 @@ export function managerCalls({
         })
         const over = new AbortController()
         const until = AbortSignal.any([closed, over.signal, ...(signal === undefined ? [] : [signal])])
+        // Another manager may have just created it.
+        if (findTask(store.state().tasks, id) === null && !until.aborted) await store.upToDate()
         const nodeId = findTask(store.state().tasks, id)?.nodeId
         if (lostAfterMs !== undefined && nodeId !== undefined)
           untilLost(
