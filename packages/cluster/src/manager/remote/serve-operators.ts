@@ -1,16 +1,15 @@
-import { createServer, type Server } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
-import { shareConnections } from '@leastwise/swarm/node'
 import { type Address, formatAddress } from '../../address.ts'
 import type { Announce } from '../../announce.ts'
-import { ClusterError, publicFace } from '../../errors.ts'
+import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../cluster-state.ts'
 import { listen } from '../listen.ts'
-import { answerOperator, isInParts, MAX_HEADER_BYTES, type Operation } from '../operator-server.ts'
+import { answerOperator, isInParts, type Operation } from '../operator-server.ts'
 import type { Store } from '../store.ts'
 import { askedBy } from './asking.ts'
+import { createOperatorPort } from './operator-port.ts'
 
 /** What the endpoint for operators from afar works with. */
 export interface OperatorEndpointOptions {
@@ -26,9 +25,6 @@ export interface OperatorEndpoint {
   readonly close: () => void
 }
 
-/** Operators are few, and each command has a connection of its own. */
-const CONNECTIONS = { maxConnections: 1024, maxConnectionsPerAddress: 512, maxConnectionsPerPeer: 64 }
-const MAX_REQUEST_MS = 60_000
 /** What names a file of the manager's machine: from afar it would be a way to write there. */
 const ON_THE_MACHINE: ReadonlySet<string> = new Set(['backup/create'])
 
@@ -79,31 +75,19 @@ export async function serveOperators(
         }
       }
     }
-  const server: Server = createServer({
-    ...operatorServerOptions(tls.identity),
-    ALPNProtocols: ['http/1.1'],
-    maxHeaderSize: MAX_HEADER_BYTES,
-  })
-  shareConnections(server, { ...CONNECTIONS, nameOf: (socket) => operatorBehind(socket).operatorId })
-  server.requestTimeout = MAX_REQUEST_MS
-  server.on('tlsClientError', () => undefined)
-  server.on('request', (request, response) => {
-    let operator: OperatorIdentity
-    try {
-      operator = operatorBehind(request.socket)
-    } catch (error) {
-      const face = publicFace(error)
-      announce({ event: 'operator-refused', from: request.socket.remoteAddress ?? '', code: face.code })
-      response.writeHead(403, { 'content-type': 'application/json', connection: 'close' })
-      response.end(JSON.stringify({ error: face }), () => request.socket.destroy())
-      return
-    }
-    const [path = ''] = (request.url ?? '').split('?')
-    announce({ event: 'operator-call', operator: operator.operatorId, path: path.slice(1) })
-    void answerOperator(request, response, (asked) => {
-      const operation = ON_THE_MACHINE.has(asked) ? onlyOnTheMachine : find(asked)
-      return operation === undefined ? undefined : judgedAgain(request.socket, operation)
-    })
+  const server = createOperatorPort(operatorServerOptions(tls.identity), {
+    identify: (socket) => operatorBehind(socket).operatorId,
+    onRefused: (from, code) => {
+      announce({ event: 'operator-refused', from, code })
+    },
+    onRequest: (operator, request, response) => {
+      const [path = ''] = (request.url ?? '').split('?')
+      announce({ event: 'operator-call', operator, path: path.slice(1) })
+      void answerOperator(request, response, (asked) => {
+        const operation = ON_THE_MACHINE.has(asked) ? onlyOnTheMachine : find(asked)
+        return operation === undefined ? undefined : judgedAgain(request.socket, operation)
+      })
+    },
   })
   // A renewed certificate of this manager, and another trust bundle, act on the next connection.
   const leave = tls.serve(server)
