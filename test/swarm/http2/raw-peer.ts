@@ -203,3 +203,12 @@ export const callOf = (stream: number, path: string, message: Uint8Array = new U
     frame(HEADERS, END_HEADERS, stream, block(headOf(path))),
     frame(DATA, END_STREAM, stream, messageOf(message)),
   ])
+
+/** Sends a ping. True once the server has read all before it, false if the connection ends first. */
+export async function isServed(peer: RawPeer): Promise<boolean> {
+  const from = peer.heard.length
+  peer.send(frame(PING, 0, 0, Buffer.from('is it up')))
+  return await peer.until(() =>
+    peer.heard.slice(from).some(({ type, payload }) => type === PING && payload.toString() === 'is it up'),
+  )
+}

@@ -111,10 +111,15 @@ export function createGuests(options: SwarmServerOptions, limits: ServerLimits):
         return
       }
       call.whenOver(guest.share.end)
-      inTurn(guest.line, () => {
+      const leaveLine = inTurn(guest.line, () => {
+        call.onChange = null
         // The peer may have been cut meanwhile.
         if (served.get(connection) === guest && !call.isOver) handle(call, headers, guest)
       })
+      // A call that was reset frees its share at once, so the share would not limit the length of the line.
+      call.onChange = () => {
+        if (call.isOver) leaveLine()
+      }
     },
     recheck: () => {
       const cut: PeerIdentity[] = []

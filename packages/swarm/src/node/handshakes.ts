@@ -1,10 +1,36 @@
 import type { Socket } from 'node:net'
+import type { Server } from 'node:tls'
+import { endOf } from './places.ts'
 
 /** The first message of a TLS client has some hundred bytes, and may have some thousand. */
 const MAX_GREETING_BYTES = 16_384
 
 /** So many connections in a row may arrive before a handshake begins all the same. */
 const MAX_ARRIVALS = 64
+
+/**
+ * Closes each connection whose handshake is not complete `timeoutMs` after its arrival. The `handshakeTimeout` of Node
+ * is not enough: it starts only when the handshake has its turn, and a server of `node:tls` only reports it.
+ */
+export function limitHandshakes(server: Server, timeoutMs: number): void {
+  const stops = new Map<string, () => void>()
+  server.on('connection', (socket: Socket) => {
+    const end = endOf(socket)
+    // Connections on a Unix socket have no ports that tell them apart. The timeout of Node closes those.
+    stops.get(end)?.()
+    if (socket.destroyed) return
+    const late = setTimeout(() => socket.destroy(), timeoutMs)
+    const stop = (): void => {
+      clearTimeout(late)
+      stops.delete(end)
+      socket.off('close', stop)
+    }
+    stops.set(end, stop)
+    socket.on('close', stop)
+  })
+  server.on('secureConnection', (socket) => stops.get(endOf(socket))?.())
+  server.on('tlsClientError', (_error, socket) => socket.destroy())
+}
 
 /** Options of {@link createHandshakes}. */
 export interface HandshakesOptions {

@@ -6,11 +6,14 @@ export interface ServerLimits {
   readonly maxConnections: number
   /** Connections from one address whose peers are not known yet; nodes are not counted. */
   readonly maxConnectionsPerAddress: number
-  /** Time for a TLS handshake, in milliseconds. */
+  /** Time from the arrival of a connection to the end of its TLS handshake, in milliseconds. */
   readonly handshakeTimeoutMs: number
   /** Time in which a connection without a single call may stay, in milliseconds. */
   readonly firstCallTimeoutMs: number
-  /** Time in which a connection without a client certificate may be quiet, in milliseconds; a joining node polls each 5 s. */
+  /**
+   * Time in which a connection without a client certificate may be quiet, in milliseconds; a joining node polls each
+   * 5 s. Only requests and answers end the quiet, pings do not.
+   */
   readonly anonymousIdleMs: number
   /** Header list of one call, in bytes. */
   readonly maxHeaderBytes: number
@@ -32,6 +35,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   firstCallTimeoutMs: 10_000,
   // Limit (Connections to a manager): quiet time of a caller that is not known yet | $ | the connection is closed
   anonymousIdleMs: 60_000,
+  // Limit (Connections to a manager): header list of a call | $ | the call is refused
   maxHeaderBytes: 16_384,
   maxCallMs: 3_600_000,
 }

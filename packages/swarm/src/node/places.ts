@@ -45,7 +45,8 @@ interface Place {
   leave: () => void
 }
 
-const endOf = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: ConnectionEnd): string =>
+/** A string that is the same for a TCP connection and for the TLS socket on it. */
+export const endOf = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: ConnectionEnd): string =>
   `${localPort} ${remoteAddress} ${remotePort}`
 
 /** The places of each of those who share, the oldest first. */

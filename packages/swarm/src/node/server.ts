@@ -12,7 +12,7 @@ import type { Authorizer, PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
 import { acceptWithoutAlpn } from './alpn.ts'
 import { createGuests, type Guest } from './guests.ts'
-import { createHandshakes } from './handshakes.ts'
+import { createHandshakes, limitHandshakes } from './handshakes.ts'
 import { callOf } from './http2/call-stream.ts'
 import { ServedConnection } from './http2/connection.ts'
 import { keptAlive } from './keep-alive.ts'
@@ -117,11 +117,13 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   }
 
   const serveSocket = (socket: TLSSocket, guest: Guest): void => {
-    const quietMs = guest.member === null ? limits.anonymousIdleMs : 0
-    // Not the timer of the socket, which begins anew with whatever the peer sends.
-    let late: NodeJS.Timeout | null = setTimeout(() => {
+    // Each renegotiation would cost a handshake. `node:http2` refuses them, too.
+    socket.disableRenegotiation()
+    const destroy = (): void => {
       connection.destroy()
-    }, limits.firstCallTimeoutMs)
+    }
+    // Not the timer of the socket, which begins anew with whatever the peer sends.
+    let late: NodeJS.Timeout | null = setTimeout(destroy, limits.firstCallTimeoutMs)
     const stopTimer = (): void => {
       if (late !== null) clearTimeout(late)
       late = null
@@ -132,9 +134,12 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       roomBytes: guest.member === null ? STRANGERS_WINDOW_BYTES : MEMBERS_WINDOW_BYTES,
       now: systemClock.now,
       onCall: (call, headers) => {
-        if (late !== null) socket.setTimeout(quietMs)
         stopTimer()
+        if (guest.member === null) late = setTimeout(destroy, limits.anonymousIdleMs)
         guests.receive(connection, guest, call, headers)
+      },
+      onProgress: () => {
+        late?.refresh()
       },
       onEnd: () => {
         stopTimer()
@@ -142,9 +147,6 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       },
     })
     guests.enter(connection, guest)
-    socket.once('timeout', () => {
-      connection.destroy()
-    })
   }
 
   const serverOptions: SecureServerOptions = {
@@ -205,7 +207,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
             begin.call(server, socket)
           })
       })
-      server.on('tlsClientError', () => undefined)
+      limitHandshakes(server, limits.handshakeTimeoutMs)
       if (isHttp2(server)) serveHttp2(server)
       else serveTls(server)
     },

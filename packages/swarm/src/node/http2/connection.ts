@@ -15,15 +15,20 @@ export interface ServedConnectionOptions {
   /** So much of a request may wait until it is taken. */
   readonly roomBytes: number
   readonly onCall: OnCall
+  /** Called when a part of a request arrives or a part of an answer goes out. Pings and settings do not count. */
+  readonly onProgress: () => void
   /** Called once when no call may come any more, and none is open. */
   readonly onEnd: () => void
   /** In milliseconds, of any epoch. */
   readonly now: () => number
 }
 
-/** Answers to pings, settings and faults that the peer does not read. */
-const MAX_UNREAD_BYTES = 262_144
+/** Replies that wait to be sent. They are counted, because each takes many times its few bytes of memory. */
+// Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
+const MAX_UNSENT_REPLIES = 1024
+const UNREAD = new Error('the peer asks for more replies than it reads')
 /** So many calls may end before their answer at once, and so many more in each millisecond. */
+// Limit (Connections to a manager): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
 const MAX_BROKEN_CALLS = 1000
 const BROKEN_CALLS_PER_MS = 0.033
 /** The peer has so long to close a connection that has ended, in milliseconds. */
@@ -49,15 +54,20 @@ export class ServedConnection implements StreamCarrier {
   #admitted = WINDOW_BYTES
   #broken = 0
   #brokenAt = 0
+  #unsentReplies = 0
 
   constructor(socket: Duplex, options: ServedConnectionOptions) {
     this.#socket = socket
     this.#options = options
     this.#lists = new HeaderFrames(4 * options.maxHeaderBytes)
     this.#headers = createHeaderReader({ maxBytes: options.maxHeaderBytes })
-    this.#sender = new Sender(socket, (stream) => {
-      this.#over(stream)
-    })
+    this.#sender = new Sender(
+      socket,
+      (stream) => {
+        this.#over(stream)
+      },
+      options.onProgress,
+    )
     const reader = new FrameReader((type, flags, id, content) => {
       if (this.#state !== 'over') this.#take(type, flags, id, content)
     })
@@ -67,7 +77,10 @@ export class ServedConnection implements StreamCarrier {
     socket.on('drain', () => {
       this.#sender.sendWaiting()
     })
-    socket.on('error', () => undefined)
+    // A TLS socket stays open after some errors.
+    socket.on('error', () => {
+      this.destroy()
+    })
     socket.once('close', () => {
       this.#end()
     })
@@ -99,10 +112,6 @@ export class ServedConnection implements StreamCarrier {
 
   #farewell(): void {
     this.#end()
-    if (this.#socket.writableNeedDrain) {
-      this.#socket.destroy()
-      return
-    }
     // Closed at once, it could take from the peer what it has not read yet.
     const late = setTimeout(() => {
       this.#socket.destroy()
@@ -132,8 +141,15 @@ export class ServedConnection implements StreamCarrier {
 
   /** Answers what the peer may ask without end. */
   #reply(frame: Buffer): void {
-    if (this.#socket.writableLength > MAX_UNREAD_BYTES) this.destroy()
-    else this.#socket.write(frame)
+    this.#unsentReplies += 1
+    if (this.#unsentReplies > MAX_UNSENT_REPLIES) {
+      // Without an error, Node creates one for each write that waits.
+      this.#socket.destroy(UNREAD)
+      this.#end()
+    } else
+      this.#socket.write(frame, () => {
+        this.#unsentReplies -= 1
+      })
   }
 
   #over(stream: ServedStream): void {
@@ -231,6 +247,7 @@ export class ServedConnection implements StreamCarrier {
     if (stream === undefined) return null
     if (stream.hasEnded) return this.#break(stream, REASON.streamClosed)
     if (!stream.receive(part, content.length - part.length)) return this.#break(stream, REASON.flowControl)
+    if (part.length > 0) this.#options.onProgress()
     return this.#arrived(stream, (flags & FLAG.endStream) !== 0)
   }
 
@@ -258,9 +275,9 @@ export class ServedConnection implements StreamCarrier {
       return this.#arrived(open, true)
     }
     // Was answered or reset while these, its last ones, were on their way; or comes after a farewell.
-    if (id <= this.#lastId) return null
+    if (id <= this.#lastId) return this.#countBroken()
     this.#lastId = id
-    if (this.#state !== 'open') return null
+    if (this.#state !== 'open') return this.#countBroken()
     const stream = new ServedStream(id, this.#room, this.#streamWindow, this)
     this.#streams.set(id, stream)
     stream.hasEnded = endsStream
@@ -281,15 +298,18 @@ export class ServedConnection implements StreamCarrier {
     }
     if (content.length % 6 !== 0) return REASON.frameSize
     this.#hasSettings = true
+    const before = this.#streamWindow
     for (let at = 0; at < content.length; at += 6) {
-      if (content.readUInt16BE(at) !== SETTING.initialWindow) continue
-      const window = content.readUInt32BE(at + 2)
-      if (window > MAX_NUMBER) return REASON.flowControl
-      const more = window - this.#streamWindow
-      this.#streamWindow = window
-      for (const stream of [...this.#streams.values()]) if (!this.#sender.widen(more, stream)) return REASON.flowControl
+      if (content.readUInt16BE(at) === SETTING.initialWindow) this.#streamWindow = content.readUInt32BE(at + 2)
+      if (this.#streamWindow > MAX_NUMBER) return REASON.flowControl
     }
+    // The peer accepts data in a wider window only after this acknowledgement.
     this.#reply(frameOf(FRAME.settings, FLAG.ack, 0))
+    const more = this.#streamWindow - before
+    if (more === 0) return null
+    for (const stream of this.#streams.values()) stream.window += more
+    for (const { window } of this.#streams.values()) if (window > MAX_NUMBER) return REASON.flowControl
+    if (more > 0) this.#sender.sendWaiting()
     return null
   }
 
@@ -321,7 +341,9 @@ export class ServedConnection implements StreamCarrier {
   /** A call that ends early has cost more than its caller: he could begin them without end, few of them open at a time. */
   #countBroken(): Reason | null {
     const now = this.#options.now()
-    this.#broken = Math.max(0, this.#broken - (now - this.#brokenAt) * BROKEN_CALLS_PER_MS) + 1
+    // The clock may have been set back.
+    const passedMs = Math.max(0, now - this.#brokenAt)
+    this.#broken = Math.max(0, this.#broken - passedMs * BROKEN_CALLS_PER_MS) + 1
     this.#brokenAt = now
     return this.#broken > MAX_BROKEN_CALLS ? REASON.calm : null
   }

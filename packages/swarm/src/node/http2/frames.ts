@@ -51,7 +51,8 @@ function writeHead(into: Buffer, at: number, length: number, type: number, flags
 
 /** A frame whose content are these numbers, of four bytes each. */
 export function frameOf(type: number, flags: number, id: number, ...numbers: readonly number[]): Buffer {
-  const frame = Buffer.allocUnsafe(HEAD_BYTES + 4 * numbers.length)
+  // Not from the pool of Node: a frame that waits for its reader would keep the whole pool in memory.
+  const frame = Buffer.alloc(HEAD_BYTES + 4 * numbers.length)
   let at = writeHead(frame, 0, 4 * numbers.length, type, flags, id)
   for (const number of numbers) at = frame.writeUInt32BE(number, at)
   return frame

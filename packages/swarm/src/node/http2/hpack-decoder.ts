@@ -1,4 +1,4 @@
-import { createField, type Field, STATIC_FIELDS, sharedField } from './hpack-field.ts'
+import { createField, type Field, type FieldName, STATIC_FIELDS, sharedField, validateName } from './hpack-field.ts'
 import { readHuffman } from './huffman.ts'
 
 /** A header block that cannot be read. From here on the tables of both sides may differ, so the connection has to end. */
@@ -41,6 +41,7 @@ class Block {
   text(): string {
     const isCoded = this.next >= 0x80
     const length = this.number(0x7f)
+    if (length === 0 && this.#at <= this.#bytes.length) return ''
     const from = this.#at
     this.#at += length
     if (this.#at > this.#bytes.length) throw new HpackError('a string is longer than its block')
@@ -97,9 +98,9 @@ export class HpackDecoder {
     return createField(this.#name(block, 0x0f), block.text(), next >= 0x10)
   }
 
-  #name(block: Block, mask: number): string {
+  #name(block: Block, mask: number): FieldName {
     const index = block.number(mask)
-    return index === 0 ? block.text() : this.#known(index).name
+    return index === 0 ? validateName(block.text()) : this.#known(index)
   }
 
   #known(index: number): Field {

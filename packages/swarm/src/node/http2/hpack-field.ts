@@ -1,9 +1,15 @@
 /** What a field is in a request (RFC 9113 sections 8.2 and 8.3): a bit for each pseudo header that a request may have, 0 for any other field. */
 export const PART = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4, authority: 8 } as const
 
-/** One header field. All that have the same may share it. */
-export interface Field {
+/** A name that was validated. One byte can refer to a long name in the table, so each name is validated only once. */
+export interface FieldName {
   readonly name: string
+  /** The {@link PART} of a field with this name and a valid value. */
+  readonly namePart: number
+}
+
+/** One header field. All that have the same may share it. */
+export interface Field extends FieldName {
   readonly value: string
   /** One of {@link PART}. */
   readonly part: number
@@ -21,17 +27,22 @@ const PSEUDO = new Map<string, number>([
 ])
 const OF_CONNECTIONS = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade'])
 
-function partOf(name: string, value: string): number {
-  if (!VALUE.test(value)) return PART.wrong
-  if (name.startsWith(':')) return value === '' ? PART.wrong : (PSEUDO.get(name) ?? PART.wrong)
-  const isRight = NAME.test(name) && !OF_CONNECTIONS.has(name) && (name !== 'te' || value.toLowerCase() === 'trailers')
-  return isRight ? PART.plain : PART.wrong
+export function validateName(name: string): FieldName {
+  const isPlain = NAME.test(name) && !OF_CONNECTIONS.has(name)
+  return { name, namePart: isPlain ? PART.plain : (PSEUDO.get(name) ?? PART.wrong) }
 }
 
-export const createField = (name: string, value: string, isSensitive = false): Field => ({
-  name,
+function partOf({ name, namePart }: FieldName, value: string): number {
+  if (!VALUE.test(value)) return PART.wrong
+  if (namePart !== PART.plain) return value === '' ? PART.wrong : namePart
+  return name !== 'te' || value.toLowerCase() === 'trailers' ? PART.plain : PART.wrong
+}
+
+export const createField = (named: FieldName, value: string, isSensitive = false): Field => ({
+  name: named.name,
+  namePart: named.namePart,
   value,
-  part: partOf(name, value),
+  part: partOf(named, value),
   isSensitive,
 })
 
@@ -40,14 +51,15 @@ const MAX_SHARED_LENGTH = 256
 const shared = new Map<string, Field>()
 
 /** A field that stays in the table of a connection. Most connections have the same ones, and so these are kept once. */
-export function sharedField(name: string, value: string): Field {
-  if (name.length + value.length > MAX_SHARED_LENGTH) return createField(name, value)
+export function sharedField(named: FieldName, value: string): Field {
+  const { name } = named
+  if (name.length + value.length > MAX_SHARED_LENGTH) return createField(named, value)
   const key = `${name} ${value}`
   const known = shared.get(key)
   if (known?.name === name) return known
   // Whoever fills this costs others some memory, and no more.
   if (shared.size === MAX_SHARED) shared.clear()
-  const field = createField(name, value)
+  const field = createField(named, value)
   shared.set(key, field)
   return field
 }
@@ -64,5 +76,5 @@ refresh|retry-after|server|set-cookie|strict-transport-security|transfer-encodin
   .split(/[|\n]/)
   .map((field) => {
     const [name = '', value = ''] = field.split('=')
-    return createField(name, value)
+    return createField(validateName(name), value)
   })

@@ -7,6 +7,9 @@ export { HpackError } from './hpack-decoder.ts'
 /** Fields that a request may not have (RFC 9113 section 8.1.1). That costs the request, and not the connection. */
 export class MalformedHeaders extends Error {}
 
+/** Created once: a stack trace takes many times as long as the frame that a peer sends for it. */
+const MALFORMED = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
+
 /** Reads header blocks of one connection, in their order. */
 export interface HeaderReader {
   /**
@@ -67,14 +70,12 @@ class Reader implements HeaderReader {
 function checkParts(fields: readonly Field[], isTrailer: boolean): void {
   let seen = 0
   let isAfterPseudo = isTrailer
-  for (const { name, part } of fields) {
-    if (part === PART.wrong || (part !== PART.plain && (isAfterPseudo || (seen & part) !== 0)))
-      throw new MalformedHeaders(`a request may not have this field here: ${name}`)
+  for (const { part } of fields) {
+    if (part === PART.wrong || (part !== PART.plain && (isAfterPseudo || (seen & part) !== 0))) throw MALFORMED
     if (part === PART.plain) isAfterPseudo = true
     seen |= part
   }
-  if (!isTrailer && (seen & REQUIRED) !== REQUIRED)
-    throw new MalformedHeaders('a request has a method, scheme and path')
+  if (!isTrailer && (seen & REQUIRED) !== REQUIRED) throw MALFORMED
 }
 
 export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader => new Reader(options)

@@ -10,14 +10,16 @@ export class Sender {
   readonly #socket: Duplex
   /** Told of a stream whose answer has gone out to its end. */
   readonly #onSent: (stream: ServedStream) => void
+  readonly #onProgress: () => void
   /** So much the peer takes in all. */
   #window = WINDOW_BYTES
   /** Have more to send, the one that has waited longest first. */
   #waiting: Set<ServedStream> | null = null
 
-  constructor(socket: Duplex, onSent: (stream: ServedStream) => void) {
+  constructor(socket: Duplex, onSent: (stream: ServedStream) => void, onProgress: () => void) {
     this.#socket = socket
     this.#onSent = onSent
+    this.#onProgress = onProgress
   }
 
   /** The peer takes more, in all or of one stream. False when that is more than there can be. */
@@ -56,7 +58,10 @@ export class Sender {
     if (trailers !== null) addHeaders(frames, headerBlock(trailers()), true)
     // Who still sends his request is told to stop.
     if (trailers !== null && !stream.hasEnded) frames.push({ type: FRAME.reset, flags: 0, content: NO_REASON })
-    if (frames.length > 0) this.#socket.write(joined(stream.id, frames))
+    if (frames.length > 0) {
+      this.#socket.write(joined(stream.id, frames))
+      this.#onProgress()
+    }
     if (trailers !== null) this.#onSent(stream)
     else if (stream.piece === null) stream.onChange?.()
     else this.#wait(stream)

@@ -60,6 +60,8 @@ export class ServedStream implements CallStream {
   narrow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room
+    // The bytes that were taken so far may fill the smaller room.
+    this.#admit(0)
   }
 
   /** Takes in a part of the request. False when its sender was not admitted to send so much. */

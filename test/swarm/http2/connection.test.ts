@@ -1,0 +1,162 @@
+import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
+import { expect, it, onTestFinished } from 'vitest'
+import { createGuests } from '../../../packages/swarm/src/node/guests.ts'
+import type { CallStream } from '../../../packages/swarm/src/node/http2/call-stream.ts'
+import { ServedConnection } from '../../../packages/swarm/src/node/http2/connection.ts'
+import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
+import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
+import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
+import { createPeerShares } from '../../../packages/swarm/src/node/peer-share.ts'
+import { block, frame, PREFACE } from '../../support/broken-frames.ts'
+import { close, open } from './forms.ts'
+import {
+  ACK,
+  CANCEL,
+  DATA,
+  END_HEADERS,
+  GOAWAY,
+  HEADERS,
+  INITIAL_WINDOW_SIZE,
+  numbers,
+  PING,
+  RST_STREAM,
+  SETTINGS,
+  setting,
+  WINDOW_UPDATE,
+} from './raw-peer.ts'
+
+interface InMemory {
+  readonly socket: Duplex
+  readonly calls: readonly CallStream[]
+  /** The type of the first frame of each write. */
+  readonly written: number[]
+  readonly client: { now: number; isDeaf: boolean }
+  readonly send: (...frames: readonly Buffer[]) => Promise<void>
+}
+
+async function connectInMemory(window = 65_535): Promise<InMemory> {
+  const [calls, written, client] = [[] as CallStream[], [] as number[], { now: 0, isDeaf: false }]
+  const socket = new Duplex({
+    highWaterMark: 16_384,
+    read: () => undefined,
+    write: (chunk: Buffer, _encoding, done) => {
+      written.push(chunk[3]!)
+      if (!client.isDeaf) done()
+    },
+  })
+  const connection = new ServedConnection(socket, {
+    ...{ maxStreams: 64, maxHeaderBytes: 16_384, roomBytes: 16_384, now: () => client.now },
+    ...{ onCall: (call) => calls.push(call), onProgress: () => undefined, onEnd: () => undefined },
+  })
+  onTestFinished(() => {
+    connection.destroy()
+  })
+  const send = async (...frames: readonly Buffer[]): Promise<void> => {
+    socket.push(Buffer.concat(frames))
+    await setImmediate()
+  }
+  await send(PREFACE, frame(SETTINGS, 0, 0, setting(INITIAL_WINDOW_SIZE, window)))
+  written.length = 0
+  return { socket, calls, written, client, send }
+}
+
+const times = (count: number, one: Buffer): Buffer => Buffer.alloc(count * one.length, one)
+
+it('a wider window is acknowledged before it is used, and only its last value counts', async () => {
+  const { calls, written, send } = await connectInMemory(0)
+  await send(open(1))
+  calls[0]!.write(Buffer.alloc(100))
+  await send(frame(SETTINGS, 0, 0, Buffer.concat([setting(INITIAL_WINDOW_SIZE, 100), setting(INITIAL_WINDOW_SIZE, 0)])))
+  expect(written).toEqual([SETTINGS])
+  await send(frame(SETTINGS, 0, 0, setting(INITIAL_WINDOW_SIZE, 100)))
+  expect(written).toEqual([SETTINGS, SETTINGS, DATA])
+})
+
+it('a request that filled the window before the client knew its size gets more room', async () => {
+  const { calls, written, send } = await connectInMemory()
+  await send(open(1), frame(DATA, 0, 1, Buffer.alloc(16_384)))
+  calls[0]!.take()
+  await send(frame(SETTINGS, ACK, 0))
+  expect(written).toEqual([WINDOW_UPDATE])
+})
+
+it('the end of a large answer is sent to a client that has said goodbye', async () => {
+  const { socket, calls, written, send } = await connectInMemory(0)
+  await send(open(1), close(1), frame(GOAWAY, 0, 0, numbers(0, 0)))
+  calls[0]!.end(() => ({ 'grpc-status': '0' }), Buffer.alloc(60_000))
+  await send(frame(WINDOW_UPDATE, 0, 1, numbers(60_000)))
+  expect(written).toEqual([GOAWAY, DATA])
+  expect(socket.writableFinished).toBe(true)
+})
+
+it('a client that reads nothing is cut when more than 1,024 replies wait', async () => {
+  const { socket, client, send } = await connectInMemory()
+  client.isDeaf = true
+  await send(times(512, frame(PING, 0, 0, Buffer.alloc(8))), times(512, frame(SETTINGS, 0, 0)))
+  expect(socket.destroyed).toBe(false)
+  await send(frame(SETTINGS, 0, 0))
+  expect(socket.destroyed).toBe(true)
+})
+
+it('headers on a call that has ended count as broken calls, of which 33 more are allowed each second', async () => {
+  const { written, client, send } = await connectInMemory()
+  await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)), times(999, frame(HEADERS, END_HEADERS, 1)))
+  client.now += 1001
+  await send(times(33, frame(HEADERS, END_HEADERS, 1)))
+  expect(written).toEqual([])
+  await send(frame(HEADERS, END_HEADERS, 1))
+  expect(written).toEqual([GOAWAY])
+})
+
+it('a clock that is set back does not count as broken calls', async () => {
+  const { written, client, send } = await connectInMemory()
+  await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)))
+  client.now -= 3_600_000
+  await send(open(3), frame(RST_STREAM, 0, 3, numbers(CANCEL)))
+  expect(written).toEqual([])
+})
+
+it.each([0x7e, 0x0f, 0x1f])('a reference to a long name costs as much as one to a short name (form %i)', (form) => {
+  const reference = form === 0x7e ? Buffer.of(form, 0) : Buffer.of(form, 0x2f, 0)
+  const microsFor = (name: string): number => {
+    const list = Buffer.concat([Buffer.of(0x40), block([[name, '']]).subarray(1), times(20_000, reference)])
+    const before = process.cpuUsage()
+    expect(new HpackDecoder(4096).read(list, 16_384)).toBeNull()
+    const { user, system } = process.cpuUsage(before)
+    return user + system
+  }
+  const lowest = (name: string): number => Math.min(...Array.from({ length: 5 }, () => microsFor(name)))
+  expect(lowest('x'.repeat(4000))).toBeLessThan(3 * lowest('x') + 10_000)
+})
+
+it('calls that are reset while they wait for their turn do not delay the calls behind them', async () => {
+  const guests = createGuests(
+    { routes: () => undefined, identify: () => null, authorize: () => undefined },
+    DEFAULT_SERVER_LIMITS,
+  )
+  const connection = { close: () => undefined, destroy: () => undefined }
+  const guest = {
+    peer: null,
+    member: null,
+    address: '',
+    reached: '',
+    line: '',
+    share: createPeerShares(64).enter(null),
+  }
+  guests.enter(connection, guest)
+  const receive = (): ServedStream => {
+    const call = new ServedStream(1, 100, 100, {
+      send: () => undefined,
+      admit: () => undefined,
+      reset: () => undefined,
+    })
+    guests.receive(connection, guest, call, { ':path': '/' })
+    return call
+  }
+  for (let count = 0; count < 1000; count += 1) receive().over()
+  const last = receive()
+  await setImmediate()
+  await setImmediate()
+  expect(last.trailers?.()).toEqual({ ':status': 404 })
+})
