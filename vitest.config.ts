@@ -18,6 +18,7 @@ const LONG = [
   'test/raftlog/raft-crash-points.test.ts',
   'test/raftlog/crash-points.test.ts',
   'test/tokens/registry.laws.test.ts',
+  'test/swarm/http2/fuzz.test.ts',
 ]
 
 /** Begins with the longest, so that the last of them does not keep one processor busy while the others wait. */

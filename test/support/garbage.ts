@@ -13,3 +13,12 @@ export async function isCollected(object: WeakRef<object>): Promise<boolean> {
   }
   return object.deref() === undefined
 }
+
+/** The bytes of heap and buffers that are in use after a full collection. */
+export function heldBytes(): number {
+  // Buffers are freed in the background; the second collection waits for the first.
+  collect()
+  collect()
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
+}
