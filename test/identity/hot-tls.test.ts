@@ -1,10 +1,13 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { createServer as createHttpsServer, request } from 'node:https'
-import { createServer } from 'node:tls'
+import { PassThrough } from 'node:stream'
+import { connect as connectTls, createServer, TLSSocket } from 'node:tls'
 import { type DrainReport, hotAgent, hotTls } from '@leastwise/identity/node'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { endWithCertificate } from '../../packages/identity/src/node/tls/end-with-certificate.ts'
 import { manualClock } from '../support/manual-clock.ts'
+import { until } from '../support/until.ts'
 import { STACKS } from './hot-tls-stacks.ts'
 import { gate, listening, type Pair, pair } from './hot-tls-support.ts'
 import { identityOf } from './tls-support.ts'
@@ -149,6 +152,75 @@ describe.each(STACKS.filter(({ name }) => name === 'node:https' || name === 'und
     })
   },
 )
+
+describe('when a certificate expires soon', () => {
+  const DAY_MS = 86_400_000
+
+  /** Sets the clock, and opens a connection that is about to expire: that makes the watcher look at all of them now. */
+  function jumpTo(instant: number): void {
+    vi.spyOn(Date, 'now').mockReturnValue(instant)
+    onTestFinished(() => {
+      vi.restoreAllMocks()
+    })
+    endWithCertificate(new TLSSocket(new PassThrough()), 0, Date.now)
+  }
+
+  it.each(STACKS.filter(({ name }) => name !== 'node:tls'))(
+    'a client of $name finishes its request, and moves to a new connection',
+    async ({ serve, connect }) => {
+      const { server, client, cluster, manager, worker } = await pair()
+      const longLived = async ({ nodeId }: typeof manager) =>
+        await cluster.issue({ role: 'manager', nodeId, lifetimeMs: 9 * DAY_MS })
+      client.hot.update(identityOf(await longLived(worker)))
+      const held = gate()
+      const stack = connect(client.hot, await serve(server.hot, held))
+      onTestFinished(stack.close)
+      const begun = await stack.begin()
+      const renewed = await longLived(manager)
+      server.hot.update(identityOf(renewed))
+      jumpTo(manager.certificate.notAfter - 60_000)
+      await until('a new connection', async () => (await stack.ask()) === 'ok' && client.shown.length > 1)
+      expect(client.shown.at(-1)).toBe(renewed.certificate.serial)
+      held.open()
+      expect(await begun.finish()).toBe('hello bye')
+      await until('the former connection to end', () => server.hot.connections().former === 0)
+    },
+  )
+
+  it('a server that drains by itself cuts a caller without a certificate at the end of its own', async () => {
+    const { manager } = await pair()
+    const hot = hotTls(identityOf(manager), { drains: true })
+    const listener = createServer(hot.serverOptions())
+    hot.serve(listener)
+    const caller = connectTls({ host: '127.0.0.1', port: await listening(listener), rejectUnauthorized: false })
+    const [socket] = (await once(listener, 'secureConnection')) as [TLSSocket]
+    const asked = new Promise<void>((resolve) => {
+      hot.finishWith(socket, resolve)
+    })
+    jumpTo(manager.certificate.notAfter)
+    await asked
+    expect(socket.destroyed).toBe(false)
+    jumpTo(manager.certificate.notAfter + 1)
+    await once(caller.on('error', () => undefined).resume(), 'close')
+  })
+})
+
+it('an agent keeps to maxSockets across an update, and its waiting request gets the new identity', async () => {
+  const { server, client } = await pair()
+  const held = gate()
+  const port = await STACKS[1]!.serve(server.hot, held)
+  const { agent, close } = hotAgent(client.hot, { maxSockets: 1 })
+  onTestFinished(close)
+  const get = async (path: string): Promise<IncomingMessage> =>
+    ((await once(request({ host: '127.0.0.1', port, path, agent }).end(), 'response')) as [IncomingMessage])[0].resume()
+  await get('/wait')
+  const renewed = await client.renew()
+  const waiting = get('/now')
+  expect(client.hot.connections().open).toBe(1)
+  held.open()
+  await waiting
+  expect(server.shown.slice(1)).toEqual([renewed.certificate.serial])
+})
 
 describe('draining', () => {
   async function open() {

@@ -15,12 +15,15 @@ import { attendServer } from './tls/attend-server.ts'
 import { endWithCertificate } from './tls/end-with-certificate.ts'
 import { createLiveConnections, type DrainOptions, type DrainReport } from './tls/live-connections.ts'
 import { type ManagerTrust, managerCheck } from './tls/manager-check.ts'
+import { refusalBy } from './tls/refusal.ts'
 import { secureWithin } from './tls/secure-within.ts'
 import { shownBy } from './tls/shown-by.ts'
+import { contextSettingsOf, type DialSettings, withSettings } from './tls/stock-settings.ts'
 import {
   type AlpnProtocol,
   clientChecks,
   type ManagerServerName,
+  patientConnect,
   secureContextOptions,
   serverChecks,
   type TlsIdentity,
@@ -35,7 +38,7 @@ export interface SwappableServer {
 export interface HotTlsOptions {
   /**
    * Looks at every connection once, after its handshake and before anybody can use it: proves with {@link peerOf} who is there, and binds
-   * the connection in a {@link ConnectionRegistry}, so that an eviction finds it. What it throws ends the connection.
+   * the connection in a {@link ConnectionRegistry}, so that an eviction finds it. Whatever it throws ends the connection, and so does a promise.
    *
    * @param side - On which side of the connection this process is.
    */
@@ -44,6 +47,11 @@ export interface HotTlsOptions {
   readonly managers?: ManagerTrust
   /** How long a connection that is opened from here may take until it is secure, in milliseconds. Default is 10,000. */
   readonly handshakeTimeoutMs?: number
+  /**
+   * True drains without a call of {@link HotTls.drain}: a new certificate asks all connections of the former one to end,
+   * and each connection is cut when our own certificate on it expires.
+   */
+  readonly drains?: boolean
 }
 
 // Table (TLS of libraries):
@@ -60,11 +68,13 @@ const HANDSHAKE_TIMEOUT_MS = 10_000
 const LONGEST_HANDSHAKE_MS = 600_000
 
 /** Where {@link HotTls.dial} goes. */
-export interface DialOptions extends Pick<ConnectionOptions, 'host' | 'port' | 'socket'> {
+export interface DialOptions extends DialSettings, Pick<ConnectionOptions, 'host' | 'port' | 'socket'> {
   /** Default is `swarm-manager`. */
   readonly servername?: ManagerServerName
   /** Default is HTTP/2 alone. */
   readonly protocols?: readonly AlpnProtocol[]
+  /** Default is {@link HotTlsOptions.handshakeTimeoutMs}. */
+  readonly handshakeTimeoutMs?: number
 }
 
 /** A pool of connections that changes over to a new identity. */
@@ -73,7 +83,10 @@ export interface SwappablePool {
   readonly swap: () => void
 }
 
-/** One identity for all servers and clients of a process, which changes while connections live. None of them outlives the certificate of its peer. */
+/**
+ * One identity for all servers and clients of a process, which changes while connections live. None of them outlives the
+ * certificate of its peer: each is asked to end some minutes before, and is cut when the certificate expires.
+ */
 export interface HotTls {
   readonly identity: TlsIdentity
   /** How often the identity was changed. */
@@ -89,7 +102,7 @@ export interface HotTls {
   readonly dial: (options: DialOptions) => TLSSocket
   /**
    * From now on `server` shows the current identity to new connections, and those are admitted and counted. Returns what ends that; call it
-   * when the server closes.
+   * when the server closes. The server keeps its own settings, such as `minVersion` and `ciphers`.
    *
    * @throws TypeError if connections are to be admitted and this is no server of `node:tls`, whose connections can be seen.
    */
@@ -98,6 +111,8 @@ export interface HotTls {
   readonly follow: (pool: SwappablePool) => () => void
   /** How a connection that was served or dialled here is asked to end when it is drained; for protocols that are not HTTP. */
   readonly finishWith: (socket: TLSSocket, finish: () => void) => void
+  /** Asks one connection to end after the requests that it carries. */
+  readonly finish: (socket: TLSSocket) => void
   /** True for an open connection under the identity of this moment. */
   readonly isCurrent: (connection: Duplex) => boolean
   /** How many connections are open, or are being opened from here, and how many of them under former identities. */
@@ -114,6 +129,8 @@ export interface HotTls {
    * @throws The signal's reason.
    */
   readonly drain: (options: DrainOptions) => Promise<DrainReport>
+  /** Cuts one connection, or else all that are open or being opened from here. Requests of HTTP/1.1 fail with `reason`. */
+  readonly cut: (reason: Error, socket?: TLSSocket) => void
 }
 
 /**
@@ -122,7 +139,7 @@ export interface HotTls {
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` when TLS refuses the parts or the chain is for another key.
  */
 export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotTls {
-  const { admit = () => undefined, managers, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS } = options
+  const { admit = () => undefined, managers, drains = false } = options
   let current = identity
   let context = secureContextOptions(identity)
   let check = managerCheck(identity, managers)
@@ -130,28 +147,34 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotT
   let shared: SecureContext | null = null
   let generation = 0
   let changedAt = -Infinity
-  let leaf = leafOf(identity)
+  let leaf = leafOf(new X509Certificate(identity.certificateChain))
+  /** The first generation with this leaf. A change of the roots alone makes a generation, too. */
+  let leafSince = 0
   const servers = new Set<SwappableServer>()
   const pools = new Set<SwappablePool>()
   const live = createLiveConnections()
+  const dialled = new WeakSet<Duplex>()
 
-  const refusalOf = (socket: TLSSocket, side: 'server' | 'client'): Error | undefined => {
+  const refusalOf = (socket: TLSSocket, side: 'server' | 'client', own: Leaf): Error | undefined => {
     // Not by `getPeerX509Certificate`, which takes the rest of the chain away from whoever asks next.
-    const shown = shownBy(socket)
-    if (shown?.valid_to !== undefined) endWithCertificate(socket, Date.parse(shown.valid_to), systemClock.now)
-    try {
-      admit(socket, side)
-      return undefined
-    } catch (error) {
-      return error as Error
-    }
+    const end = shownBy(socket)?.valid_to
+    const plan = { latest: drains ? own.notAfter : Infinity, finish: live.finish }
+    if (end !== undefined || drains)
+      endWithCertificate(socket, end === undefined ? Infinity : Date.parse(end), systemClock.now, plan)
+    return refusalBy(admit, socket, side)
   }
   // A handshake may have begun under the former identity: what was shown is what counts. To read it takes longer than all else here.
-  const shownAt = (socket: TLSSocket): number => {
-    if (performance.now() - changedAt > LONGEST_HANDSHAKE_MS) return generation
-    const shown = socket.getX509Certificate()
-    return shown === undefined || shown.fingerprint256 === leaf ? generation : generation - 1
+  const leafShownOn = (socket: TLSSocket): Leaf => {
+    const shown = performance.now() - changedAt > LONGEST_HANDSHAKE_MS ? undefined : socket.getX509Certificate()
+    return shown === undefined ? leaf : leafOf(shown)
   }
+  const show = (server: SwappableServer): void => {
+    server.setSecureContext(withSettings(context, contextSettingsOf(server)))
+  }
+  const contextFor = (settings: SecureContextOptions): SecureContext =>
+    Object.keys(settings).length > 0
+      ? createSecureContext(withSettings(context, settings))
+      : (shared ??= createSecureContext(withSettings(context, {})))
 
   return {
     get identity() {
@@ -166,36 +189,37 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotT
       ...clientChecks(servername, protocols),
       checkServerIdentity: check,
     }),
-    dial: ({ servername, protocols, ...where }) => {
-      shared ??= createSecureContext(context)
-      const checks = clientChecks(servername, protocols)
-      const isManager = check
+    dial: ({ servername, protocols, handshakeTimeoutMs = options.handshakeTimeoutMs, ...where }) => {
+      const [isManager, own] = [check, leaf]
+      const { autoSelectFamilyAttemptTimeout } = { ...patientConnect, ...where }
       const socket: TLSSocket = connect({
         ...where,
-        ...checks,
-        secureContext: shared,
+        ...clientChecks(servername, protocols),
+        ...{ autoSelectFamilyAttemptTimeout, secureContext: contextFor(contextSettingsOf(where)) },
         // The last question of a handshake whose chain is proven, and the last moment at which nobody has the connection: HTTP/2 cannot bear one
         // that is gone when it is said to be secure. No session is ever resumed, so the question is always put.
         checkServerIdentity: (host, certificate): Error | undefined => {
-          const mismatch = isManager(host, certificate)
-          if (mismatch !== undefined) return mismatch
+          const mismatch = isManager(host, certificate) ?? where.checkServerIdentity?.(host, certificate)
+          if (mismatch) return mismatch
           socket.authorized = true
-          return refusalOf(socket, 'client')
+          return refusalOf(socket, 'client', own)
         },
       })
       // From its beginning: its context is chosen, so that it comes under this identity whatever happens meanwhile.
-      live.add(socket, generation)
-      return secureWithin(handshakeTimeoutMs, socket)
+      live.add(withRoom(socket), generation)
+      dialled.add(socket)
+      return secureWithin(handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, socket)
     },
     serve: (server) => {
       if (options.admit !== undefined && !(server instanceof Server))
         throw new TypeError('server must be one of node:tls, node:https or node:http2 when connections are admitted')
-      servers.add(server)
       // The server may have been made from options that are older than the last update.
-      server.setSecureContext(context)
+      show(server)
+      servers.add(server)
       const arrived = (socket: TLSSocket): boolean => {
-        const refusal = refusalOf(socket, 'server')
-        if (refusal === undefined) live.add(socket, shownAt(socket))
+        const own = leafShownOn(withRoom(socket))
+        const refusal = refusalOf(socket, 'server', own)
+        if (refusal === undefined) live.add(socket, own.fingerprint === leaf.fingerprint ? generation : leafSince - 1)
         else socket.destroy()
         return refusal === undefined
       }
@@ -213,22 +237,50 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotT
       }
     },
     finishWith: live.finishWith,
+    finish: live.finish,
     isCurrent: (connection) => live.generationOf(connection) === generation,
-    connections: () => ({ open: live.size, former: live.countBelow(generation) }),
+    connections: () => ({ open: live.size, former: live.below(generation).length }),
     update: (next) => {
       context = secureContextOptions(next)
       check = managerCheck(next, managers)
       current = next
-      leaf = leafOf(next)
       shared = null
       generation += 1
+      const before = leaf
+      leaf = leafOf(new X509Certificate(next.certificateChain))
+      if (leaf.fingerprint !== before.fingerprint) leafSince = generation
       changedAt = performance.now()
-      for (const server of servers) server.setSecureContext(context)
-      for (const pool of pools) pool.swap()
+      for (const server of servers) show(server)
+      for (const pool of [...pools]) pool.swap()
+      if (drains) live.finishBelow(leafSince)
     },
     drain: async (drainOptions) => await live.drainBelow(generation, drainOptions),
+    cut: (reason, socket) => {
+      for (const connection of socket === undefined ? live.below(Infinity) : [socket]) {
+        // gRPC would report an error of the socket as `INTERNAL`, which clients do not retry.
+        const isTold = dialled.has(connection) && Reflect.get(connection, 'alpnProtocol') !== 'h2'
+        // A socket that was handed to the host, as after an upgrade, may have no listener for errors.
+        connection.on('error', () => undefined).destroy(isTold ? reason : undefined)
+      }
+    },
   }
 }
 
-/** TLS has taken the chain, so it can be read. */
-const leafOf = ({ certificateChain }: TlsIdentity): string => new X509Certificate(certificateChain).fingerprint256
+/** At most so many of our listeners wait for the end of one connection. */
+const OWN_LISTENERS = 8
+
+/** Leaves the host as many listeners as a stock socket has before Node warns of a leak. */
+const withRoom = (socket: TLSSocket): TLSSocket =>
+  socket.getMaxListeners() === 0 ? socket : socket.setMaxListeners(socket.getMaxListeners() + OWN_LISTENERS)
+
+/** A certificate of our own. */
+interface Leaf {
+  readonly fingerprint: string
+  /** Epoch milliseconds. */
+  readonly notAfter: number
+}
+
+const leafOf = ({ fingerprint256, validTo }: X509Certificate): Leaf => ({
+  fingerprint: fingerprint256,
+  notAfter: Date.parse(validTo),
+})

@@ -76,6 +76,8 @@ export type { DrainOptions, DrainReport } from './tls/live-connections.ts'
 export type { ManagerTrust } from './tls/manager-check.ts'
 export { resetsApart } from './tls/resets-apart.ts'
 export { secureWithin } from './tls/secure-within.ts'
+export type { DialSettings } from './tls/stock-settings.ts'
+export { contextSettingsOf } from './tls/stock-settings.ts'
 export type { AlpnProtocol, ManagerServerName, TlsIdentity } from './tls-options.ts'
 export {
   anonymousContextOptions,

@@ -7,6 +7,7 @@ import type { PeerIdentity } from '../verifying/verify.ts'
 import { createConnectionRegistry } from './connection-registry.ts'
 import { type PeerTrust, peerOf, provenChainOf } from './peer-of.ts'
 import { endWithCertificate } from './tls/end-with-certificate.ts'
+import { refusalBy } from './tls/refusal.ts'
 
 /** Options of {@link createPeerGate}. */
 export interface PeerGateOptions {
@@ -33,10 +34,11 @@ export interface PeerGate extends EvictionFollower, Disposable {
   /**
    * Who is at the other end of a connection, judged anew: for each request on a connection that lives long.
    *
+   * @param trust - Judges by these roots and issuers instead of the present ones, such as for a connection that drains.
    * @throws {@link IdentityError} `PEER_UNKNOWN` for a peer without a certificate, `PEER_EVICTED`, `PEER_ISSUER_REVOKED`, `EVICTIONS_STALE`, the codes of {@link peerOf}, or
    * whatever {@link PeerGateOptions.authorize} throws.
    */
-  readonly peerOf: (socket: TLSSocket) => PeerIdentity
+  readonly peerOf: (socket: TLSSocket, trust?: Pick<PeerTrust, 'knownIssuers' | 'roots'>) => PeerIdentity
   /**
    * Judges everybody anew and cuts who may not stay. Lists of evictions call it by themselves; call it when trust changes.
    *
@@ -61,14 +63,15 @@ export function createPeerGate(options: PeerGateOptions): PeerGate {
   const from = { readView: () => evictions.view, now }
   const isRevokedIssuer = listedIssuers(from)
   const isWelcome = notEvicted({ ...from, whenStale })
-  const judged = (socket: TLSSocket): PeerIdentity => {
+  const judged: PeerGate['peerOf'] = (socket, trust = { roots: roots() }) => {
     const { clusterId } = evictions
-    const peer = peerOf(socket, { roots: roots(), clusterId, now: now(), isRevokedIssuer, knownIssuers })
+    const peer = peerOf(socket, { knownIssuers, ...trust, clusterId, now: now(), isRevokedIssuer })
     const [leaf] = provenChainOf(socket) ?? []
     if (peer === null || leaf === undefined)
       throw new IdentityError('PEER_UNKNOWN', 'the peer shows no certificate; it must come as a node of this cluster')
     isWelcome(peer)
-    authorize(peer, leaf)
+    const refusal = refusalBy(authorize, peer, leaf)
+    if (refusal !== undefined) throw refusal
     return peer
   }
   const registry = createConnectionRegistry<Guest>({

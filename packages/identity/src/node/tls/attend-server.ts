@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session } from 'node:http2'
 import type { Duplex } from 'node:stream'
 import type { Server, TLSSocket } from 'node:tls'
+import { drainSession } from './drain-session.ts'
 
 /** What {@link attendServer} does with the connections of a server. */
 export interface Attendance {
@@ -45,7 +46,7 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
     })
     if (latest === null) return
     finishWith(latest, () => {
-      session.close()
+      drainSession(session)
     })
   }
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {

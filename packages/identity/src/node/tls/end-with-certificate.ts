@@ -1,10 +1,28 @@
 import type { TLSSocket } from 'node:tls'
 
+/** What a connection does besides ending with the certificate of its peer. */
+export interface EndingPlan {
+  /** The connection also ends after this instant, epoch milliseconds. */
+  readonly latest: number
+  /** Asks the connection to end after its requests. Called once, some time before the end. */
+  readonly finish: (socket: TLSSocket) => void
+}
+
 interface Ending {
   /** The last instant of the peer's certificate, epoch milliseconds. */
-  readonly notAfter: number
-  readonly now: () => number
+  notAfter: number
+  now: () => number
+  readonly latest: number
+  finish: EndingPlan['finish'] | null
+  /** How long before the end `finish` is called, in milliseconds. */
+  readonly noticeMs: number
 }
+
+/** A younger connection gets half of its time, since the next connection may be shown the same certificate. */
+const DRAIN_NOTICE_MS = 600_000
+
+/** With less notice than this a connection is not asked to end, since its successor would be asked at once, too. */
+const SHORTEST_NOTICE_MS = 500
 
 const endings = new Map<TLSSocket, Ending>()
 
@@ -14,13 +32,22 @@ const endings = new Map<TLSSocket, Ending>()
 const LONGEST_PAUSE_MS = 5000
 let next: { readonly at: number; readonly timer: NodeJS.Timeout } | null = null
 
+/** The time until the next step of a connection: its notice, or else its end. */
+const dueInMs = ({ notAfter, latest, now, finish, noticeMs }: Ending): number =>
+  Math.min(notAfter, latest) + 1 - now() - (finish === null ? 0 : noticeMs)
+
 function look(): void {
   next = null
   let soonestMs = LONGEST_PAUSE_MS
-  for (const [socket, { notAfter, now }] of endings) {
-    const leftMs = notAfter - now()
-    if (leftMs < 0) socket.destroy()
-    else soonestMs = Math.min(soonestMs, leftMs + 1)
+  for (const [socket, ending] of endings) {
+    const { finish } = ending
+    if (finish !== null && dueInMs(ending) <= 0) {
+      ending.finish = null
+      finish(socket)
+    }
+    const leftMs = dueInMs(ending)
+    if (leftMs <= 0) socket.destroy()
+    else soonestMs = Math.min(soonestMs, leftMs)
   }
   if (endings.size > 0) lookIn(soonestMs)
 }
@@ -35,16 +62,26 @@ function lookIn(ms: number): void {
 
 /**
  * Ends a connection, with all that is under way on it, when the certificate of its peer has ended: whoever holds the key of that certificate is nobody from then on.
- * Called again, the newer certificate and clock count.
+ * Called again, the newer certificate and clock count, and the first plan stays.
  */
-export function endWithCertificate(socket: TLSSocket, notAfter: number, now: () => number): void {
+export function endWithCertificate(socket: TLSSocket, notAfter: number, now: () => number, plan?: EndingPlan): void {
   if (socket.destroyed) return
-  if (!endings.has(socket))
-    socket.once('close', () => {
-      endings.delete(socket)
-    })
-  endings.set(socket, { notAfter, now })
-  lookIn(Math.min(Math.max(notAfter - now() + 1, 0), LONGEST_PAUSE_MS))
+  const ending = endings.get(socket) ?? begin(socket, { notAfter, now }, plan)
+  ending.notAfter = notAfter
+  ending.now = now
+  lookIn(Math.min(Math.max(dueInMs(ending), 0), LONGEST_PAUSE_MS))
+}
+
+function begin(socket: TLSSocket, { notAfter, now }: Pick<Ending, 'notAfter' | 'now'>, plan?: EndingPlan): Ending {
+  const latest = plan?.latest ?? Infinity
+  const noticeMs = Math.min(DRAIN_NOTICE_MS, Math.floor((Math.min(notAfter, latest) - now()) / 2))
+  const finish = noticeMs < SHORTEST_NOTICE_MS ? null : (plan?.finish ?? null)
+  const ending = { notAfter, now, latest, finish, noticeMs }
+  endings.set(socket, ending)
+  socket.once('close', () => {
+    endings.delete(socket)
+  })
+  return ending
 }
 
 /** The clock by which it was `now` a moment ago, as far as the system's goes on. */

@@ -2,87 +2,93 @@ import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import type { HotTls } from '../hot-tls.ts'
 import type { ManagerServerName } from '../tls-options.ts'
+import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
+import { whenRetired } from './when-retired.ts'
 
-/** What a {@link HotAgent} does besides what an agent of `node:https` does. */
-export interface HotAgentOptions extends Pick<AgentOptions, 'keepAlive' | 'maxSockets' | 'maxFreeSockets' | 'timeout'> {
+/** The options of an agent of `node:https`, without those that name a key, a certificate or a root. */
+export interface HotAgentOptions
+  extends Omit<DialSettings, 'path' | 'timeout'>,
+    Pick<
+      AgentOptions,
+      | 'family'
+      | 'keepAlive'
+      | 'keepAliveMsecs'
+      | 'localAddress'
+      | 'maxFreeSockets'
+      | 'maxSockets'
+      | 'maxTotalSockets'
+      | 'noDelay'
+      | 'scheduling'
+      | 'timeout'
+    > {
   /** The name that each server must prove. Default is `swarm-manager`. */
   readonly servername?: ManagerServerName
 }
 
-// Names a connection's place in the pool, so that an old one is never found for a new request.
-const GENERATION: unique symbol = Symbol('generation')
+/** As Node's global agent has them. Without a timeout Node ignores the `Keep-Alive` hint of a server. */
+const DEFAULTS = { keepAlive: true, timeout: 5000 }
 
 /** An agent of `node:https` whose connections have the identity of a {@link HotTls}. */
 class IdentityAgent extends Agent {
   readonly #hot: HotTls
-  readonly #servername: ManagerServerName | undefined
+  readonly #servername: ManagerServerName
+  readonly #retired = new WeakSet<Duplex>()
 
-  constructor(hot: HotTls, { servername, ...options }: HotAgentOptions) {
-    super({ keepAlive: true, ...options })
+  constructor(hot: HotTls, { servername = 'swarm-manager', ...options }: HotAgentOptions) {
+    super({ ...DEFAULTS, ...options })
     this.#hot = hot
     this.#servername = servername
-    this.retire()
+    // Runs before Node's listener, which would give the connection to a waiting request. That request gets a new one.
+    this.prependListener('free', (socket: Duplex) => {
+      if (this.#retired.has(socket)) socket.destroy()
+    })
   }
 
-  /** Later requests ask for connections under another name. */
-  retire(): void {
-    // The agent lays its options over those of each request, and keeps the result with the connection.
-    Object.assign(this.options, { [GENERATION]: this.#hot.generation })
-    this.closeIdle()
-  }
-
-  closeIdle(): void {
-    for (const idle of Object.values(this.freeSockets)) for (const socket of idle ?? []) socket.destroy()
-  }
-
-  override getName(options: RequestOptions & { readonly [GENERATION]?: number } = {}): string {
-    return `${super.getName(options)}:${options[GENERATION] ?? this.#hot.generation}`
+  idle(): readonly Duplex[] {
+    return Object.values(this.freeSockets).flatMap((sockets) => sockets ?? [])
   }
 
   /** At once, so that the agent counts the connection, and its request can time out or be given up. Nothing is sent on it before it was admitted. */
   override createConnection(target: RequestOptions): Duplex {
-    const where = {
+    const socket = this.#hot.dial({
+      ...dialSettingsOf(target),
       host: target.host ?? 'localhost',
       port: Number(target.port ?? 443),
+      servername: this.#servername,
       protocols: ['http/1.1'],
-    } as const
-    const socket = this.#hot.dial(this.#servername === undefined ? where : { ...where, servername: this.#servername })
-    return target.timeout === undefined ? socket : socket.setTimeout(target.timeout)
+    })
+    const name = this.getName(target)
+    whenRetired(this.#hot, socket, () => {
+      this.#retired.add(socket)
+      if (this.freeSockets[name]?.includes(socket) === true) closeIdle(socket)
+    })
+    return socket
   }
+}
 
-  override keepSocketAlive(socket: Duplex): boolean {
-    if (!this.#hot.isCurrent(socket)) return false
-    super.keepSocketAlive(socket)
-    return true
-  }
+/** The connection leaves the pool at once. Otherwise a request could get it before its event `close`. */
+function closeIdle(socket: Duplex): void {
+  socket.destroy().emit('agentRemove')
 }
 
 /** An agent for `node:https`, which changes over to each new identity. */
 export interface HotAgent {
   /** Pass it with each request. */
   readonly agent: Agent
-  /** Ends idle connections, and follows the identity no longer. */
+  /** Ends idle connections. */
   readonly close: () => void
 }
 
 /**
- * An agent for clients of `node:https`. After an update, requests go over new connections; idle old ones are closed at once, busy ones after their
- * response.
- *
- * Requests that wait because of `maxSockets` may still get a connection that was opened before the update.
+ * An agent for clients of `node:https`, with the defaults of Node's global agent. After an update, requests go over new
+ * connections; idle old ones are closed at once, busy ones after their response.
  */
 export function hotAgent(hot: HotTls, options: HotAgentOptions = {}): HotAgent {
   const agent = new IdentityAgent(hot, options)
-  const leave = hot.follow({
-    swap: () => {
-      agent.retire()
-    },
-  })
   return {
     agent,
     close: () => {
-      leave()
-      agent.closeIdle()
+      for (const socket of agent.idle()) closeIdle(socket)
     },
   }
 }

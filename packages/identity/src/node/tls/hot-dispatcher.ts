@@ -1,12 +1,16 @@
+import { EventEmitter } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import type { HotTls } from '../hot-tls.ts'
 import type { AlpnProtocol, ManagerServerName } from '../tls-options.ts'
+import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
 import { whenAdmitted } from './when-admitted.ts'
+import { whenRetired } from './when-retired.ts'
 
-/** Where a connector of `undici` is asked to connect to; of more than that it is not told here. */
+/** Where a connector of `undici` is asked to connect to. */
 export interface ConnectorTarget {
   readonly hostname: string
   readonly port: string
+  readonly localAddress?: string | null
 }
 
 /** What `undici` takes as the option `connect` of its `Client`, `Pool` and `Agent`. */
@@ -21,19 +25,40 @@ export interface HotConnectorOptions {
   readonly servername?: ManagerServerName
   /** Default is HTTP/1.1 alone, which is also what a dispatcher without `allowH2` speaks. */
   readonly protocols?: readonly AlpnProtocol[]
+  /** As the option `connect` of `undici` has them: `timeout` limits the handshake, and 0 sets no limit. */
+  readonly connect?: DialSettings
 }
 
-/** A connector for `undici`, which opens each connection with the current identity. */
-export function hotConnector(hot: HotTls, options: HotConnectorOptions = {}): Connector {
-  const { protocols = ['http/1.1'], servername } = options
-  return ({ hostname, port }, callback) => {
-    const where = { host: hostname, port: port === '' ? 443 : Number(port), protocols }
-    const socket = hot.dial(servername === undefined ? where : { ...where, servername })
+/** The delay of TCP keep-alive that `undici` sets, in milliseconds. */
+const KEEP_ALIVE_DELAY_MS = 60_000
+
+/** @param opened - Told of each connection when it is dialled. */
+function createConnector(hot: HotTls, options: HotConnectorOptions, opened: (socket: TLSSocket) => void): Connector {
+  const { protocols = ['http/1.1'], servername = 'swarm-manager' } = options
+  const { timeout, ...settings } = dialSettingsOf(options.connect ?? {})
+  const tcp: { keepAlive: boolean; keepAliveInitialDelay: number } = {
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
+    ...settings,
+  }
+  return ({ hostname, port, localAddress }, callback) => {
+    const socket = hot.dial({
+      ...settings,
+      ...dialSettingsOf({ localAddress }),
+      ...(timeout === undefined ? {} : { handshakeTimeoutMs: timeout === 0 ? Infinity : timeout }),
+      ...{ host: hostname, port: port === '' ? 443 : Number(port), protocols, servername },
+    })
+    opened(socket.setNoDelay().setKeepAlive(tcp.keepAlive, tcp.keepAliveInitialDelay))
     whenAdmitted(socket, (error) => {
       if (error === null) callback(null, socket)
       else callback(error, null)
     })
   }
+}
+
+/** A connector for `undici`, which opens each connection with the current identity. */
+export function hotConnector(hot: HotTls, options: HotConnectorOptions = {}): Connector {
+  return createConnector(hot, options, () => undefined)
 }
 
 /** What is used of a dispatcher of `undici`. */
@@ -46,10 +71,28 @@ export interface ClosableDispatcher {
 
 /** A dispatcher that changes over to each new identity. */
 export interface HotDispatcher<Dispatcher extends ClosableDispatcher> extends AsyncDisposable {
-  /** Pass it to `request`, `stream` or `fetch` of `undici`; the same one for as long as the host likes. */
+  /** Has all methods, properties and events of the dispatchers that were created. It stays the same object. */
   readonly dispatcher: Dispatcher
   /** Lets the requests end that are under way. */
   readonly close: () => Promise<void>
+}
+
+const EVENTS = ['connect', 'connectionError', 'disconnect', 'drain'] as const
+
+type Done = (error: unknown, result: null) => void
+
+/** `close` and `destroy` of `undici` take a callback, or else return a promise. */
+function settle(work: Promise<unknown>, done: Done | undefined): Promise<null> | undefined {
+  if (done === undefined) return work.then(() => null)
+  work.then(
+    () => {
+      done(null, null)
+    },
+    (error: unknown) => {
+      done(error, null)
+    },
+  )
+  return undefined
 }
 
 /**
@@ -63,43 +106,59 @@ export function hotDispatcher<Dispatcher extends ClosableDispatcher>(
   create: (connect: Connector) => Dispatcher,
   options: HotConnectorOptions = {},
 ): HotDispatcher<Dispatcher> {
-  const connect = hotConnector(hot, options)
-  let current = create(connect)
-  const ending = new Set<Promise<void>>()
-  const retire = (former: Dispatcher): void => {
-    const end = former
-      .close()
-      // Closing fails for one that was destroyed already: it is gone as well.
-      .catch(() => undefined)
-      .finally(() => {
-        ending.delete(end)
-      })
-    ending.add(end)
+  const events = new EventEmitter()
+  /** The replaced dispatchers that still have requests, each with the promise of its end. */
+  const former = new Map<Dispatcher, Promise<void>>()
+  let isOpen = true
+  const open = (): Dispatcher => {
+    const made = create(
+      createConnector(hot, options, (socket) => {
+        whenRetired(hot, socket, () => {
+          if (isOpen && made === current) replace()
+        })
+      }),
+    )
+    if (made instanceof EventEmitter)
+      for (const event of EVENTS) made.on(event, (...facts: unknown[]) => events.emit(event, ...facts))
+    return made
   }
-  const leave = hot.follow({
-    swap: () => {
-      const former = current
-      current = create(connect)
-      retire(former)
-    },
+  const replace = (): void => {
+    const before = current
+    current = open()
+    const gone = (): void => {
+      former.delete(before)
+    }
+    // Closing fails for one that was destroyed already: it is gone as well.
+    former.set(before, before.close().then(gone, gone))
+  }
+  let current = open()
+
+  const closeAll = async (): Promise<void> => {
+    isOpen = false
+    await Promise.all([current.close(), ...former.values()])
+  }
+  const destroyAll = async (error: Error | null): Promise<void> => {
+    isOpen = false
+    await Promise.all(
+      [current, ...former.keys()].map(async (each) => {
+        await each.destroy(error)
+      }),
+    )
+  }
+  const own = Object.assign(events, {
+    dispatch: (...call: never[]) => current.dispatch(...call),
+    close: (done?: Done) => settle(closeAll(), done),
+    destroy: (first?: Done | Error | null, done?: Done) =>
+      typeof first === 'function' ? settle(destroyAll(null), first) : settle(destroyAll(first ?? null), done),
+  })
+  // Methods such as `request` and `compose` come from the present dispatcher, and call the `dispatch` of the proxy.
+  const dispatcher = new Proxy(own, {
+    get: (_, name): unknown => Reflect.get(name in own && name !== 'constructor' ? own : current, name),
+    has: (_, name) => name in own || name in current,
+    getPrototypeOf: () => Reflect.getPrototypeOf(current),
   })
   const close = async (): Promise<void> => {
-    leave()
-    retire(current)
-    await Promise.all(ending)
+    await closeAll().catch(async () => await Promise.all(former.values()))
   }
-  const dispatcher = {
-    dispatch: (...call: never[]) => current.dispatch(...call),
-    close,
-    destroy: async (error: Error | null) => {
-      leave()
-      await current.destroy(error)
-    },
-  }
-  return {
-    // What the library asks of a dispatcher that it is given is these three.
-    dispatcher: dispatcher as unknown as Dispatcher,
-    close,
-    [Symbol.asyncDispose]: close,
-  }
+  return { dispatcher: dispatcher as unknown as Dispatcher, close, [Symbol.asyncDispose]: close }
 }

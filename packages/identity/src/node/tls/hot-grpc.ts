@@ -87,27 +87,35 @@ export function hotGrpcChannel<Channel extends GrpcChannel>(
     const create = made._createSecureConnector.bind(made)
     made._createSecureConnector = (...call: never[]) => {
       const connector = create(...call)
-      connector.connect = async (socket) => ({ socket: await secure(hot, socket, servername), secure: true })
+      connector.connect = async (plain) => {
+        const socket = await secure(hot, plain, servername)
+        hot.finishWith(socket, () => {
+          if (isOpen && current === opened) swap()
+        })
+        return { socket, secure: true }
+      }
       return connector
     }
-    return { channel: new grpc.Channel(target, made as never, channel as never), calls: 0 }
+    const opened = { channel: new grpc.Channel(target, made as never, channel as never), calls: 0 }
+    return opened
   }
+  let isOpen = true
   let current = open()
   const former = new Set<Opened<Channel>>()
   // A channel that closes refuses the calls that wait for a connection, so that it closes after the last of its calls.
   const closeFormer = (opened: Opened<Channel>): void => {
     if (former.delete(opened)) opened.channel.close()
   }
-  const leave = hot.follow({
-    swap: () => {
-      const before = current
-      current = open()
-      former.add(before)
-      if (before.calls === 0) closeFormer(before)
-    },
-  })
+  const swap = (): void => {
+    const before = current
+    current = open()
+    former.add(before)
+    if (before.calls === 0) closeFormer(before)
+  }
+  const leave = hot.follow({ swap })
   const followed: GrpcChannel = {
     close: () => {
+      isOpen = false
       leave()
       for (const opened of former) closeFormer(opened)
       current.channel.close()
@@ -154,7 +162,7 @@ export interface GrpcInjector {
  *
  * @param server - Made with {@link HotTls.serverOptions}, and listening or about to. It is served from here on.
  * @param createInjector - Gives a new injector of the gRPC server, with insecure credentials: the connection is secure already. It is called once for each
- * identity.
+ * identity, and again after one of its connections was drained.
  * @returns What ends that; call it when the server closes.
  */
 export function serveGrpc(hot: HotTls, server: Server, createInjector: () => GrpcInjector): () => void {
@@ -173,9 +181,12 @@ export function serveGrpc(hot: HotTls, server: Server, createInjector: () => Grp
       injector = createInjector()
       end = once(injector)
     }
-    const finish = end
-    hot.finishWith(socket, finish)
-    injector.injectConnection(socket)
+    const [into, finish] = [injector, end]
+    into.injectConnection(socket)
+    hot.finishWith(socket, () => {
+      if (injector === into) injector = null
+      finish()
+    })
   }
   server.on('secureConnection', onConnection)
   const leave = hot.serve(server)

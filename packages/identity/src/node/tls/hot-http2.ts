@@ -8,6 +8,7 @@ import {
 } from 'node:http2'
 import type { HotTls } from '../hot-tls.ts'
 import type { ManagerServerName } from '../tls-options.ts'
+import { onDrainNotice } from './drain-session.ts'
 import { resetsApart } from './resets-apart.ts'
 
 /** How the session of a {@link hotHttp2} is made. */
@@ -115,8 +116,13 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
     })
     // Each request that fails with the session says so itself.
     opened.session.on('error', () => undefined)
+    const finish = (): void => {
+      if (current === opened) current = null
+      opened.finish()
+    }
+    onDrainNotice(opened.session, finish)
     socket.once('secureConnect', () => {
-      hot.finishWith(socket, opened.finish)
+      hot.finishWith(socket, finish)
     })
     return opened
   }

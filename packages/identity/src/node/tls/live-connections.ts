@@ -29,9 +29,13 @@ export interface LiveConnections {
   readonly add: (connection: Duplex, generation: number) => void
   /** How this one is asked to end; at once when it should have been asked before. */
   readonly finishWith: (connection: Duplex, finish: () => void) => void
+  /** Asks a connection to end, once. It may be added later. */
+  readonly finish: (connection: Duplex) => void
+  /** Asks the connections from before `generation` to end, also those whose handshake is still under way. */
+  readonly finishBelow: (generation: number) => void
   /** `null` for a connection that is not open, or not ours. */
   readonly generationOf: (connection: Duplex) => number | null
-  readonly countBelow: (generation: number) => number
+  readonly below: (generation: number) => readonly Duplex[]
   readonly size: number
   /** Resolves when nothing from before `generation` is left. */
   readonly drainBelow: (generation: number, options: DrainOptions) => Promise<DrainReport>
@@ -39,45 +43,60 @@ export interface LiveConnections {
 
 export function createLiveConnections(): LiveConnections {
   const open = new Map<Duplex, Live>()
-  const drains = new Set<() => void>()
+  const asked = new WeakSet<Duplex>()
+  const drains = new Set<(closed: Duplex, generation: number) => void>()
   let askedBelow = 0
 
   const below = (generation: number): readonly Duplex[] =>
     [...open].flatMap(([connection, live]) => (live.generation < generation ? [connection] : []))
+  const finish = (connection: Duplex): void => {
+    if (asked.has(connection)) return
+    asked.add(connection)
+    open.get(connection)?.finish?.()
+  }
+  const finishBelow = (generation: number): void => {
+    askedBelow = Math.max(askedBelow, generation)
+    for (const connection of below(generation)) finish(connection)
+  }
 
   return {
+    finish,
+    finishBelow,
+    below,
     add: (connection, generation) => {
       if (connection.destroyed || open.has(connection)) return
       open.set(connection, { generation, finish: null })
+      // A handshake that began under a former identity may end after the others were asked.
+      if (generation < askedBelow) asked.add(connection)
       connection.once('close', () => {
         open.delete(connection)
-        for (const look of drains) look()
+        for (const look of drains) look(connection, generation)
       })
     },
-    finishWith: (connection, finish) => {
+    finishWith: (connection, way) => {
       const live = open.get(connection)
       if (live === undefined) return
-      live.finish = finish
-      // A handshake that began under a former identity may end after the others were asked.
-      if (live.generation < askedBelow) finish()
+      live.finish = way
+      if (asked.has(connection)) way()
     },
     generationOf: (connection) => open.get(connection)?.generation ?? null,
-    countBelow: (generation) => below(generation).length,
     get size() {
       return open.size
     },
     drainBelow: async (generation, { clock, deadlineMs, signal }) => {
       signal.throwIfAborted()
-      askedBelow = Math.max(askedBelow, generation)
       const old = new Set(below(generation))
-      for (const connection of old) open.get(connection)?.finish?.()
-      if (below(generation).length === 0) return { finished: old.size, cut: 0 }
+      finishBelow(generation)
+      let left = new Set(below(generation))
+      if (left.size === 0) return { finished: old.size, cut: 0 }
       const gone = new AbortController()
-      const look = (): void => {
-        const left = below(generation)
+      const look = (connection: Duplex, of: number): void => {
+        if (of >= generation) return
         // Those that came since belong to the old ones too.
-        for (const connection of left) old.add(connection)
-        if (left.length === 0) gone.abort()
+        old.add(connection)
+        left.delete(connection)
+        if (left.size === 0) left = new Set(below(generation))
+        if (left.size === 0) gone.abort()
       }
       drains.add(look)
       try {

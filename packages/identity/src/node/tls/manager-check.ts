@@ -10,6 +10,7 @@ import { type PeerIdentity, verifyPeerSync } from '../../verifying/verify.ts'
 import { presentedChain } from '../peer-of.ts'
 import { systemVerifier } from '../signer.ts'
 import { systemClock } from '../system.ts'
+import { refusalBy } from './refusal.ts'
 
 /** What a client requires of a manager, besides a certificate under its trust bundle. */
 export interface ManagerTrust {
@@ -57,7 +58,8 @@ export function managerBehind(
   // The lists come from managers: without one that is believed no newer list would come.
   notEvicted({ ...from, whenStale: 'pass' })(peer)
   // There is one: an empty chain has proven nobody.
-  for (const proven of chain.slice(0, 1)) authorize?.(peer, proven)
+  const refusal = authorize === undefined || leaf === undefined ? undefined : refusalBy(authorize, peer, leaf)
+  if (refusal !== undefined) throw refusal
   return peer
 }
 
@@ -114,11 +116,7 @@ export function managerCheck(
       ...(evictions === undefined ? {} : { evictions }),
       ...(authorize === undefined ? {} : { authorize }),
     }
-    try {
-      managerBehind(certificate as DetailedPeerCertificate, { ...rules, role, now: systemClock.now() })
-      return undefined
-    } catch (error) {
-      return error as Error
-    }
+    const asked = { ...rules, role, now: systemClock.now() }
+    return refusalBy(managerBehind, certificate as DetailedPeerCertificate, asked)
   }
 }

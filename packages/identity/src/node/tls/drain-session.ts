@@ -1,0 +1,75 @@
+import type { EventEmitter } from 'node:events'
+import type { Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+
+/** The payload of the ping by which a server announces its GOAWAY frame. A payload has eight bytes. */
+const NOTICE = Buffer.from('draining')
+
+/** The longest wait for a request, and then for the answers to pings, in milliseconds. */
+const LONGEST_WAIT_MS = 5000
+
+/** Requests are held for at most this many round trips. */
+const MAX_ROUNDS = 4
+
+/** Keeps back the events of an emitter for which `isHeld` is true. Returns a function that emits them. */
+function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, first: unknown) => boolean): () => void {
+  const emit = emitter.emit.bind(emitter)
+  const held: [string | symbol, ...unknown[]][] = []
+  emitter.emit = (event: string | symbol, ...facts: unknown[]) =>
+    isHeld(event, facts[0]) ? held.push([event, ...facts]) > 0 : emit(event, ...facts)
+  return () => {
+    emitter.emit = emit
+    // The client may have reset the stream meanwhile, and a handler cannot answer it then.
+    for (const [event, ...facts] of held.splice(0))
+      if (event !== 'stream' || !(facts[0] as ServerHttp2Stream).destroyed) emit(event, ...facts)
+  }
+}
+
+/**
+ * Ends a server's session after its open streams.
+ *
+ * A request that crosses the GOAWAY frame is refused, and Node cannot send the advance GOAWAY of RFC 9113. So a ping
+ * first tells our own clients to move. For other clients, new requests are held until a round trip brings no further
+ * one. The frame then goes out before their responses, so a client that waits for a response has no request on its way.
+ */
+export function drainSession(session: ServerHttp2Session): void {
+  if (session.destroyed || session.closed) return
+  const streams: (() => void)[] = []
+  const releaseSession = holdEvents(session, (event, stream) => {
+    if (event !== 'stream') return false
+    streams.push(holdEvents((stream as ServerHttp2Stream).on('error', ignore), () => true))
+    if (streams.length === 1) {
+      late.refresh()
+      awaitQuiet(1)
+    }
+    return true
+  })
+  const close = (): void => {
+    clearTimeout(late)
+    session.close()
+    releaseSession()
+    for (const release of streams.splice(0)) release()
+  }
+  const awaitQuiet = (round: number): void => {
+    if (session.destroyed || session.closed) return
+    const before = streams.length
+    session.ping(NOTICE, () => {
+      // Requests may follow the answer in the same packet.
+      setImmediate(() => {
+        if (streams.length === before || round === MAX_ROUNDS) close()
+        else awaitQuiet(round + 1)
+      })
+    })
+  }
+  const late = setTimeout(close, LONGEST_WAIT_MS).unref()
+  session.once('close', close)
+  session.ping(NOTICE, ignore)
+}
+
+const ignore = (): void => undefined
+
+/** Calls back when the server of a client's session announces that it drains. */
+export function onDrainNotice(session: Http2Session, listener: () => void): void {
+  session.on('ping', (payload: Buffer) => {
+    if (NOTICE.equals(payload)) listener()
+  })
+}

@@ -1,0 +1,74 @@
+import tls, { type ConnectionOptions, type SecureContextOptions } from 'node:tls'
+
+/** The options of a TLS context that say how TLS is spoken. None of them names a key, a certificate or a root. */
+const CONTEXT_SETTINGS = [
+  'ciphers',
+  'crl',
+  'dhparam',
+  'ecdhCurve',
+  'honorCipherOrder',
+  'maxVersion',
+  'minVersion',
+  'secureOptions',
+  'secureProtocol',
+  'sessionIdContext',
+  'sessionTimeout',
+  'sigalgs',
+] as const
+
+/** The options of a client's socket that cannot change who the client is, or skip the check of the server. */
+const SOCKET_SETTINGS = [
+  'autoSelectFamily',
+  'autoSelectFamilyAttemptTimeout',
+  'blockList',
+  'checkServerIdentity',
+  'enableTrace',
+  'family',
+  'highWaterMark',
+  'hints',
+  'keepAlive',
+  'keepAliveInitialDelay',
+  'localAddress',
+  'localPort',
+  'lookup',
+  'minDHSize',
+  'noDelay',
+  'path',
+  'timeout',
+] as const
+
+/** Options of `tls.connect` that a connection keeps. `checkServerIdentity` is asked in addition to our own check. */
+export type DialSettings = Pick<
+  ConnectionOptions,
+  Extract<(typeof CONTEXT_SETTINGS)[number] | (typeof SOCKET_SETTINGS)[number], keyof ConnectionOptions>
+>
+
+const pick = (from: object, names: readonly string[]): object =>
+  Object.fromEntries(
+    names.flatMap((name) => {
+      const value: unknown = Reflect.get(from, name)
+      return value === undefined || value === null ? [] : [[name, value]]
+    }),
+  )
+
+/**
+ * Reads the settings of TLS, such as `minVersion`, from options or from a server of Node. `server.setSecureContext`
+ * forgets each setting that it is not given again.
+ */
+export const contextSettingsOf = (from: object): SecureContextOptions => pick(from, CONTEXT_SETTINGS)
+
+/** Reads the settings from the options of a request or a pool. */
+export const dialSettingsOf = (from: object): DialSettings => pick(from, [...CONTEXT_SETTINGS, ...SOCKET_SETTINGS])
+
+/** Lays the host's settings over our context. They cannot allow TLS below 1.2, session tickets or renegotiation. */
+export function withSettings(ours: SecureContextOptions, settings: SecureContextOptions): SecureContextOptions {
+  // Node refuses `secureProtocol` beside `minVersion`.
+  const { secureProtocol = '', minVersion = tls.DEFAULT_MIN_VERSION, secureOptions = 0, ...others } = settings
+  return {
+    ...ours,
+    ...others,
+    ...(minVersion === 'TLSv1.3' ? { minVersion } : {}),
+    ...(secureProtocol.startsWith('TLSv1_2') ? { maxVersion: 'TLSv1.2' } : {}),
+    secureOptions: secureOptions | (ours.secureOptions ?? 0),
+  }
+}
