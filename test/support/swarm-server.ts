@@ -2,6 +2,7 @@ import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { createServer, type Server } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
+import { type Authorizer, allOf } from '@leastwise/identity'
 import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node'
 import {
   type Clock,
@@ -60,6 +61,8 @@ export interface StartOptions {
   readonly clock?: Clock
   readonly limits?: Partial<ServerLimits>
   readonly periodMs?: number
+  /** Asked about each call of a member, too. */
+  readonly authorize?: Authorizer
   /** Whose certificate counts no more, as that of an issuer which was removed. */
   readonly isNobody?: (serial: string) => boolean
 }
@@ -98,7 +101,7 @@ export async function startManager(options: StartOptions = {}): Promise<RunningM
   // A test may change the manager later.
   const served = Object.assign(Object.create(manager) as FakeManager, more)
   const routes = createSwarmRoutes(served, {
-    ...{ clock, sessions, authorize: manager.authorize },
+    ...{ clock, sessions, authorize: allOf(manager.authorize, options.authorize ?? (() => undefined)) },
     ...(options.logs === undefined ? {} : { logs: options.logs }),
   })
   const server = createSwarmServer({

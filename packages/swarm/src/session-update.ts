@@ -35,4 +35,6 @@ export interface SessionUpdate {
   readonly trustBundle: Uint8Array
   /** Left out when the host runs no network layer. */
   readonly networkKeys?: readonly NetworkKey[]
+  /** True after a planned root rotation: open connections under the former root drain. Otherwise a node cuts them. */
+  readonly formerRootsDrain?: boolean
 }

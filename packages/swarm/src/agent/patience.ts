@@ -4,6 +4,12 @@ const FIRST_MS = 5000
 /** In milliseconds. */
 const MOST_MS = 60_000
 
+/**
+ * How long a node waits for a manager that it knows to answer, in milliseconds: for the handshake of a renewal, and for
+ * the session that replaces a live one. The manager keeps a session that long without a heartbeat.
+ */
+export const KNOWN_MANAGER_MS = 15_000
+
 /** How long a node waits for a manager to begin its session. */
 export interface Patience {
   /** For the next try, in milliseconds. */

@@ -4,8 +4,13 @@ import { linkSignals } from '../abortable.ts'
 export interface Successor {
   /**
    * Lasts until it fails. When it has begun, and before it uses what the one before it uses as well, it waits for `takeOver`, which ends that one.
+   * `formerEnd` resolves when the one before it has ended; it is null for the first one.
    */
-  readonly last: (options: { readonly signal: AbortSignal; readonly takeOver: () => Promise<void> }) => Promise<void>
+  readonly last: (options: {
+    readonly signal: AbortSignal
+    readonly takeOver: () => Promise<void>
+    readonly formerEnd: Promise<void> | null
+  }) => Promise<void>
   /** Resolves when the next one is due. */
   readonly due: (signal: AbortSignal) => Promise<void>
 }
@@ -33,7 +38,7 @@ function start({ last }: Successor, former: Running | null, parent: AbortSignal)
     await former?.end()
     tell(null)
   }
-  const over = last({ signal: scope.signal, takeOver })
+  const over = last({ signal: scope.signal, takeOver, formerEnd: former?.over ?? null })
     .catch((error: unknown) => {
       failure = { error }
     })

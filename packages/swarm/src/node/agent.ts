@@ -1,15 +1,16 @@
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
-import { linkSignals, onAbort } from '../abortable.ts'
+import { linkSignals, onAbort, within } from '../abortable.ts'
 import { acceptTrustBundle, sameBytes } from '../agent/acceptance.ts'
 import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, unitOf } from '../agent/backoff.ts'
 import { createEventQueue } from '../agent/event-queue.ts'
 import type { AgentEvent, NodeCredentials } from '../agent/events.ts'
 import { firstOf } from '../agent/first-of.ts'
 import { createManagerPool } from '../agent/manager-pool.ts'
-import { createPatience } from '../agent/patience.ts'
+import { createPatience, KNOWN_MANAGER_MS } from '../agent/patience.ts'
 import { createRegistrationPace } from '../agent/registration-pace.ts'
-import { drawUpTo, REGISTRATION_SPREAD_MS } from '../agent/spread.ts'
+import { planMove } from '../agent/session-move.ts'
+import { drawUpTo } from '../agent/spread.ts'
 import { inSuccession, type Successor } from '../agent/succession.ts'
 import { sameReport, tlsReportOf } from '../agent/tls-report.ts'
 import { codeOf, nameOf } from '../wire/status.ts'
@@ -24,10 +25,20 @@ import { createNextKey } from './next-key.ts'
 import { RECOVERY_POLL_MS, recoverInTime } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
-/** After a renewal a session goes on for this time, and up to twice as long; managers give it half a minute. */
-const MOVE_MS = 7000
-
 const isEviction = (error: unknown): boolean => codeOf(error) === 'NODE_EVICTED'
+
+/**
+ * Connects for the next session while the former one goes on: a manager ends that one when it hears of the next.
+ *
+ * @returns false when there is no former session, or when it has ended meanwhile.
+ */
+async function connectBeside(link: ManagerLink, formerEnd: Promise<void> | null, signal: AbortSignal) {
+  if (formerEnd === null) return false
+  return await within(
+    Promise.race([formerEnd.then(() => false), Promise.resolve(link.open?.()).then(() => true)]),
+    signal,
+  )
+}
 
 /**
  * Runs a node: keeps a session with a manager, applies and reports its tasks, and renews the certificate. It also follows the list of managers and the trust bundle.
@@ -60,6 +71,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     },
     own: () => credentials,
   })
+  const current = (): NodeCredentials => credentials
   const expired = (): boolean => clock.now() > credentials.notAfter
   let address = pool.pick(unitOf(random))
 
@@ -126,6 +138,11 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     const again = nextKey.wasAsked()
     const key = await nextKey.take()
     using link = linkTo(address, credentials)
+    // The deadline of a call is too short for a handshake and an answer of a busy manager.
+    using patience = linkSignals(signal)
+    await within(Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_MS, patience)]), signal).finally(() => {
+      patience.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
+    })
     return await certify(link, {
       key,
       ...(again ? { fetchInstead } : {}),
@@ -159,14 +176,14 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   }
 
   const renew = async (
-    current: NodeCredentials,
+    held: NodeCredentials,
     { signal }: { readonly signal: AbortSignal },
   ): Promise<NodeCredentials> => {
     renewing = true
     requested = false
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
-      const given = reason === 'recovered' ? await comeBack(signal) : await askForNext(current, signal)
+      const given = reason === 'recovered' ? await comeBack(signal) : await askForNext(held, signal)
       const next = await change(async () => await vouchedBy(credentials.trustBundle, given))
       asked = false
       nextKey.drop()
@@ -226,29 +243,19 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   /** A session with the certificate and the trust of this moment. */
   const session = (): Successor => {
     const began = credentials
-    const reported = tlsReportOf(began)
-    const retold = async (signal: AbortSignal): Promise<void> => {
-      while (sameReport(reported, tlsReportOf(credentials))) await doubted.wake({ signal })
-      const pauseMs = Math.max(drawUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
-      await clock.sleep(pauseMs, { signal })
-    }
-    // A connection keeps the certificate that it began with, which a manager takes for a short time beside the next one. Reports that are on their way arrive before.
-    const renewed = async (signal: AbortSignal): Promise<void> => {
-      while (credentials.certificateChain === began.certificateChain) await certified.wake({ signal })
-      const moveAt = clock.now() + MOVE_MS + drawUpTo(MOVE_MS, random)
-      while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
-    }
+    const move = planMove({ current, doubted, certified, registrations, clock, random })
     return {
-      last: async ({ signal, takeOver }) => {
-        using links = openSessionLinks({ address, current: () => credentials, linkTo, clock })
+      last: async ({ signal, takeOver, formerEnd }) => {
+        using links = openSessionLinks({ address, current, linkTo, onExpiring: move.request, clock, random })
+        const isMove = await connectBeside(links.streams, formerEnd, signal)
         await runSession({
           address,
           nodeId: began.nodeId,
           streams: links.streams,
           calls: links.calls,
-          description: { ...description, tls: description.tls ?? reported },
+          description: { ...description, tls: description.tls ?? tlsReportOf(began) },
           last,
-          patienceMs: patience.take(),
+          patienceMs: isMove ? KNOWN_MANAGER_MS : patience.take(),
           takeOver,
           worker,
           evictions,
@@ -258,14 +265,13 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
           emit: emitFromSession,
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
+            options.onFormerRoots?.(notice.formerRootsDrain === true)
             await notices.take(notice)
           },
           signal,
         })
       },
-      due: async (signal) => {
-        await firstOf(signal, [retold, renewed])
-      },
+      due: move.due,
     }
   }
 

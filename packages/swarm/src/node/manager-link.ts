@@ -86,6 +86,8 @@ export interface LinkOptions {
 export interface ManagerLink extends Disposable {
   /** Opens it without a call; fails as a call would. */
   readonly open?: () => Promise<void>
+  /** When the certificate that the manager has shown expires, epoch milliseconds; null before the handshake. */
+  readonly managerNotAfter?: () => number | null
   readonly ca: Client<typeof CA>
   readonly nodeCa: Client<typeof NodeCA>
   readonly dispatcher: Client<typeof Dispatcher>
@@ -144,7 +146,9 @@ function gateFor(trust: LinkTrust): PeerGate | null {
   })
 }
 
-export const clientsOf = (transport: Transport): Omit<ManagerLink, typeof Symbol.dispose | 'open'> => ({
+export const clientsOf = (
+  transport: Transport,
+): Omit<ManagerLink, typeof Symbol.dispose | 'managerNotAfter' | 'open'> => ({
   ca: createClient(CA, transport),
   nodeCa: createClient(NodeCA, transport),
   dispatcher: createClient(Dispatcher, transport),
@@ -183,6 +187,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
   return {
     ...clientsOf(taking(trust.kind === 'unverified' ? MAX_BOOTSTRAP_ANSWER_BYTES : MAX_ANSWER_BYTES)),
     metadata: createClient(Metadata, taking(MAX_METADATA_PART_BYTES)),
+    managerNotAfter: () => gate?.peers()[0]?.notAfter ?? null,
     open: async () => {
       if ((await sessionManager.connect()) !== 'error') return
       throw answerError(

@@ -15,6 +15,8 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    * another key than before are saved. Without it such a death may cost the identity.
    */
   readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
+  /** Told with each message of a manager, before its trust bundle is used: whether connections under former roots may drain. */
+  readonly onFormerRoots?: (drain: boolean) => void
   readonly clock: Clock
   readonly random: RandomSource
 }

@@ -40,6 +40,7 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
       lamportTime,
     })),
     rootCa: update.trustBundle,
+    formerRootsDrain: update.formerRootsDrain === true,
   })
 }
 
@@ -51,6 +52,8 @@ export interface SessionNotice {
   readonly managers: readonly ManagerPeer[]
   readonly trustBundle: Uint8Array<ArrayBuffer> | null
   readonly networkKeys: readonly NetworkKey[]
+  /** See {@link SessionUpdate}. Absent means false. */
+  readonly formerRootsDrain?: boolean
 }
 
 /**
@@ -80,6 +83,7 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
           ],
     ),
     trustBundle: message.rootCa.length === 0 ? null : message.rootCa.slice(),
+    ...(message.formerRootsDrain ? { formerRootsDrain: true } : {}),
     networkKeys: message.networkBootstrapKeys.map(({ subsystem, key, lamportTime }) => ({
       subsystem: textField(subsystem, 'manager', 'subsystem of a network key'),
       key: key.slice(),

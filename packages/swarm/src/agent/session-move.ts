@@ -1,0 +1,56 @@
+import { createTrigger, type Trigger } from '@leastwise/identity'
+import type { Clock, RandomSource } from '../ports.ts'
+import type { NodeCredentials } from './events.ts'
+import { firstOf } from './first-of.ts'
+import type { RegistrationPace } from './registration-pace.ts'
+import { drawUpTo, REGISTRATION_SPREAD_MS } from './spread.ts'
+import { sameReport, tlsReportOf } from './tls-report.ts'
+
+/** After a renewal a session goes on for this time, and up to twice as long; managers give it half a minute. */
+const MOVE_MS = 7000
+
+/** Options of {@link planMove}. */
+export interface MoveOptions {
+  readonly current: () => NodeCredentials
+  /** Wakes when the node trusts other roots, or has another issuer. */
+  readonly doubted: Trigger
+  /** Wakes when the node has a new certificate. */
+  readonly certified: Trigger
+  readonly registrations: RegistrationPace
+  readonly clock: Clock
+  readonly random: RandomSource
+}
+
+/** When a session has to move to a new connection. */
+export interface Move {
+  readonly due: (signal: AbortSignal) => Promise<void>
+  /** Makes it due now. */
+  readonly request: () => void
+}
+
+/** Plans the move of a session that begins now, with the present credentials. */
+export function planMove({ current, doubted, certified, registrations, clock, random }: MoveOptions): Move {
+  const began = current()
+  const reported = tlsReportOf(began)
+  const { request, wake } = createTrigger()
+  const retold = async (signal: AbortSignal): Promise<void> => {
+    while (sameReport(reported, tlsReportOf(current()))) await doubted.wake({ signal })
+    const pauseMs = Math.max(drawUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
+    await clock.sleep(pauseMs, { signal })
+  }
+  // A connection keeps the certificate that it began with, which a manager takes for a short time beside the next one. Reports that are on their way arrive before.
+  const renewed = async (signal: AbortSignal): Promise<void> => {
+    while (current().certificateChain === began.certificateChain) await certified.wake({ signal })
+    const moveAt = clock.now() + MOVE_MS + drawUpTo(MOVE_MS, random)
+    while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
+  }
+  const requested = async (signal: AbortSignal): Promise<void> => {
+    await wake({ signal })
+  }
+  return {
+    request,
+    due: async (signal) => {
+      await firstOf(signal, [retold, renewed, requested])
+    },
+  }
+}
