@@ -32,7 +32,13 @@ it('a manager looks at its connections again when a member was removed, and ends
   })
   let looks = 0
   const recheck = (): number => (looks += 1)
-  const watching = watchMembership({ store, nodeId: self, recheck, signal: stop.signal })
+  const watching = watchMembership({
+    store,
+    nodeId: self,
+    recheck,
+    beginGrace: () => () => undefined,
+    signal: stop.signal,
+  })
   watching.catch(() => undefined)
   await turn()
   expect(looks).toBe(1)

@@ -5,6 +5,8 @@ import {
   type ClosableDispatcher,
   type Connector,
   type DialOptions,
+  type DialSettings,
+  type HotAgentOptions,
   type HotGrpcOptions,
   type HotTls,
   hotAgent,
@@ -12,8 +14,8 @@ import {
   hotGrpcChannel,
 } from '@leastwise/identity/node'
 import { ClusterError } from './errors.ts'
-import { checkMember, knownOptions } from './options.ts'
-import type { ServiceTls } from './service-tls.ts'
+import { checkArgument, checkMember, knownOptions } from './options.ts'
+import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-tls.ts'
 
 /** What each client of one callee uses. */
 interface Caller {
@@ -21,7 +23,10 @@ interface Caller {
   readonly servername: `swarm-${Role}`
   readonly agent: Agent
   /** By the module that made them. */
-  readonly dispatchers: WeakMap<object, ClosableDispatcher>
+  readonly dispatchers: WeakMap<
+    object,
+    ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
+  >
 }
 
 /** A {@link Callee} of either kind. */
@@ -37,6 +42,11 @@ interface AskedAgent {
   addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
 }
 
+/** How an agent tells a request that it gets no connection. */
+interface WaitingRequest {
+  onSocket: (socket: undefined, error: Error) => void
+}
+
 /** In TLS 1.3 a client hears of its refusal by the end of the connection alone. */
 function nameHangUp(request: ClientRequest): void {
   let isAnswered = false
@@ -48,6 +58,8 @@ function nameHangUp(request: ClientRequest): void {
   })
   request.prependOnceListener('error', (error: NodeJS.ErrnoException) => {
     if (isAnswered || request.reusedSocket || (error.code !== 'ECONNRESET' && error.code !== 'EPIPE')) return
+    // Node gives the same code when the program itself has given up the request, as after a timeout.
+    if (error.syscall === undefined && request.socket?.readableEnded !== true) return
     error.code = 'PEER_HUNG_UP'
     error.message =
       'the peer ended the connection before it answered; it has probably refused the identity of this node'
@@ -67,6 +79,15 @@ function nameWrongRole(hot: HotTls, role: Role): void {
   })
 }
 
+/** The options that say who we are and whom we trust. The identity of the node decides that. */
+const OF_IDENTITY = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
+
+function checkSettings(call: string, name: string, settings: unknown): void {
+  checkArgument(call, name, settings, 'an object')
+  const taken = OF_IDENTITY.find((option) => Reflect.get(settings as object, option) !== undefined)
+  if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
+}
+
 /**
  * The clients of {@link ServiceTls}.
  *
@@ -80,8 +101,8 @@ export function createServiceClients(
   /** One for each callee, however often it is asked for. */
   const callers = new Map<string, Caller>()
 
-  const agentOf = (hot: HotTls, servername: Caller['servername']): Agent => {
-    const { agent } = hotAgent(hot, { servername })
+  const agentOf = (hot: HotTls, options: HotAgentOptions): Agent => {
+    const { agent } = hotAgent(hot, options)
     const asked = agent as unknown as AskedAgent
     const addRequest = asked.addRequest.bind(agent)
     asked.addRequest = (request, ...rest) => {
@@ -89,12 +110,34 @@ export function createServiceClients(
       if (reason === null) {
         nameHangUp(request)
         addRequest(request, ...rest)
-      } else
-        setImmediate(() => {
-          request.emit('error', reason)
-        })
+      } else (request as unknown as WaitingRequest).onSocket(undefined, reason)
     }
     return agent
+  }
+
+  const dispatcherOf = <Dispatcher extends ClosableDispatcher>(
+    undici: UndiciModule<Dispatcher>,
+    { hot, servername }: Caller,
+    { connect: settings = {}, ...options }: DispatcherOptions,
+  ): Dispatcher => {
+    checkSettings('tls.dispatcher', 'connect', settings)
+    const open = (connect: Connector) =>
+      new undici.Agent({
+        ...options,
+        connect: (target, done) => {
+          const reason = ended()
+          if (reason === null) connect(target, done)
+          else done(reason, null)
+        },
+      })
+    // `undici` gives these to its own connector only.
+    const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
+    const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
+    return hotDispatcher(hot, open, {
+      servername,
+      protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
+      connect: { ...(connect as DialSettings), ...settings },
+    }).dispatcher
   }
 
   const callerOf = (call: string, { zone: given, role: named }: Named): Caller => {
@@ -112,28 +155,30 @@ export function createServiceClients(
     })
     nameWrongRole(hot, role)
     const servername = `swarm-${role}` as const
-    const caller = { hot, servername, agent: agentOf(hot, servername), dispatchers: new WeakMap() }
+    const caller = { hot, servername, agent: agentOf(hot, { servername }), dispatchers: new WeakMap() }
     callers.set(name, caller)
     return caller
   }
 
   return {
-    agent: (callee) => callerOf('tls.agent', knownOptions<Named>('tls.agent', callee, NAMES)).agent,
-    dispatcher: (undici, callee) => {
+    agent: (callee, options) => {
+      const { hot, servername, agent } = callerOf('tls.agent', knownOptions<Named>('tls.agent', callee, NAMES))
+      if (options === undefined) return agent
+      checkSettings('tls.agent', 'options', options)
+      return agentOf(hot, { ...options, servername })
+    },
+    dispatcher: (undici, callee, options) => {
       checkMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
       const caller = callerOf('tls.dispatcher', knownOptions<Named>('tls.dispatcher', callee, NAMES))
-      const { hot, servername, dispatchers } = caller
-      const open = (connect: Connector) =>
-        new undici.Agent({
-          connect: (target, done) => {
-            const reason = ended()
-            if (reason === null) connect(target, done)
-            else done(reason, null)
-          },
-        })
-      const known = dispatchers.get(undici) ?? hotDispatcher(hot, open, { servername }).dispatcher
-      dispatchers.set(undici, known)
-      return known as ReturnType<typeof open>
+      if (options !== undefined) {
+        checkSettings('tls.dispatcher', 'options', options)
+        return dispatcherOf(undici, caller, options)
+      }
+      const known = caller.dispatchers.get(undici)
+      const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
+      const shared = isUsable ? known : dispatcherOf(undici, caller, {})
+      caller.dispatchers.set(undici, shared)
+      return shared as InstanceType<typeof undici.Agent>
     },
     grpcChannel: (grpc, options) => {
       checkMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')

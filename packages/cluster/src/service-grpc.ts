@@ -1,7 +1,7 @@
 import { createServer, type Server, type TLSSocket } from 'node:tls'
-import type { GrpcInjector } from '@leastwise/identity/node'
+import type { GrpcInjector, HotTls } from '@leastwise/identity/node'
 import { checkMember } from './options.ts'
-import type { Connection, Peer, ServiceTls } from './service-tls.ts'
+import type { Admission, Connection, Peer, ServiceTls } from './service-tls.ts'
 
 /** What is used of a server of `@grpc/grpc-js`. */
 export interface GrpcServer {
@@ -24,7 +24,10 @@ export interface GrpcService extends Pick<ServiceTls, 'serveGrpc'> {
 
 /** gRPC on connections that `tls` has secured and admitted. */
 export function createGrpcService(
-  tls: Pick<ServiceTls, 'serve' | 'serverOptions'> & { readonly peerOf: (connection: Connection) => Peer | null },
+  tls: Pick<ServiceTls, 'serverOptions'> & {
+    readonly serve: (server: Server, options: Admission) => HotTls
+    readonly peerOf: (connection: Connection) => Peer | null
+  },
 ): GrpcService {
   /** The open connections by the certificate of their peer, which is all that gRPC shows of them to its handlers. */
   const connections = new Map<string, Set<TLSSocket>>()
@@ -46,20 +49,24 @@ export function createGrpcService(
     serveGrpc: (grpc, service, options) => {
       checkMember('tls.serveGrpc', 'the module @grpc/grpc-js itself', grpc, 'ServerCredentials')
       checkMember('tls.serveGrpc', 'a server of gRPC', service, 'createConnectionInjector')
-      let injector: GrpcInjector | null = null
+      const finishers = new Set<() => void>()
       const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
         if (socket.destroyed) return
         remember(socket)
-        // TLS is there already.
-        const into = injector ?? service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
-        injector = into
-        into.injectConnection(socket)
+        // TLS is there already. Each connection has its own injector, since gRPC drains no single connection of one.
+        const injector = service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
+        const finish = (): void => {
+          if (finishers.delete(finish)) injector.destroy()
+        }
+        finishers.add(finish)
+        injector.injectConnection(socket)
+        hot.finishWith(socket.once('close', finish), finish)
       })
-      tls.serve(server, options)
+      const hot = tls.serve(server, options)
       const close = server.close.bind(server)
       // Clients of gRPC keep their connections open, for which the server would wait.
       server.close = (closed) => {
-        injector?.destroy()
+        for (const finish of finishers) finish()
         return close(closed)
       }
       return server

@@ -1,32 +1,36 @@
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import { Server, TLSSocket, type TlsOptions } from 'node:tls'
-import type { Authorizer, PeerIdentity, Role } from '@leastwise/identity'
-import {
-  type AlpnProtocol,
-  type ClosableDispatcher,
-  type Connector,
-  type GrpcChannel,
-  type GrpcModule,
-  type HotGrpcOptions,
-  type HotTls,
-  hotTls,
-  type TlsIdentity,
+import type { Role } from '@leastwise/identity'
+import type {
+  AlpnProtocol,
+  ClosableDispatcher,
+  Connector,
+  DialSettings,
+  GrpcChannel,
+  GrpcModule,
+  HotAgentOptions,
+  HotGrpcOptions,
+  HotTls,
+  TlsIdentity,
 } from '@leastwise/identity/node'
+import { contextSettingsOf } from '@leastwise/identity/node'
 import { asError, ClusterError, codeOf } from './errors.ts'
 import type { PeerRefused } from './events.ts'
 import { tell } from './listener.ts'
 import { checkArgument, knownOptions } from './options.ts'
 import { createServiceClients } from './service-clients.ts'
+import {
+  createServiceConnections,
+  type Door,
+  type Peer,
+  type Refuse,
+  type ServiceConnections,
+  viewOf,
+} from './service-connections.ts'
 import { createGrpcService, type GrpcCall, type GrpcServer, type GrpcServerModule } from './service-grpc.ts'
 
-/** The node at the other end of a connection. */
-export interface Peer {
-  readonly nodeId: string
-  readonly role: Role
-  /** Missing for a node without a zone. */
-  readonly zone?: string
-}
+export type { Peer }
 
 /** Why a connection was refused. */
 export interface Refusal {
@@ -44,14 +48,20 @@ export interface UndiciModule<Dispatcher> {
   readonly Agent: new (options: { readonly connect: Connector }) => Dispatcher
 }
 
+/** Options of an `Agent` of `undici`. `connect` holds settings of TLS and TCP, and no function. */
+export interface DispatcherOptions {
+  readonly connect?: DialSettings
+  readonly [option: string]: unknown
+}
+
 /** The node that a client wants to call: a worker of this zone, or `{ role: 'manager' }`. */
 export type Callee = { readonly zone: string } | { readonly role: Role }
 
 /** Who may call a service. */
 export interface Admission {
-  /** Only `true` admits the caller. The peer is `null` for a caller without a certificate. */
+  /** Only `true` admits the caller: a promise or a throw refuses it. The peer is `null` for a caller without a certificate. */
   readonly admit: (peer: Peer | null) => boolean
-  /** Called for each refused caller, each failed handshake, and each evicted node whose connection was cut. */
+  /** Called for each refused caller, each failed handshake, and each connection that was cut because its peer lost its rights. */
   readonly onRefused?: (refusal: Refusal) => void
 }
 
@@ -68,7 +78,7 @@ export interface ServiceTls {
   readonly serverOptions: (protocols?: readonly AlpnProtocol[]) => TlsOptions
   /**
    * Opens the server to callers for whom `admit` gives `true`. A certificate that is not valid any more, such as that of an evicted node, is refused before
-   * `admit` is asked. If that happens later, the connection is cut.
+   * `admit` is asked. If that happens later, the connection is cut. The server keeps its settings, such as `minVersion`.
    *
    * @throws TypeError for a server that is open already.
    */
@@ -87,15 +97,19 @@ export interface ServiceTls {
   /**
    * For requests of `node:https`. If another node answers, it does not get the request, which fails with `PEER_WRONG_ZONE`.
    *
+   * @param options - Those of `new Agent`, such as `maxSockets`. With options each call makes a new agent. Without, all calls for one callee share one.
    * @throws IdentityError `ZONE_MALFORMED` if the text is not the name of a zone.
    */
-  readonly agent: (callee: Callee) => Agent
+  readonly agent: (callee: Callee, options?: Omit<HotAgentOptions, 'servername'>) => Agent
   /**
    * For `fetch` and `request` of `undici`, as their option `dispatcher`, with the module itself. If another node answers, they throw an error with the cause `PEER_WRONG_ZONE`.
+   *
+   * @param options - Those of `new undici.Agent`. With options each call makes a new dispatcher. Without, all calls for one callee share one until it is closed.
    */
   readonly dispatcher: <Dispatcher extends ClosableDispatcher>(
     undici: UndiciModule<Dispatcher>,
     callee: Callee,
+    options?: DispatcherOptions,
   ) => Dispatcher
   /**
    * For clients of `@grpc/grpc-js`, as their option `channelOverride`, with the module itself. If another node answers, calls end with `UNAVAILABLE`.
@@ -108,22 +122,9 @@ export interface ServiceTls {
   ) => Channel
 }
 
-/** Judges connections for {@link createServiceTls}. */
-export interface Door {
-  /** Proves who is there; null for somebody without a certificate. What it throws ends the connection. */
-  readonly identify: (socket: TLSSocket) => PeerIdentity | null
-  /** Throws when this peer counts no more, which ends the connection. It also cuts the connection when that happens later. */
-  readonly admit: (socket: TLSSocket, peer: PeerIdentity) => void
-  /** Throws `PEER_EVICTED` for a peer that was removed from the cluster. */
-  readonly authorize: Authorizer
-}
-
 /** {@link ServiceTls}, and what its owner tells it. */
-export interface OwnedServiceTls {
+export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
-  readonly update: (identity: TlsIdentity) => void
-  /** From now on every request ends with this error, and nobody is let in. */
-  readonly end: (reason: Error) => void
 }
 
 const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
@@ -146,23 +147,24 @@ function warnIfForgotten(this: unknown, _name: string, done: (error: null) => vo
 const handshakeFailure = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: codeOf(error) })
 
-function viewOf(peer: PeerIdentity | null): Peer | null {
-  if (peer === null) return null
-  const { nodeId, role, zone } = peer
-  return zone === undefined ? { nodeId, role } : { nodeId, role, zone }
+/** Throws unless the host's `admit` returns `true`. */
+function askHost(admit: Admission['admit'], peer: Peer | null): void {
+  let answer: unknown
+  try {
+    answer = admit(peer)
+  } catch (error) {
+    if (error instanceof Error) throw error
+  }
+  // A rejection without a handler would end the process.
+  Promise.resolve(answer).catch(() => undefined)
+  if (answer !== true) throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not let this peer in')
 }
-
-type Refuse = (error: unknown, address: string, found: PeerIdentity | null) => void
 
 export function createServiceTls(
   first: TlsIdentity,
   { door, announce }: { readonly door: Door; readonly announce: (refused: PeerRefused) => void },
 ): OwnedServiceTls {
-  let identity = first
-  let ended: Error | null = null
-  const all = new Set<HotTls>()
-  // On the socket itself: HTTP/2 hides its sockets behind others, which show what is on them. Each identity knows only whom it has admitted itself.
-  const place = Symbol('peer')
+  const connections = createServiceConnections(first, door)
   const refusing =
     (onRefused: (refusal: Refusal) => void = () => undefined): Refuse =>
     (error, address, found) => {
@@ -170,38 +172,6 @@ export function createServiceTls(
       announce({ event: 'peer-refused', code, from: address, ...peer })
       tell(onRefused, { peer, address, code, reason: asError(error).message })
     }
-
-  /** One for each rule, so that no connection is ever judged by another one's. */
-  const guardedBy = (check: (peer: PeerIdentity | null) => void, refused: Refuse = refusing()): HotTls => {
-    const hot = hotTls(identity, {
-      admit: (socket) => {
-        const address = socket.remoteAddress ?? ''
-        let found: PeerIdentity | null = null
-        try {
-          if (ended !== null) throw ended
-          found = door.identify(socket)
-          if (found !== null) door.admit(socket, found)
-          check(found)
-          Object.defineProperty(socket, place, { value: viewOf(found) })
-        } catch (error) {
-          refused(error, address, found)
-          throw error
-        }
-        const peer = found
-        if (peer === null) return
-        socket.once('close', () => {
-          try {
-            door.authorize(peer)
-          } catch (error) {
-            // Whatever else has changed about a peer is no reason why its connection ended.
-            if (ended === null && codeOf(error) === 'PEER_EVICTED') refused(error, address, peer)
-          }
-        })
-      },
-    })
-    all.add(hot)
-    return hot
-  }
 
   const own = {
     // Without a certificate, which comes with `serve`: a server that is forgotten there answers nobody.
@@ -214,18 +184,16 @@ export function createServiceTls(
         SNICallback: warnIfForgotten,
       }
     },
-    serve: (server: Server, options: Admission): void => {
+    serve: (server: Server, options: Admission): HotTls => {
       const { admit, onRefused } = knownOptions('tls.serve', options, { admit: 'a function', onRefused: 'a function?' })
       if (!(server instanceof Server))
         throw new TypeError('tls.serve: server has to be one of node:tls, node:https or node:http2')
       if (openServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
-      const hot = guardedBy((peer) => {
-        // A promise, or whatever else is truthy, is no answer.
-        if ((admit(viewOf(peer)) as unknown) === true) return
-        throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not let this peer in')
+      const guarded = connections.guardedBy((peer) => {
+        askHost(admit, viewOf(peer))
       }, refused)
-      const leave = hot.serve(server)
+      const leave = guarded.serve(server)
       openServers.add(server)
       const failed = (error: Error, socket: TLSSocket): void => {
         // Whoever only looks whether the port is open goes away by himself.
@@ -234,36 +202,29 @@ export function createServiceTls(
       server.on('tlsClientError', failed)
       server.once('close', () => {
         leave()
-        all.delete(hot)
         server.off('tlsClientError', failed)
         openServers.delete(server)
         // If it listens again, nobody looks at its connections: so it has no certificate either.
-        server.setSecureContext({})
+        server.setSecureContext(contextSettingsOf(server))
       })
+      return guarded.hot
     },
-    peerOf: (connection: Connection): Peer | null => {
-      const socket = connection instanceof TLSSocket ? connection : connection.socket
-      return (socket as { readonly [place]?: Peer | null } | undefined)?.[place] ?? null
-    },
+    peerOf: (connection: Connection): Peer | null =>
+      connections.peerOn(connection instanceof TLSSocket ? connection : connection.socket),
   }
   const { serveGrpc, peerOf } = createGrpcService(own)
   const tls: ServiceTls = {
     ...own,
-    ...createServiceClients(guardedBy, () => ended),
+    serve: (server, options) => {
+      own.serve(server, options)
+    },
+    ...createServiceClients((check) => connections.guardedBy(check, refusing()).hot, connections.ended),
     serveGrpc,
     peerOf: (connection) => {
       checkArgument('tls.peerOf', 'connection', connection, 'an object')
       return 'getAuthContext' in connection ? peerOf(connection) : own.peerOf(connection)
     },
   }
-  return {
-    tls,
-    update: (next) => {
-      identity = next
-      for (const hot of all) hot.update(next)
-    },
-    end: (reason) => {
-      ended = reason
-    },
-  }
+  const { update, recheck, end } = connections
+  return { tls, update, recheck, end }
 }

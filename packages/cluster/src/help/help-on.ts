@@ -50,6 +50,7 @@ const TOKEN_OPTIONS = [
 /** The options of commands that ask a manager, where their usage does not explain them. */
 const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
   'root rotate': [
+    ['--exposed', 'the key of the old root is known to others: cut its connections when it leaves'],
     ['--evict-after 7d', 'remove nodes that have not renewed by then; without it they are waited for'],
     ['--token-overlap 1d', 'how long join tokens of the old root still work'],
     ['--ca-cert FILE', 'a root of your own'],

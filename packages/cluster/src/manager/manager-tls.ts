@@ -1,5 +1,6 @@
-import { createConnectionRegistry } from '@leastwise/identity/node'
+import type { Certificate, Membership } from '@leastwise/identity'
 import type { Announce } from '../announce.ts'
+import { type ChangingTrust, type Door, trustOfConnection } from '../service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../service-tls.ts'
 import { tlsOf } from './identity-views.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
@@ -7,37 +8,46 @@ import type { Identifying } from './membership/identify.ts'
 import type { Standing } from './membership/standing.ts'
 
 /** The TLS of a manager for services of its host: whoever counts as a node here comes in with its certificate, and everybody else as nobody. */
-export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
+export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'> {
   readonly adopt: (identity: ManagerIdentity) => void
-  /** Judges every open connection anew and gives the number that was cut. */
-  readonly recheck: () => number
 }
 
-export function createManagerTls(
-  first: ManagerIdentity,
-  {
-    identify,
-    authorize,
-    announce,
-  }: Pick<Identifying, 'identify'> & Pick<Standing, 'authorize'> & { readonly announce: Announce },
-): ManagerTls {
-  const guests = createConnectionRegistry({ authorize })
-  const { tls, end, update } = createServiceTls(tlsOf(first), {
-    door: {
-      identify,
-      admit: (socket, peer) => {
-        guests.bind(socket, peer)
+export interface ManagerTlsOptions {
+  readonly identifying: Identifying
+  readonly standing: Standing
+  readonly members: () => Membership
+  readonly roots: ChangingTrust<readonly Certificate[]>
+  readonly announce: Announce
+}
+
+export function createManagerTls(first: ManagerIdentity, options: ManagerTlsOptions): ManagerTls {
+  const { identifying, standing, members, roots, announce } = options
+  const door: Door = () => {
+    const verified = trustOfConnection(roots)
+    // A node may renew while this handshake is under way.
+    let atBegin: Membership | null = members()
+    return {
+      identify: (socket) => {
+        const { result: peer } = verified((trusted) => identifying.identify(socket, trusted))
+        if (peer !== null && atBegin !== null) standing.noteMember(peer, atBegin)
+        atBegin = null
+        return peer
       },
-      authorize,
-    },
-    announce,
-  })
+      judge: (socket, peer) => {
+        const isSuperseded = standing.judgeOpen(peer) === 'superseded'
+        const { verdict } = verified((trusted) => identifying.verify(socket, trusted))
+        return isSuperseded ? 'drain' : verdict
+      },
+    }
+  }
+  const { tls, end, update, recheck } = createServiceTls(tlsOf(first), { door, announce })
   return {
     tls,
     end,
+    recheck,
     adopt: (identity) => {
       update(tlsOf(identity))
+      recheck()
     },
-    recheck: () => guests.recheck().length,
   }
 }

@@ -44,6 +44,7 @@ import type { Operation } from './operator-server.ts'
 import { createPresenceBoard } from './presence-board.ts'
 import { judging } from './remote/asking.ts'
 import { type OperatorEndpoint, serveOperators } from './remote/serve-operators.ts'
+import { formerRootsDrain } from './root/exposed-root.ts'
 import { caBehind } from './root/external-ca/external-ca.ts'
 import { checkFitsLog } from './root/external-ca/fits-log.ts'
 import type { KeyOutside, RootSigner } from './root/root-signer.ts'
@@ -218,7 +219,9 @@ export async function serveCluster(
     recheck: () => recheck(),
   })
   const services = createManagerTls(keys.identity(), {
-    ...{ identify: identifying.identify, authorize: standing.authorize, announce },
+    ...{ identifying, standing, announce },
+    members: () => store.state().membership,
+    roots: { present: trustedRoots, formerRootsDrain: () => formerRootsDrain(foundedCluster(store.state())) },
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()
   const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
@@ -258,7 +261,7 @@ export async function serveCluster(
   const helping = signForManagers({ store, rootSigner: outside, issuing, now, announce }, stop.signal)
   for (const work of [
     engine.background({ store, issuing, announce, now }, { signal: stop.signal }),
-    watchMembership({ store, nodeId, signal: stop.signal, recheck }),
+    watchMembership({ store, nodeId, signal: stop.signal, recheck, beginGrace: standing.beginGrace }),
     forgetPresence({ store, presence, signal: stop.signal }),
     issuing.run(stop.signal),
     engine.sharePresence({ store, presence, announce, manager }, { signal: stop.signal }),

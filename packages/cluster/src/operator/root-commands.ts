@@ -31,9 +31,10 @@ const show = (root: RootAnswer, style: Style): string =>
 export const rootCommands: readonly OperatorCommand[] = [
   command<RootAnswer>({
     name: 'root rotate',
-    usage: 'root rotate [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
+    usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
     summary: 'replace the root; nodes renew by themselves, and those that do not are waited for, or removed',
     options: {
+      exposed: { type: 'boolean' },
       'evict-after': { type: 'string' },
       'token-overlap': { type: 'string' },
       'ca-cert': { type: 'string' },
@@ -45,6 +46,7 @@ export const rootCommands: readonly OperatorCommand[] = [
       return {
         path: 'root/rotate',
         body: {
+          ...(given.options['exposed'] === true ? { exposed: true } : {}),
           evictAfterMs: durationOf(given, 'evict-after'),
           tokenOverlapMs: durationOf(given, 'token-overlap'),
           certificates: own?.certificates ?? null,

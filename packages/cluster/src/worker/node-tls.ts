@@ -1,7 +1,8 @@
-import { type HeldEvictions, notEvicted, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { type HeldEvictions, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { AnnounceNode } from '../announce.ts'
+import { type Door, trustOfConnection } from '../service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../service-tls.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { signedManagers } from '../trust/signed-managers.ts'
@@ -10,6 +11,8 @@ import { signedManagers } from '../trust/signed-managers.ts'
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
   /** The node has another certificate, or trusts other roots. */
   readonly adopt: (credentials: NodeCredentials) => void
+  /** Told what the managers say in each message: whether connections under a root that has left may drain. */
+  readonly onFormerRoots: (drain: boolean) => void
   readonly close: () => void
 }
 
@@ -19,8 +22,10 @@ const identityOf = ({ privateKey, certificateChain, trustBundle }: NodeCredentia
   trustBundle: new TextDecoder().decode(trustBundle),
 })
 
-const rootsOf = ({ trustBundle }: NodeCredentials) => parseTrustBundle(trustBundle).roots
-const issuersOf = ({ certificateChain }: NodeCredentials) => parseCertificateChain(certificateChain).slice(1)
+function trustOf({ trustBundle, certificateChain }: NodeCredentials) {
+  const issuers = parseCertificateChain(certificateChain).slice(1)
+  return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
+}
 
 export interface NodeTlsOptions {
   readonly evictions: HeldEvictions
@@ -31,33 +36,40 @@ export interface NodeTlsOptions {
 
 /** When the managers have pushed no list of evictions for a day, nobody with a certificate is let in. */
 export function createNodeTls(credentials: NodeCredentials, { evictions, announce, policy }: NodeTlsOptions): NodeTls {
-  let roots = rootsOf(credentials)
-  let issuers = issuersOf(credentials)
-  const trust = { knownIssuers: () => issuers }
+  let trust = trustOf(credentials)
+  let formerRootsDrain = false
   const gate = createPeerGate({
-    ...{ ...trust, roots: () => roots, evictions, now: Date.now, whenStale: 'refuse' },
+    ...{ roots: () => trust.roots, evictions, now: Date.now, whenStale: 'refuse' },
     ...(policy === null ? {} : { authorize: signedManagers(policy) }),
   })
-  policy?.follow(gate.recheck)
-  const { tls, update, end } = createServiceTls(identityOf(credentials), {
-    door: {
-      // Without the evictions, which the gate goes by: whoever is refused for them is known by name.
-      identify: (socket) => peerOf(socket, { ...trust, roots, clusterId: evictions.clusterId, now: Date.now() }),
-      admit: gate.admit,
-      authorize: notEvicted({ readView: () => evictions.view, now: Date.now, whenStale: 'pass' }),
-    },
-    announce,
-  })
+  const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }
+  const door: Door = () => {
+    const verified = trustOfConnection(changing)
+    return {
+      // Without the evictions, which the gate goes by: a peer that is refused for them is known by name.
+      identify: (socket) =>
+        verified((by) => peerOf(socket, { ...by, clusterId: evictions.clusterId, now: Date.now() })).result,
+      judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,
+    }
+  }
+  const { tls, update, recheck, end } = createServiceTls(identityOf(credentials), { door, announce })
+  policy?.follow(recheck)
+  const leave = evictions.follow({ recheck })
   return {
     tls,
     end,
     adopt: (next) => {
-      roots = rootsOf(next)
-      issuers = issuersOf(next)
+      trust = trustOf(next)
       update(identityOf(next))
-      gate.recheck()
+      recheck()
+    },
+    onFormerRoots: (drain) => {
+      const hasEnded = formerRootsDrain && !drain
+      formerRootsDrain = drain
+      if (hasEnded) recheck()
     },
     close: () => {
+      leave()
       gate[Symbol.dispose]()
     },
   }

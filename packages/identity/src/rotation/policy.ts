@@ -31,6 +31,8 @@ export interface RotationPolicy {
    * it when that root is started.
    */
   readonly isExposed?: boolean
+  /** A note of the host: the key of the root that leaves is not exposed, so connections under that root may drain. */
+  readonly drains?: boolean
 }
 
 const HOUR_MS = 3_600_000

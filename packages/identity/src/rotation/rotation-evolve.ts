@@ -71,7 +71,8 @@ function finished(state: FoundedAuthority, event: RotationEvent & { type: 'rotat
   const { rotation, roots } = state
   if (rotation?.target === null || rotation === null) return state
   const { root, crossSigned } = rotation.target
-  const bridge = { certificate: roots[0].certificate, crossSigned, until: event.bridgeUntil }
+  const drains = rotation.policy.drains === true && rotation.policy.isExposed !== true ? { drains: true } : {}
+  const bridge = { certificate: roots[0].certificate, crossSigned, until: event.bridgeUntil, ...drains }
   const bridges = [bridge, ...state.bridges.filter(({ until }) => until > event.at)]
   const finishing = { ...rotation, phase: 'finishing' as const, target: null, tokensUntil: event.tokensUntil }
   // Who came over has been counted for the last time.

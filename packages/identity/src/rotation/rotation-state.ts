@@ -95,4 +95,6 @@ export interface RootBridge {
   readonly crossSigned: string
   /** Presented until then, epoch milliseconds: no certificate that was issued before the end of the rotation lives longer. */
   readonly until: number
+  /** The root left by a rotation whose policy said that connections drain. */
+  readonly drains?: boolean
 }

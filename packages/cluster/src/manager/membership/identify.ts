@@ -27,7 +27,9 @@ export interface Identifying {
    * can sign another one for the node, and not this one. With an earlier certificate of its own it comes in as nobody, to fetch the one that
    * waits for it. @throws IdentityError whatever is wrong otherwise.
    */
-  readonly identify: (socket: TLSSocket) => PeerIdentity | null
+  readonly identify: (socket: TLSSocket, roots?: readonly Certificate[]) => PeerIdentity | null
+  /** Verifies the chain of an open connection again. @throws IdentityError, also for an issuer that was withdrawn. */
+  readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
   /** @throws IdentityError `PEER_ISSUER_REVOKED` for a peer whose issuer was withdrawn, before he came or since. */
   readonly issuerCounts: Authorizer
 }
@@ -59,10 +61,10 @@ export interface IdentifyingOptions {
 export function createIdentifying({ state, clusterId, trustedRoots, now }: IdentifyingOptions): Identifying {
   const isRevokedIssuer = revokedIssuers(state, now)
   const sockets = new WeakMap<PeerIdentity, TLSSocket>()
-  const trust = (): PeerTrust => {
+  const trust = (roots: readonly Certificate[]): PeerTrust => {
     const { spiffe } = state()
     return {
-      ...{ roots: trustedRoots(), clusterId, now: now() },
+      ...{ roots, clusterId, now: now() },
       knownIssuers: (leaf) => knownIssuers(state(), leaf),
       ...(spiffe === null ? {} : { trustDomain: spiffe }),
     }
@@ -78,8 +80,10 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
   }
   const isRevoked = (error: unknown): boolean => codeOf(error) === 'PEER_ISSUER_REVOKED'
 
-  const renewing = (socket: TLSSocket, refusal: unknown): PeerIdentity | null => {
-    const peer = peerOf(socket, trust())
+  const verify: Identifying['verify'] = (socket, roots) => peerOf(socket, { ...trust(roots), isRevokedIssuer })
+
+  const renewing = (socket: TLSSocket, roots: readonly Certificate[], refusal: unknown): PeerIdentity | null => {
+    const peer = peerOf(socket, trust(roots))
     const node = peer === null ? null : nodeOf(state().membership, peer.nodeId)
     const recorded = node?.certificate ?? null
     const last = recorded === null ? undefined : parseCertificateChain(recorded)[0]
@@ -90,13 +94,14 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
   }
 
   return {
-    identify: (socket) => {
+    verify,
+    identify: (socket, roots = trustedRoots()) => {
       let peer: PeerIdentity | null
       try {
-        peer = peerOf(socket, { ...trust(), isRevokedIssuer })
+        peer = verify(socket, roots)
       } catch (error) {
         if (!isRevoked(error)) throw error
-        peer = renewing(socket, error)
+        peer = renewing(socket, roots, error)
       }
       if (peer !== null) {
         checkId(peer)
@@ -108,7 +113,7 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
       const socket = sockets.get(peer)
       if (socket === undefined) return
       try {
-        peerOf(socket, { ...trust(), isRevokedIssuer })
+        verify(socket, trustedRoots())
       } catch (error) {
         // What else is amiss by now was for the moment when he came.
         if (isRevoked(error)) throw error

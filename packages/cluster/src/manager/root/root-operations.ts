@@ -43,6 +43,7 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         stragglers:
           evictAfterMs === null ? ({ mode: 'wait' } as const) : { mode: 'evict' as const, afterMs: evictAfterMs },
         tokenOverlapMs: wholeNumberOrNull(body, 'tokenOverlapMs') ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
+        drains: body['exposed'] !== true,
       }
       await startRotation(ownCaIn(body), policy, { store, rootSigner, now, signal })
       return status()

@@ -3,6 +3,7 @@ import type { OwnCa } from '../../own-ca.ts'
 import { issuersIn } from '../intermediate/issuer-list.ts'
 import { foundedCluster } from '../issuing/issuing.ts'
 import type { Needs } from '../parts.ts'
+import { mayDrain } from './exposed-root.ts'
 import { rotationTarget } from './rotation-target.ts'
 
 export interface RotationStart extends Needs<'rootSigner' | 'now' | 'store'> {
@@ -30,8 +31,10 @@ export async function startRotation(
     await store.commit((state) => {
       start.isUsed = isWanted(foundedCluster(state))
       if (!start.isUsed) return []
+      // A planned rotation that takes the place of one for an exposed root still replaces that root.
+      const drains = policy.drains === true && mayDrain(foundedCluster(state))
       return [
-        { part: 'authority', command: { type: 'plan-rotation', policy, now: at } },
+        { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },
         { part: 'authority', command: { type: 'start-rotation', root, crossSigned: crossSigned.pem, now: at } },
       ]
     })
