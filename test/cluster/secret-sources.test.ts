@@ -1,40 +1,19 @@
-import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ageSource, directorySource, vaultSource } from '@leastwise/cluster/sources'
 import { armor, Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type SourceUnderTest, secretSourceContract, textFrom } from '../contract/secret-source.ts'
 import { type ServerIdentity, serverIdentity } from '../identity/server-identity.ts'
+import { kubeletVolume } from '../support/kubelet-volume.ts'
 import { leasingSource } from '../support/leasing-source.ts'
 import { type MockVault, mockVault } from '../support/mock-vault.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const { signal } = new AbortController()
 
-/** As the kubelet writes a volume: all files of a generation below one link, which is exchanged in one step. */
-function volume() {
-  const directory = tempDir()
-  let generation = 0
-  return {
-    directory,
-    write: (files: Readonly<Record<string, string>>) => {
-      const before = generation === 0 ? null : join(directory, `..${generation}`)
-      generation += 1
-      mkdirSync(join(directory, `..${generation}`))
-      for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, `..${generation}`, name), text)
-      symlinkSync(`..${generation}`, join(directory, '..data_tmp'))
-      renameSync(join(directory, '..data_tmp'), join(directory, '..data'))
-      for (const name of Object.keys(files)) {
-        rmSync(join(directory, name), { force: true })
-        symlinkSync(`..data/${name}`, join(directory, name))
-      }
-      if (before !== null) rmSync(before, { recursive: true })
-    },
-  }
-}
-
 secretSourceContract('a volume of Kubernetes', async () => {
-  const { directory, write } = volume()
+  const { directory, write } = kubeletVolume()
   return await Promise.resolve({
     source: directorySource(directory),
     path: 'password',

@@ -59,6 +59,20 @@ export function secretSourceContract(name: string, create: () => Promise<SourceU
       expect(String(refused)).not.toContain('heron')
     })
 
+    it('gives a group one result for each path, and each path of it a location that stays', async () => {
+      const { source, path, set } = await create()
+      await set('first')
+      const location = await source.locate?.(path, { signal })
+      await set('second')
+      expect(await source.locate?.(path, { signal })).toBe(location)
+      if (isLeasing(source) || source.readGroup === undefined) return
+      const missing = `${path}-missing`
+      expect(source.groupOf?.(missing)).toBe(source.groupOf?.(path))
+      expect(await source.locate?.(missing, { signal })).not.toBe(location)
+      const results = await source.readGroup([missing, path], { signal })
+      expect(results).toMatchObject([{ code: 'SECRET_UNKNOWN' }, { sizeBytes: 6 }])
+    })
+
     it('rejects with the reason of an aborted signal', async () => {
       const { source, path, set } = await create()
       await set('heron')

@@ -124,8 +124,8 @@ export function secretCalls({
       }
       try {
         const there = secretByName(store.state().secrets, name)
-        const lease = there === null ? null : (sourcedSecret(there)?.lease ?? null)
-        const expected = from === undefined ? labels : labelsFrom(labels, { from, lease, taskId: null })
+        const { lease = null, failure = null } = sourcedSecret(there) ?? {}
+        const expected = from === undefined ? labels : labelsFrom(labels, { from, lease, failure, taskId: null })
         const isSame =
           there?.name === name &&
           isDeepStrictEqual(reachOf(there), {

@@ -21,7 +21,6 @@ import type { OperationContext } from './operations.ts'
 import type { Operation } from './operator-server.ts'
 import { versionHolders } from './receipts/who-has.ts'
 import { checkOwnValue } from './sources/sourced-secrets.ts'
-import { takeValues } from './sources/take-values.ts'
 
 const secretAnswer = (secret: SecretDetails): SecretAnswer => {
   const { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes, users } = secret
@@ -94,7 +93,7 @@ export function secretOperations({
       const from = query.get('from')
       if (from !== null && bytes.length > 0)
         throw new ClusterError('USAGE', 'a secret has a value or a source; leave one of them out')
-      const taken = await takeValues(outside, from === null ? [] : [from], { labels, taskId: null })
+      const taken = await outside.takeForSecret(from, labels)
       const content = taken.values[0] ?? { value: bytes, labels }
       const made = store.commit(({ secrets }) => {
         const before = replaces ? secretByName(secrets, name) : null

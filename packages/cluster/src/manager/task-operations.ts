@@ -16,7 +16,7 @@ import { nodeStateOf } from './node-answer.ts'
 import type { OperationContext } from './operations.ts'
 import type { Operation, Parts } from './operator-server.ts'
 import { findSecret } from './secret-operations.ts'
-import { parseSourcedReference, takeForTask } from './sources/take-values.ts'
+import { parseSourcedReference } from './sources/sourced-reference.ts'
 import { taskLines } from './task-lines.ts'
 import { findTask, hasEnded, TASK_STATES, type TaskRecord, type TaskSecret } from './task-list.ts'
 import { environmentOf, templatesOf } from './task-templates.ts'
@@ -72,9 +72,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
     const env = await environmentOf(body['env'], { secrets: files, templates: Object.keys(templates.templates ?? {}) })
     const id = createId(systemRandom)
     const place = placeOf(body, presence)
-    // No source is asked for a task that has no node.
-    if (references.some(({ from }) => from !== null)) place(store.state())
-    const own = await takeForTask(outside, references, id)
+    const own = await outside.takeForTask(references, { id, place, ...service })
     const made = store.commit((state) => {
       const nodeId = place(state)
       const secrets: readonly TaskSecret[] = references.map((asked) => {
@@ -84,7 +82,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
       })
       const grant = secrets.map(({ name: _, ...reference }) => reference)
       return [
-        ...own.creations(now()),
+        ...own.creations(state, nodeId),
         { part: 'secrets', command: { type: 'grant', taskId: id, nodeId, ...service, references: grant, now: now() } },
         {
           part: 'tasks',

@@ -1,10 +1,12 @@
 import { ageWrapper } from '@leastwise/raftlog/node'
-import { Secret, type SecretReader } from '@leastwise/secrets'
-import { ClusterError } from '../errors.ts'
-import { secretBytesAt } from '../named-file.ts'
+import { MAX_SECRET_BYTES, Secret } from '@leastwise/secrets'
+import { codeOf } from '../errors.ts'
 import { knownOptions } from '../options.ts'
-import { decodeText } from '../typed-text.ts'
-import { directorySource } from './directory-source.ts'
+import { credentialText } from './credential-file.ts'
+import { locateFile, readFilesAtOnce } from './files-at-once.ts'
+import { groupedSource } from './grouped-source.ts'
+import type { ReadingSource } from './secret-source.ts'
+import { sourceFailed } from './source-failed.ts'
 
 /** Options of {@link ageSource}. */
 export interface AgeSourceOptions {
@@ -12,6 +14,9 @@ export interface AgeSourceOptions {
   /** Written by `age-keygen`. It is read anew each time. */
   readonly identityFile: string
 }
+
+/** The largest value with its header and its armor. */
+const MAX_FILE_BYTES: number = 2 * MAX_SECRET_BYTES
 
 const ARMOR = /^\s*-----BEGIN AGE ENCRYPTED FILE-----\s*([A-Za-z0-9+/=\s]+?)\s*-----END AGE ENCRYPTED FILE-----\s*$/
 
@@ -21,31 +26,43 @@ function unarmored(file: Uint8Array): Uint8Array {
   return body === undefined ? file : Uint8Array.from(Buffer.from(body, 'base64'))
 }
 
+function identitiesIn(text: string): readonly string[] {
+  const identities = text.match(/AGE-SECRET-KEY-[0-9A-Z-]+/g)
+  if (identities === null) throw sourceFailed('the identity file has no AGE-SECRET-KEY; make one with age-keygen')
+  return identities
+}
+
+async function decrypt(file: Secret, identities: readonly string[]): Promise<Error | Secret> {
+  try {
+    const value = await ageWrapper({ identities }).unwrap(file.expose(unarmored))
+    if (value !== null) return new Secret(value)
+    return sourceFailed(
+      'a file of the source is damaged or does not open with these identities; encrypt it for one of them',
+    )
+  } catch (error) {
+    return codeOf(error) === 'KEEPER_UNREACHABLE'
+      ? sourceFailed('the package age-encryption cannot be loaded; run npm install age-encryption@0.3', error)
+      : sourceFailed('the identity file has a damaged AGE-SECRET-KEY; copy it as age-keygen wrote it')
+  }
+}
+
 /**
  * Files that `age` has encrypted. A path is that of a file in the directory, such as `db.age`. It needs the package `age-encryption`, version 0.3.
  *
  * @throws TypeError for an option that does not exist.
  */
-export function ageSource(options: AgeSourceOptions): SecretReader {
+export function ageSource(options: AgeSourceOptions): ReadingSource {
   const { directory, identityFile } = knownOptions('ageSource', options, {
     directory: 'the path of a directory',
     identityFile: 'a text',
   })
-  const files = directorySource(directory)
-  return {
-    read: async (path, asked) => {
-      using file = await files.read(path, asked)
-      const text = decodeText(secretBytesAt(identityFile, 'the identity file of the source'))
-      const identities = text.match(/AGE-SECRET-KEY-[0-9A-Z-]+/g) ?? []
-      if (identities.length === 0)
-        throw new ClusterError('SOURCE_FAILED', 'the identity file has no AGE-SECRET-KEY; make one with age-keygen')
-      const value = await ageWrapper({ identities }).unwrap(file.expose(unarmored))
-      asked.signal.throwIfAborted()
-      if (value !== null) return new Secret(value)
-      throw new ClusterError(
-        'SOURCE_FAILED',
-        'a file of the source does not open with these identities; encrypt it for one of them',
-      )
-    },
+  const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
+    const files = await readFilesAtOnce(directory, paths, { maxBytes: MAX_FILE_BYTES, signal })
+    if (files.every((file) => file instanceof Error)) return files
+    const identities = identitiesIn(await credentialText(identityFile, 'the identity file of the source'))
+    const results: (Error | Secret)[] = []
+    for (const file of files) results.push(file instanceof Error ? file : await decrypt(file, identities))
+    return results
   }
+  return { ...groupedSource(() => '', readGroup), locate: async (path) => await locateFile(directory, path) }
 }

@@ -1,8 +1,21 @@
-import { MAX_SECRET_BYTES, Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
-import { ClusterError } from '../errors.ts'
-import { secretLineAt } from '../named-file.ts'
+import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
+import { ClusterError, codeOf } from '../errors.ts'
 import { knownOptions } from '../options.ts'
-import { type Answer, boundedGet } from './bounded-get.ts'
+import { boundedRequest } from './bounded-request.ts'
+import { groupedSource } from './grouped-source.ts'
+import type { ReadingSource } from './secret-source.ts'
+import { sourceFailed } from './source-failed.ts'
+import {
+  type AskVault,
+  engineFault,
+  fieldsIn,
+  isRefusal,
+  mayBeOfOtherEngine,
+  type VaultAnswer,
+  valueIn,
+  vaultAnswer,
+} from './vault-answers.ts'
+import { vaultToken } from './vault-token.ts'
 
 /** Options of {@link vaultSource}. */
 export interface VaultSourceOptions {
@@ -13,8 +26,9 @@ export interface VaultSourceOptions {
   readonly namespace?: string
   /** PEM of the roots for the server's certificate; those that Node trusts unless given. */
   readonly serverRoots?: string
+  /** A manager renews it for as long as Vault allows. */
   readonly token?: string
-  /** In place of `token`: a file that holds only the token. It is read again for each request. */
+  /** In place of `token`: a file that holds only the token. A change of the file counts at once. */
   readonly tokenFile?: string
 }
 
@@ -23,10 +37,6 @@ const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 
 /** Only there a token may go without TLS. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
-/** What a header can hold. */
-const TOKEN = /^[\x21-\x7e]+$/
-
-const failed = (message: string, cause?: unknown): ClusterError => new ClusterError('SOURCE_FAILED', message, { cause })
 
 function addressIn(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : null
@@ -47,45 +57,17 @@ function partsOf(path: string): string | null {
   return parts.map(encodeURIComponent).join('/')
 }
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-
-const REFUSED: ReadonlySet<number> = new Set([401, 403])
-
-/** The fields of a secret. */
-function fieldsIn({ status, body }: Answer): Readonly<Record<string, unknown>> {
-  if (status === 404)
-    throw new SecretsError(
-      'SECRET_UNKNOWN',
-      'Vault has no secret at this path, or none for this token; see the path and the mount, which are apart here',
-    )
-  if (REFUSED.has(status))
-    throw new SecretsError(
-      'SECRET_NOT_GRANTED',
-      'Vault does not let this token read there; see whether it has ended, and what its policy allows',
-    )
-  if (status >= 300 && status < 400)
-    throw failed('Vault sends on to another address, which gets no token; give the address of the active server')
-  if (status !== 200) throw failed(`Vault answers with status ${status}; see whether it is unsealed and well`)
-  let answer: unknown
-  try {
-    answer = JSON.parse(body.toString())
-  } catch {
-    // What the parser says may repeat a value.
-    throw failed('what answers there speaks no JSON; see whether the address is that of a Vault')
-  }
-  const fields = isObject(answer) && isObject(answer['data']) ? answer['data']['data'] : null
-  if (!isObject(fields)) throw failed('the mount is no key-value engine of version 2; name another mount')
-  return fields
-}
+/** The part of `PATH#FIELD` before the field; empty if there is no field. */
+const secretIn = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
 
 /**
- * The key-value engine, version 2, of a Vault or an OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`, and the field a text.
+ * The key-value engine, version 2, of a Vault or an OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`, and the
+ * field a string.
  *
  * @throws ClusterError `ADDRESS_INVALID`
  * @throws TypeError for an option that does not exist.
  */
-export function vaultSource(options: VaultSourceOptions): SecretReader {
+export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const {
     mount = 'secret',
     namespace,
@@ -105,45 +87,61 @@ export function vaultSource(options: VaultSourceOptions): SecretReader {
   const address = addressIn(given.address)
   const engine = partsOf(mount.replace(/^\/|\/$/g, ''))
   if (engine === null) throw new TypeError("vaultSource: mount has to be a path, such as 'secret'")
-  const get = boundedGet(serverRoots)
-  const headers = (): Readonly<Record<string, string>> => {
-    const own = tokenFile === undefined ? token?.trim() : secretLineAt(tokenFile, 'the token file of the source').trim()
-    if (own !== undefined && !TOKEN.test(own))
-      throw failed('the text is not a token of Vault; copy it as Vault printed it')
-    return {
+  const request = boundedRequest(serverRoots)
+  const ask: AskVault = async (method, path, { token: own, signal }) => {
+    const headers = {
       // Agents and proxies may ask for it, so that no page in a browser can speak to them.
       'x-vault-request': 'true',
-      ...(own === undefined ? {} : { 'x-vault-token': own }),
+      ...(own === null ? {} : { 'x-vault-token': own }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
     }
-  }
-  return {
-    read: async (path, { signal }) => {
+    const asked = { method, headers, maxBytes: MAX_ANSWER_BYTES, signal }
+    const answer = await request(new URL(`/v1/${path}`, address), asked).catch((error: unknown) => {
       signal.throwIfAborted()
-      const at = path.lastIndexOf('#')
-      const where = at < 0 ? null : partsOf(path.slice(0, at))
-      if (where === null)
-        throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
-      const url = new URL(`/v1/${engine}/data/${where}`, address)
-      const asked = { headers: headers(), maxBytes: MAX_ANSWER_BYTES, signal }
-      const answer = await get(url, asked).catch((error: unknown) => {
-        signal.throwIfAborted()
-        throw error instanceof ClusterError
-          ? error
-          : failed('Vault cannot be reached; see its address, and its certificate where it has one of its own', error)
-      })
-      try {
-        const fields = fieldsIn(answer)
-        const name = path.slice(at + 1)
-        const field = Object.hasOwn(fields, name) ? fields[name] : undefined
-        if (field === undefined)
-          throw new SecretsError('SECRET_UNKNOWN', 'the secret in Vault has no such field; see its fields')
-        if (typeof field !== 'string')
-          throw failed('the field in Vault is no text; write it there in quotes, or name another one')
-        return new Secret(new TextEncoder().encode(field))
-      } finally {
-        answer.body.fill(0)
-      }
-    },
+      if (error instanceof ClusterError) throw error
+      const code = codeOf(error) ?? 'no answer'
+      throw sourceFailed(`Vault cannot be reached (${code}); check its address and its certificate`, error)
+    })
+    return vaultAnswer(answer)
+  }
+  const access = vaultToken({ token, tokenFile }, ask)
+
+  const get = async (path: string, signal: AbortSignal): Promise<VaultAnswer> => {
+    const first = await access.current()
+    const answer = await ask('GET', path, { token: first, signal })
+    // An agent may have replaced the token while the request was under way.
+    const second = isRefusal(answer) ? await access.current() : first
+    return second === first ? answer : await ask('GET', path, { token: second, signal })
+  }
+
+  let isVersion2 = false
+  /** An engine of version 1 answers as if the secret were missing or forbidden. Only its mount tells the difference. */
+  const checkEngine = async (signal: AbortSignal): Promise<void> => {
+    const answer = await get(`sys/internal/ui/mounts/${engine}`, signal).catch(() => null)
+    signal.throwIfAborted()
+    if (answer?.status !== 200) return
+    const fault = engineFault(answer)
+    if (fault !== null) throw fault
+    isVersion2 = true
+  }
+
+  const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
+    const where = partsOf(secretIn(paths[0] ?? ''))
+    if (where === null)
+      throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
+    const answer = await get(`${engine}/data/${where}`, signal)
+    if (!isVersion2 && mayBeOfOtherEngine(answer)) await checkEngine(signal)
+    const fields = fieldsIn(answer)
+    isVersion2 = true
+    return paths.map((path) => valueIn(fields, path.slice(path.lastIndexOf('#') + 1)))
+  }
+
+  const server = LOOPBACK.test(address.hostname) ? `localhost:${address.port}` : address.host
+  // Vault reads a namespace as the start of the path.
+  const base = [server, ...`${namespace ?? ''}/${mount}`.split('/').filter((part) => part !== '')].join('/')
+  return {
+    ...groupedSource(secretIn, readGroup),
+    locate: async (path) => await Promise.resolve(`vault://${base}/${path}`),
+    renewAccess: access.renew,
   }
 }

@@ -23,6 +23,7 @@ import { decidersOf } from '../state-calls.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
+import { createSourceCalls } from './source-calls.ts'
 import { createTestClock } from './test-clock.ts'
 
 /**
@@ -75,6 +76,7 @@ async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promi
 export function createTestbed(): Testbed {
   const clock = createTestClock()
   const network = createMemoryNetwork()
+  const sourceCalls = createSourceCalls()
   const take = createTurnstile()
   const managers = new Map<string, ManagerMemory>()
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
@@ -139,7 +141,7 @@ export function createTestbed(): Testbed {
       const unlockKey = settings.unlockKey(await memory.isLocked())
       const opened = await memory.open(unlockKey === 'wait' ? null : unlockKey)
       serving = await serveCluster(opened, {
-        ...{ listen, advertise, issueFrom, trustDomain, networkKeys, sources, ...key },
+        ...{ listen, advertise, issueFrom, trustDomain, networkKeys, sources: sourceCalls.watch(sources), ...key },
         ...{ clock, events, openDoor: network.doorFor(advertise) },
         ...(trustPublic === null ? {} : { metadata: publicMetadata(trustPublic) }),
         fail: (error) => {
@@ -229,9 +231,11 @@ export function createTestbed(): Testbed {
     advance: async (ms) => {
       checkArgument('advance', 'ms', ms, 'a number')
       if (ms < 0 || ms === Infinity) throw new RangeError(`time goes forward, by 0 milliseconds or more, got ${ms}`)
+      await sourceCalls.settled()
       await clock.advance(ms, {
         next: (now) => Math.min(...[...renewals.values()].filter((at) => at > now)),
         done: async (from, to) => {
+          await sourceCalls.settled()
           const isRenewing = (): boolean => [...renewals.values()].some((at) => at > from && at <= to)
           for (let waitedMs = 0; isRenewing() && waitedMs < LONGEST_RENEWAL_MS; waitedMs += 1) await pause(1)
         },

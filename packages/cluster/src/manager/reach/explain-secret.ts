@@ -1,41 +1,53 @@
 import { listNodes, listOperators } from '@leastwise/identity'
-import type { SecretDetails } from '@leastwise/secrets'
+import { grantOf, inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
 import type { SecretReader } from '../../operator/answers.ts'
 import type { ClusterState } from '../cluster-state.ts'
-import { type SecretUses, usesOf } from '../receipts/secret-uses.ts'
-import { findTask } from '../task-list.ts'
+import type { SourcedSecret } from '../sources/sourced-secrets.ts'
 
-const usesInWords = ({ files, templates, variables }: SecretUses): string =>
-  [
-    `it has the secret as file ${files.join(', ') || '-'}`,
-    ...templates.map((name) => `in the template ${name}`),
-    ...variables.map((name) => `in the variable ${name}`),
-  ].join(', ')
+/** The tasks that have a secret. @param what - The secret in words. */
+function tasksWith({ secrets }: ClusterState, id: string, what: string): readonly SecretReader[] {
+  return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
+    const files = grantOf(secrets, taskId)?.references.flatMap((one) => (one.secretId === id ? one.target : []))
+    return { kind: 'task', id: taskId, nodeId, why: `it has ${what} as file ${files?.join(', ') ?? '-'}` }
+  })
+}
 
-/** Who can read a secret, and why: managers, tasks that have it, and whoever could get it by a task. */
-export function readersOf(state: ClusterState, secret: SecretDetails): readonly SecretReader[] {
-  const { id, zones, services, users } = secret
-  const nodes = listNodes(state.membership)
+/** The workers on which a task could get a secret, by zone. */
+function workersFor(state: ClusterState, { zones, services }: SecretSummary, what: string): readonly SecretReader[] {
   const task = services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
   const workers = new Map<string | null, number>()
-  for (const { role, zone = null } of nodes)
+  for (const { role, zone = null } of listNodes(state.membership))
     if (role === 'worker' && (zones === undefined || (zone !== null && zones.includes(zone))))
       workers.set(zone, (workers.get(zone) ?? 0) + 1)
+  return [...workers].map(([zone, count]) => ({
+    ...({ kind: 'workers', count } as const),
+    ...(zone === null ? {} : { zone }),
+    why: `${task} that is started there can get ${what}`,
+  }))
+}
+
+/**
+ * Who can read a secret, and why: managers, tasks that have it, and workers and operators that could get it by a task.
+ *
+ * @param copies - The other secrets that follow the same value of a source.
+ */
+export function readersOf(
+  state: ClusterState,
+  secret: SecretDetails,
+  copies: readonly SourcedSecret[],
+): readonly SecretReader[] {
+  const inWords = ({ from, name, taskId }: SourcedSecret): string =>
+    `the same value from the source ${from}${taskId === null ? ` (secret ${name})` : ''}`
   return [
-    ...nodes.flatMap(({ role, nodeId }) =>
+    ...listNodes(state.membership).flatMap(({ role, nodeId }) =>
       role === 'manager'
         ? [{ kind: 'manager', id: nodeId, why: 'a manager reads every secret while it is unlocked' } as const]
         : [],
     ),
-    ...users.map(({ taskId, nodeId }) => {
-      const why = usesInWords(usesOf(findTask(state.tasks, taskId), id))
-      return { kind: 'task', id: taskId, nodeId, why } as const
-    }),
-    ...[...workers].map(([zone, count]) => ({
-      ...({ kind: 'workers', count } as const),
-      ...(zone === null ? {} : { zone }),
-      why: `${task} that is started there can get it`,
-    })),
+    ...tasksWith(state, secret.id, 'the secret'),
+    ...copies.flatMap((copy) => tasksWith(state, copy.id, inWords(copy))),
+    ...workersFor(state, secret, 'it'),
+    ...copies.flatMap((copy) => (copy.taskId === null ? workersFor(state, copy, inWords(copy)) : [])),
     ...listOperators(state.operators).map(({ name }) => ({
       ...({ kind: 'operator', id: name } as const),
       why: 'an operator may start a task that prints it',

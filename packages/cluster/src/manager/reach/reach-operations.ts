@@ -15,7 +15,7 @@ const CHANGES = { identity: ['node/rm', 'node'], token: ['token/revoke', 'token'
 
 /** Who can get at what. */
 export function reachOperations(
-  { store, keys, now }: Pick<OperationContext, 'keys' | 'now' | 'store'>,
+  { store, keys, now, outside }: Pick<OperationContext, 'keys' | 'now' | 'outside' | 'store'>,
   cluster: Readonly<Record<string, Operation>>,
 ): Record<string, Operation> {
   /** Also one that was thrown out, for as long as the receipts name it. */
@@ -29,7 +29,7 @@ export function reachOperations(
     'secret/explain': (request): SecretExplained => {
       const state = store.state()
       const secret = findSecret(state, text(request.body(), 'secret'))
-      return { name: secret.name, readers: readersOf(state, secret) }
+      return { name: secret.name, readers: readersOf(state, secret, outside.copiesOf(state, secret.id)) }
     },
     'node/blast-radius': async (request): Promise<BlastRadiusAnswer> => {
       const body = request.body()

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { inspectSecret, listSecrets, reachOf, type SecretSummary } from '@leastwise/secrets'
+import { inspectSecret, reachOf, type SecretSummary } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 
@@ -121,5 +121,6 @@ export function checkOwnValue({ labels }: Pick<SecretSummary, 'labels'>): void {
     throw new ClusterError('USAGE', `the value of this secret comes from ${from}; change it there`)
 }
 
-export const sourcedSecrets = ({ secrets }: Pick<ClusterState, 'secrets'>): readonly SourcedSecret[] =>
-  listSecrets(secrets).flatMap((secret) => sourcedSecret(secret) ?? [])
+/** Whether the secret was made for a task that has ended. */
+export const isForNobody = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
+  taskId !== null && inspectSecret(secrets, id)?.users.length === 0

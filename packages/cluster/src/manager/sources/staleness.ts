@@ -1,7 +1,8 @@
 import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
 import { ClusterError, codeOf } from '../../errors.ts'
 import type { Needs } from '../parts.ts'
-import { type Failure, relabel, type SourcedSecret, sourcedById, sourcedSecrets } from './sourced-secrets.ts'
+import type { SourcedIndex } from './sourced-index.ts'
+import { type Failure, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
 /** A secret that does not follow its source now. */
 export interface StaleSecret extends Failure {
@@ -24,6 +25,8 @@ export interface Staleness {
   /** Never rejects: a failure that the log does not take stays in memory. */
   readonly record: (outcomes: readonly Outcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
+  /** Frees the memory of secrets that are gone. */
+  readonly forgetRemoved: () => void
 }
 
 /** A failure of this manager. */
@@ -40,11 +43,14 @@ const LABELS_PER_COMMIT = 100
 /** The message of a foreign error may repeat a value. */
 function causeOf(error: Error): string {
   const isOwn = error instanceof ClusterError || error instanceof SecretsError
-  const text = isOwn ? error.message : 'the value of the source could not be taken over; see the code'
+  const text = isOwn ? error.message : `the attempt to follow the source failed with ${codeOf(error) ?? 'an error'}`
   return text.slice(0, MAX_CAUSE_LENGTH).replace(/[\p{Surrogate}\p{Cc}]/gu, ' ')
 }
 
-export function createStaleness({ store, now, announce }: Needs<'announce' | 'now' | 'store'>): Staleness {
+export function createStaleness(
+  options: Needs<'announce' | 'now' | 'store'> & { readonly index: SourcedIndex },
+): Staleness {
+  const { store, now, announce, index } = options
   const own = new Map<string, OwnFailure>()
 
   /** Keeps the outcome in memory, and says whether the label has to change. */
@@ -94,10 +100,16 @@ export function createStaleness({ store, now, announce }: Needs<'announce' | 'no
         await write(ids.slice(at, at + LABELS_PER_COMMIT)).catch(() => undefined)
     },
     list: () =>
-      sourcedSecrets(store.state()).flatMap((secret) => {
-        const failure = failureOf(secret)
-        if (failure === null) return []
-        return { secretId: secret.id, code: failure.code, cause: failure.cause, since: failure.since }
-      }),
+      [...index(store.state()).all.values()]
+        .flatMap((secret) => {
+          const failure = failureOf(secret)
+          return failure === null || isForNobody(store.state(), secret) ? [] : { secret, failure }
+        })
+        .sort((a, b) => (a.secret.name < b.secret.name ? -1 : 1))
+        .map(({ secret, failure: { code, cause, since } }) => ({ secretId: secret.id, code, cause, since })),
+    forgetRemoved: () => {
+      const { all } = index(store.state())
+      for (const id of own.keys()) if (!all.has(id)) own.delete(id)
+    },
   }
 }

@@ -1,9 +1,15 @@
-import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets'
+import { inspectSecret, secretByName } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import { ClusterError } from '../../errors.ts'
-import type { Outside } from './outside.ts'
-import { labelsFrom } from './sourced-secrets.ts'
+import { asError, ClusterError } from '../../errors.ts'
+import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
+import type { Needs } from '../parts.ts'
+import type { OutsideValue, SourceClient } from './source-client.ts'
+import type { Receiver, SourceLimits } from './source-limits.ts'
+import type { SourcedIndex } from './sourced-index.ts'
+import type { SourcedReference } from './sourced-reference.ts'
+import { labelsFrom, type SourcedSecret, sourcedSecret } from './sourced-secrets.ts'
+import type { StoredValues } from './stored-values.ts'
 
 type Labels = Readonly<Record<string, string>>
 
@@ -18,81 +24,161 @@ export interface TakenValue {
 /** Values that are on their way from their sources into the log. */
 export interface TakenValues {
   readonly values: readonly TakenValue[]
-  /** Waits for the commit that has them. If it fails they are given back. */
+  /** Waits for the commit that has them. If it fails their leases are revoked. */
   readonly settle: (committed: Promise<unknown>) => Promise<void>
 }
 
-/** Takes values at their sources; all of them, or none. */
-export async function takeValues(
-  outside: Outside,
-  places: readonly string[],
-  { labels, taskId }: { readonly labels: Labels; readonly taskId: string | null },
-): Promise<TakenValues> {
-  const taken: (TakenValue & { readonly lease: string | null })[] = []
-  const settle = async (committed: Promise<unknown>): Promise<void> => {
-    try {
-      await committed
-    } catch (error) {
-      // What cannot be given back ends by itself.
-      for (const { from, lease } of taken) if (lease !== null) await outside.revoke(from, lease).catch(() => undefined)
-      throw error
-    } finally {
-      for (const { value } of taken) value.fill(0)
-    }
+/** The secrets that are made for one task. */
+export interface TaskValues extends Pick<TakenValues, 'settle'> {
+  /** The commands that create them for the task on this node. Throws if a limit refuses the task. */
+  readonly creations: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]
+  /** Null for a reference to a secret of the cluster. */
+  readonly secretOf: (reference: SourcedReference) => { readonly id: string; readonly name: string } | null
+}
+
+/**
+ * Takes values at their sources; all of them, or none.
+ *
+ * Both functions throw `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `SOURCE_FAILED` or `USAGE`.
+ */
+export interface Taking {
+  /** Takes nothing if `from` is null. */
+  readonly takeForSecret: (from: string | null, labels: Labels) => Promise<TakenValues>
+  /** Asks no source for a task that has no node, or that a limit refuses. */
+  readonly takeForTask: (
+    references: readonly SourcedReference[],
+    task: Pick<Receiver, 'service'> & { readonly id: string; readonly place: (state: ClusterState) => string },
+  ) => Promise<TaskValues>
+}
+
+export interface TakingOptions extends Needs<'now' | 'store'> {
+  readonly clientOf: (from: string) => SourceClient | null
+  readonly index: SourcedIndex
+  readonly limits: SourceLimits
+  readonly stored: StoredValues
+}
+
+/** A new secret is read together with so many secrets of its group, the newest ones. All of them would cost too much. */
+const MAX_BESIDE = 8
+
+export function createTaking({ store, now, clientOf, index, limits, stored }: TakingOptions): Taking {
+  const clientFor = (from: string): SourceClient => {
+    const client = clientOf(from)
+    if (client !== null) return client
+    throw new ClusterError(
+      'USAGE',
+      'this manager has no source of that name; write SOURCE:PATH, and start the manager with the source',
+    )
   }
-  const takeAll = async (): Promise<void> => {
-    for (const from of places) {
-      const { value, lease } = await outside.take(from)
-      taken.push({
-        ...{ from, lease: lease?.id ?? null, labels: labelsFrom(labels, { from, lease, taskId }) },
-        value: value.expose((bytes) => Uint8Array.from(bytes)),
-      })
-      value[Symbol.dispose]()
-    }
+
+  const groupOf = (from: string): string | null => {
+    const client = clientOf(from)
+    return client?.kind === 'reading' ? client.groupOf(from) : null
   }
-  const taking = takeAll()
-  await taking.catch(async () => {
-    await settle(taking)
-  })
-  return { values: taken, settle }
-}
 
-/** A reference whose value is at `SOURCE:PATH`, or, without it, in the secret that it names. */
-export interface SourcedReference extends Reference {
-  readonly from: string | null
-}
+  const revokeUnused = async (taken: readonly (Pick<OutsideValue, 'lease'> & { readonly from: string })[]) => {
+    if (taken.every(({ lease }) => lease === null)) return
+    // A commit that failed may be in the log all the same.
+    await store.upToDate()
+    const used = new Set([...index(store.state()).all.values()].map(({ from, lease }) => `${from} ${lease?.id ?? ''}`))
+    await Promise.allSettled(
+      taken.map(async ({ from, lease }) => {
+        const client = clientFor(from)
+        if (lease !== null && client.kind === 'leasing' && !used.has(`${from} ${lease.id}`))
+          await client.revoke(lease.id)
+      }),
+    )
+  }
 
-const FROM = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
-/** Stands for it while the rest is read. */
-const NAME = parseSecretName('from-a-source')
+  const takeValues = async (
+    froms: readonly string[],
+    facts: { readonly labels: Labels; readonly taskId: string | null; readonly beside: readonly SourcedSecret[] },
+  ): Promise<TakenValues> => {
+    const { labels, taskId } = facts
+    const wanted = froms.map((from, at) => ({ from, at, client: clientFor(from), group: groupOf(from) ?? at }))
+    const taken: (TakenValue & Pick<OutsideValue, 'lease'> & { readonly at: number })[] = []
+    const takeGroup = async ({ from, client, group }: (typeof wanted)[number]): Promise<void> => {
+      const members = wanted.filter((one) => one.group === group)
+      const paths = members.map((one) => one.from)
+      const beside = facts.beside.filter((secret) => groupOf(secret.from) === group)
+      const values =
+        client.kind === 'leasing'
+          ? [await client.lease(from)]
+          : await stored.take(client, paths, { beside, mayReuse: taskId !== null })
+      for (const [place, { value, lease }] of values.entries()) {
+        const member = members[place] ?? { from, at: place }
+        taken.push({
+          ...{ from: member.from, at: member.at, lease, value: value.expose((bytes) => Uint8Array.from(bytes)) },
+          labels: labelsFrom(labels, { from: member.from, lease, taskId }),
+        })
+        value[Symbol.dispose]()
+      }
+    }
+    const settle = async (committed: Promise<unknown>): Promise<void> => {
+      try {
+        await committed
+      } catch (error) {
+        // A lease that cannot be revoked expires.
+        await revokeUnused(taken).catch(() => undefined)
+        throw error
+      } finally {
+        for (const { value } of taken) value.fill(0)
+      }
+    }
+    const results = await Promise.allSettled(
+      [...new Map(wanted.map((one) => [one.group, one])).values()].map(takeGroup),
+    )
+    const failure = results.find((result) => result.status === 'rejected')
+    if (failure !== undefined) await settle(Promise.reject(asError(failure.reason)))
+    return { values: taken.sort((a, b) => a.at - b.at), settle }
+  }
 
-/** @throws SecretsError `REFERENCE_INVALID` and the like, ClusterError `USAGE`. */
-export function parseSourcedReference(text: string): SourcedReference {
-  const from = FROM.exec(text)?.[1] ?? null
-  const reference = parseReference(from === null ? text : text.replace(FROM, `source=${NAME}`))
-  if (from !== null && reference.target === NAME)
-    throw new ClusterError('USAGE', 'what comes from a source has no name of its own; add target=FILE')
-  return { ...reference, from }
-}
-
-/** Secrets for one task alone, in the order of its references. */
-export async function takeForTask(outside: Outside, references: readonly SourcedReference[], taskId: string) {
-  const places = references.flatMap(({ from }) => from ?? [])
-  const { values, settle } = await takeValues(outside, places, { labels: {}, taskId })
-  const secrets = values.map((each, at) => ({ ...each, id: createId(systemRandom), name: `${taskId}.${at + 1}` }))
-  const byReference = new Map(references.filter(({ from }) => from !== null).map((one, at) => [one, secrets[at]]))
   return {
-    settle,
-    /** Orders for the log. */
-    creations: (now: number) =>
-      secrets.map(({ id, name, value, labels }) => ({
-        part: 'secrets' as const,
-        command: { type: 'create' as const, id, name, value, labels, now },
-      })),
-    /** Null for a reference to a secret of the cluster. */
-    secretOf: (reference: SourcedReference): { readonly id: string; readonly name: string } | null => {
-      const secret = byReference.get(reference)
-      return secret === undefined ? null : { id: secret.id, name: secret.from }
+    takeForSecret: async (from, labels) => {
+      if (from === null) return await takeValues([], { labels, taskId: null, beside: [] })
+      const group = groupOf(from)
+      const beside = [...index(store.state()).named.values()].filter((secret) => groupOf(secret.from) === group)
+      await limits.locate([from], { withLimited: false })
+      return await takeValues([from], { labels, taskId: null, beside: beside.slice(-MAX_BESIDE) })
+    },
+    takeForTask: async (references, { id: taskId, service, place }) => {
+      const own = references.filter(({ from }) => from !== null)
+      const froms = own.flatMap(({ from }) => from ?? [])
+      const beside: SourcedSecret[] = []
+      if (froms.length > 0) {
+        const nodeId = place(store.state())
+        await limits.locate(froms, { withLimited: true })
+        const state = store.state()
+        for (const from of froms) limits.reachFor(state, from, { nodeId, service })
+        for (const { source, from, version } of references) {
+          if (from !== null || version !== undefined) continue
+          const secret = sourcedSecret(inspectSecret(state.secrets, source) ?? secretByName(state.secrets, source))
+          if (secret !== null) beside.push(secret)
+        }
+      }
+      const { values, settle } = await takeValues(froms, { labels: {}, taskId, beside })
+      const secrets = values.map((each, at) => ({ ...each, id: createId(systemRandom), name: `${taskId}.${at + 1}` }))
+      return {
+        settle,
+        creations: (state, nodeId) =>
+          secrets.map(({ id, name, value, labels, from }) => ({
+            part: 'secrets',
+            // The copy keeps the limits, since another task could name it.
+            command: {
+              type: 'create',
+              id,
+              name,
+              value,
+              labels,
+              ...limits.reachFor(state, from, { nodeId, service }),
+              now: now(),
+            },
+          })),
+        secretOf: (reference) => {
+          const secret = secrets[own.indexOf(reference)]
+          return secret === undefined ? null : { id: secret.id, name: secret.from }
+        },
+      }
     },
   }
 }

@@ -1,0 +1,72 @@
+import { type IncomingHttpHeaders, Agent as PlainAgent, request as plainRequest } from 'node:http'
+import { Agent, request } from 'node:https'
+import { patientConnect } from '@leastwise/identity/node'
+import { codeOf } from '../errors.ts'
+import { sourceFailed } from './source-failed.ts'
+
+/** What a server says. */
+export interface Answer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** Sends a request without a body that may be repeated. It goes to the URL and follows no redirect. */
+export type BoundedRequest = (
+  url: URL,
+  options: {
+    readonly method: 'GET' | 'POST'
+    readonly headers: Readonly<Record<string, string>>
+    readonly maxBytes: number
+    readonly signal: AbortSignal
+  },
+) => Promise<Answer>
+
+/** Busy connections have no limit here: requests that hang would fill it. The manager limits its requests. */
+const MAX_IDLE_CONNECTIONS = 4
+
+/** @param serverRoots - PEM; the roots that Node trusts unless given. */
+export function boundedRequest(serverRoots: string | undefined): BoundedRequest {
+  const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
+  const plain = new PlainAgent(pool)
+  const secure = new Agent({
+    ...{ ...pool, ...patientConnect, minVersion: 'TLSv1.2' },
+    // Whatever the environment says.
+    rejectUnauthorized: true,
+    ...(serverRoots === undefined ? {} : { ca: serverRoots }),
+  })
+  const send: BoundedRequest = async (url, options) =>
+    await new Promise<Answer>((resolve, reject) => {
+      const { maxBytes, ...given } = options
+      const { signal } = given
+      const asked =
+        url.protocol === 'https:'
+          ? request(url, { ...given, agent: secure })
+          : plainRequest(url, { ...given, agent: plain })
+      let isAnswered = false
+      asked.on('error', (error) => {
+        if (signal.aborted) reject(signal.reason as Error)
+        // The server has closed an idle connection just now. Each repeat uses up one such connection.
+        else if (asked.reusedSocket && !isAnswered && codeOf(error) === 'ECONNRESET') resolve(send(url, options))
+        else reject(error)
+      })
+      asked.on('response', (response) => {
+        isAnswered = true
+        const parts: Buffer[] = []
+        let size = 0
+        response.on('data', (part: Buffer) => {
+          parts.push(part)
+          size += part.length
+          if (size > maxBytes) response.destroy(sourceFailed(`the source answers with over ${maxBytes} bytes`))
+        })
+        response.on('error', (error) => {
+          reject(signal.aborted ? (signal.reason as Error) : error)
+        })
+        response.on('end', () => {
+          resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) })
+        })
+      })
+      asked.end()
+    })
+  return send
+}

@@ -1,0 +1,25 @@
+import { stat } from 'node:fs/promises'
+import { ClusterError } from '../errors.ts'
+import { secretBytesAt, unreadable } from '../named-file.ts'
+import { decodeText } from '../typed-text.ts'
+
+/** Tokens and identities are far smaller. */
+const MAX_BYTES = 64 * 1024
+
+/**
+ * The text of a token file or an identity file. A running manager reads it again and again, so a pipe or a device is
+ * refused: it would block the whole process.
+ *
+ * @throws ClusterError `USAGE`
+ */
+export async function credentialText(path: string, name: string): Promise<string> {
+  const found = await stat(path).catch((cause: unknown) => {
+    throw new ClusterError('USAGE', `${name} ${unreadable(cause)}; restore it, or name another one`, { cause })
+  })
+  if (!found.isFile()) throw new ClusterError('USAGE', `${name} is no regular file; name a regular file`)
+  if (found.size > MAX_BYTES) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
+  const bytes = secretBytesAt(path, name)
+  const text = decodeText(bytes)
+  bytes.fill(0)
+  return text
+}

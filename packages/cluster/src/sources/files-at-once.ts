@@ -1,0 +1,138 @@
+import { readlink, stat } from 'node:fs/promises'
+import { isAbsolute, join, normalize, parse, relative, resolve, sep } from 'node:path'
+import { Secret, SecretsError } from '@leastwise/secrets'
+import { directorySource as filesIn } from '@leastwise/trust/node'
+import { codeOf } from '../errors.ts'
+import { unreadable } from '../named-file.ts'
+import { wipeAll } from './grouped-source.ts'
+import { sourceFailed } from './source-failed.ts'
+
+/** Of one name in a directory, in bytes. */
+const MAX_NAME_BYTES = 255
+/** Linux follows no more links in one path. */
+const MAX_LINKS = 40
+/** So many files are open at a time. */
+const OPEN_FILES = 32
+/** A file that changes during so many attempts is taken as it is, so that it does not hold back the others. */
+const CAREFUL_ATTEMPTS = 4
+const MAX_ATTEMPTS = 32
+
+/** The target of each path that was looked at; null for a path that is no link. */
+type Links = Map<string, Promise<string | null>>
+
+const targetOf = async (path: string): Promise<string | null> => await readlink(path).catch(() => null)
+
+/** Follows all links in a path. A link is read once for all paths that share `links`, so they see the same target. */
+async function followLinks(path: string, links: Links): Promise<string> {
+  let at = parse(path).root
+  const rest = path.slice(at.length).split(sep).reverse()
+  for (let name = rest.pop(), count = 0; name !== undefined; name = rest.pop()) {
+    const next = join(at, name)
+    const reading = links.get(next) ?? targetOf(next)
+    links.set(next, reading)
+    const target = count < MAX_LINKS ? await reading : null
+    if (target === null) {
+      at = next
+      continue
+    }
+    count += 1
+    if (isAbsolute(target)) at = parse(target).root
+    rest.push(...target.split(sep).reverse())
+  }
+  return at
+}
+
+async function hasMoved(links: Links): Promise<boolean> {
+  for (const [path, target] of links) if ((await target) !== (await targetOf(path))) return true
+  return false
+}
+
+/** Changes with each write to the file. */
+const stampOf = async (file: string): Promise<string> =>
+  await stat(file, { bigint: true }).then(
+    ({ ino, size, ctimeNs }) => `${ino} ${size} ${ctimeNs}`,
+    () => '',
+  )
+
+const isInside = (path: string): boolean =>
+  path !== '' &&
+  !/[\0\p{Surrogate}]/u.test(path) &&
+  path.split('/').every((name) => Buffer.byteLength(name) <= MAX_NAME_BYTES) &&
+  // This also keeps out the kubelet's own directories, such as `..data`.
+  !normalize(path).startsWith('..') &&
+  !isAbsolute(path)
+
+async function inBatches<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+): Promise<readonly Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += OPEN_FILES)
+    results.push(...(await Promise.all(items.slice(at, at + OPEN_FILES).map(work))))
+  return results
+}
+
+/** The same string for each path that leads to one file, also after the kubelet has swapped `..data`. */
+export async function locateFile(directory: string, path: string): Promise<string> {
+  const file = await followLinks(join(resolve(directory), path), new Map())
+  const names = file.split(sep).filter((name) => name !== '' && !name.startsWith('..'))
+  const location = `file:///${names.join('/')}`
+  // File systems of macOS ignore case and the form of accents.
+  return process.platform === 'darwin' ? location.normalize().toLowerCase() : location
+}
+
+/**
+ * Reads files of a directory as they were at one instant. It reads again if a file has changed meanwhile, or if the
+ * target of a swapped link was removed.
+ */
+export async function readFilesAtOnce(
+  directory: string,
+  paths: readonly string[],
+  { maxBytes, signal }: { readonly maxBytes: number; readonly signal: AbortSignal },
+): Promise<readonly (Error | Secret)[]> {
+  const base = resolve(directory)
+  const found = await stat(base).catch(() => null)
+  const isTar = found?.isFile() === true
+  const missing = (): Error =>
+    new SecretsError(
+      'SECRET_UNKNOWN',
+      found === null
+        ? 'the directory of the source is missing or may not be entered; create or mount it'
+        : 'the directory of the source has no such file; look into it',
+    )
+
+  const readOne = async (path: string, links: Links) => {
+    if (!isInside(path)) return { file: base, stamp: null, result: missing() }
+    const file = await followLinks(join(base, path), links)
+    const stamp = await stampOf(file)
+    const { root } = parse(file)
+    try {
+      const bytes = await filesIn(isTar ? base : root).fetch(isTar ? path : relative(root, file), maxBytes)
+      if (bytes === null) return { file, stamp, result: missing() }
+      if (bytes.length <= maxBytes) return { file, stamp, result: new Secret(bytes) }
+      bytes.fill(0)
+      const message = `the file of the source has over ${maxBytes} bytes; keep a key as the secret, and the data elsewhere`
+      return { file, stamp, result: new SecretsError('SECRET_VALUE_SIZE', message) }
+    } catch (cause) {
+      const reason = codeOf(cause) === null ? 'is no regular file' : unreadable(cause)
+      return { file, stamp, result: sourceFailed(`the file of the source ${reason}; check its type and mode`, cause) }
+    }
+  }
+
+  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
+    signal.throwIfAborted()
+    const links: Links = new Map()
+    const files = await inBatches(paths, async (path) => await readOne(path, links))
+    const results = files.map(({ result }) => result)
+    const isRewritten = async (): Promise<boolean> =>
+      (await inBatches(files, async ({ file, stamp }) => stamp !== null && stamp !== (await stampOf(file)))).includes(
+        true,
+      )
+    const isTorn =
+      (results.some((result) => result instanceof Error) && (await hasMoved(links))) ||
+      (attempt <= CAREFUL_ATTEMPTS && (await isRewritten()))
+    if (!isTorn) return results
+    wipeAll(results)
+  }
+  throw sourceFailed('the directory of the source changes faster than it can be read; change it less often')
+}

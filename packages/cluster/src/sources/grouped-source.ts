@@ -1,0 +1,43 @@
+import type { Secret } from '@leastwise/secrets'
+import { asError } from '../errors.ts'
+import type { ReadingSource } from './secret-source.ts'
+import { sourceFailed } from './source-failed.ts'
+
+/** Wipes the values among the results of a group. */
+export function wipeAll(results: Iterable<Error | Secret>): void {
+  for (const result of results) if (!(result instanceof Error)) result[Symbol.dispose]()
+}
+
+/**
+ * A source that reads groups of paths. A host may copy it with another `read`, such as `{ ...source, read }`. The copy
+ * then reads each path by that function.
+ */
+export function groupedSource(
+  groupOf: (path: string) => string,
+  readGroup: (paths: readonly string[], signal: AbortSignal) => Promise<readonly (Error | Secret)[]>,
+): ReadingSource {
+  const readAll = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
+    signal.throwIfAborted()
+    const results = await readGroup(paths, signal)
+    if (signal.aborted) wipeAll(results)
+    signal.throwIfAborted()
+    return results
+  }
+  const read: ReadingSource['read'] = async (path, { signal }) => {
+    const [result = sourceFailed('the source gave no result')] = await readAll([path], signal)
+    if (result instanceof Error) throw result
+    return result
+  }
+  const isCopy = (source: ReadingSource | undefined): source is ReadingSource =>
+    source !== undefined && source.read !== read
+  return {
+    read,
+    groupOf(this: ReadingSource | undefined, path) {
+      return isCopy(this) ? path : groupOf(path)
+    },
+    async readGroup(this: ReadingSource | undefined, paths, options) {
+      if (!isCopy(this)) return await readAll(paths, options.signal)
+      return await Promise.all(paths.map(async (path) => await this.read(path, options).catch(asError)))
+    },
+  }
+}

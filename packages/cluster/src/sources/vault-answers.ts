@@ -1,0 +1,134 @@
+import { Secret, SecretsError } from '@leastwise/secrets'
+import type { Answer } from './bounded-request.ts'
+import { sourceFailed } from './source-failed.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** An answer of Vault. No message repeats any of it, since it may hold a value. */
+export interface VaultAnswer {
+  readonly status: number
+  /** Null if the body is no JSON object. */
+  readonly json: Fields | null
+  /** From `Retry-After`; null without a valid one. */
+  readonly retryAfterMs: number | null
+}
+
+/** Sends one request to a path below `/v1/`. */
+export type AskVault = (
+  method: 'GET' | 'POST',
+  path: string,
+  options: { readonly token: string | null; readonly signal: AbortSignal },
+) => Promise<VaultAnswer>
+
+const isObject = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+/** The member at a path of names; undefined if there is none. */
+export const memberAt = (value: unknown, ...names: readonly string[]): unknown =>
+  names.reduce((at, name) => (isObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), value)
+
+function retryAfterIn({ 'retry-after': after = '', date = '' }: Answer['headers']): number | null {
+  // A date counts from the server's own time, so the two clocks need not agree.
+  const ms = /^\d+(?:\.\d+)?$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date)
+  return Number.isNaN(ms) ? null : Math.max(ms, 0)
+}
+
+/** Parses an answer and wipes its body. */
+export function vaultAnswer({ status, headers, body }: Answer): VaultAnswer {
+  let json: unknown = null
+  try {
+    json = JSON.parse(body.toString())
+  } catch {
+    // The parser's message may repeat a value.
+  }
+  body.fill(0)
+  return { status, json: isObject(json) ? json : null, retryAfterMs: retryAfterIn(headers) }
+}
+
+function complainsOf({ json }: VaultAnswer, words: string): boolean {
+  const errors = memberAt(json, 'errors')
+  return Array.isArray(errors) && errors.some((error) => typeof error === 'string' && error.includes(words))
+}
+
+export const isRefusal = ({ status }: VaultAnswer): boolean => status === 401 || status === 403
+
+const isTokenInvalid = (answer: VaultAnswer): boolean => isRefusal(answer) && complainsOf(answer, 'invalid token')
+
+/** Whether an engine of version 1 would answer a read in this way. */
+export const mayBeOfOtherEngine = (answer: VaultAnswer): boolean =>
+  answer.status === 404 ? memberAt(answer.json, 'data') === undefined : isRefusal(answer) && !isTokenInvalid(answer)
+
+const ofVersion1 = (): Error =>
+  sourceFailed(
+    'the mount is a key-value engine of version 1 (KV v1); upgrade it with vault kv enable-versioning, or name a mount of version 2',
+  )
+
+const ofOtherKind = (): Error => sourceFailed('the mount is no key-value engine of version 2; name another mount')
+
+/** What is wrong with the mount that an answer describes; null for a key-value engine of version 2. */
+export function engineFault({ json }: VaultAnswer): Error | null {
+  const type = memberAt(json, 'data', 'type')
+  if (type === undefined || memberAt(json, 'data', 'options', 'version') === '2') return null
+  return type === 'kv' || type === 'generic' ? ofVersion1() : ofOtherKind()
+}
+
+/** The error for a status that says nothing about the path. */
+export function serverFault(answer: VaultAnswer): Error {
+  const { status, retryAfterMs } = answer
+  if (status >= 300 && status < 400)
+    return sourceFailed('Vault sends on to another address, which gets no token; give the address of the active server')
+  if (status === 429) {
+    const limited = sourceFailed('Vault limits the rate of requests (status 429); wait, or raise its quota')
+    return Object.assign(limited, { retryAfterMs: retryAfterMs ?? 0 })
+  }
+  const fault = sourceFailed(
+    complainsOf(answer, 'is sealed')
+      ? 'Vault is sealed; it has to be unsealed'
+      : `Vault answers with status ${status}; look at its log`,
+  )
+  return status === 503 && retryAfterMs !== null ? Object.assign(fault, { retryAfterMs }) : fault
+}
+
+/** Why the newest version has no data; null if the answer does not say. */
+function deletionIn({ json }: VaultAnswer): string | null {
+  const metadata = memberAt(json, 'data', 'metadata')
+  if (memberAt(metadata, 'destroyed') === true)
+    return 'the newest version of the secret in Vault was destroyed; write a new version'
+  const deletedAt = memberAt(metadata, 'deletion_time')
+  if (typeof deletedAt !== 'string' || deletedAt === '') return null
+  return 'the newest version of the secret in Vault was deleted; undelete it, or write a new version'
+}
+
+/** The fields of the secret that a read has answered with. */
+export function fieldsIn(answer: VaultAnswer): Fields {
+  const { status, json } = answer
+  if (isRefusal(answer))
+    throw new SecretsError(
+      'SECRET_NOT_GRANTED',
+      isTokenInvalid(answer)
+        ? 'the token for Vault has expired, was revoked or is wrong; give the source a new token'
+        : 'Vault does not let this token read there; check its policy, and whether it has expired',
+    )
+  if (status !== 200 && status !== 404) throw serverFault(answer)
+  const fields = memberAt(json, 'data', 'data')
+  if (status === 200 && isObject(fields)) return fields
+  const deletion = deletionIn(answer)
+  if (deletion !== null) throw new SecretsError('SECRET_UNKNOWN', deletion)
+  if (status === 404)
+    throw new SecretsError(
+      'SECRET_UNKNOWN',
+      complainsOf(answer, 'no handler for route')
+        ? 'Vault has no engine at this mount; check the mount and the namespace of the source'
+        : 'Vault has no secret at this path; write the path without the mount and without data/',
+    )
+  if (json === null) throw sourceFailed('the server answers with no JSON object; check that it is a Vault')
+  throw isObject(json['data']) && fields === undefined ? ofVersion1() : ofOtherKind()
+}
+
+export function valueIn(fields: Fields, name: string): Error | Secret {
+  const field = memberAt(fields, name)
+  if (typeof field === 'string') return new Secret(new TextEncoder().encode(field))
+  return field === undefined
+    ? new SecretsError('SECRET_UNKNOWN', 'the secret in Vault has no such field; add the field, or name another one')
+    : sourceFailed('the field in Vault is not a string; write it there in quotes, or name another field')
+}

@@ -1,0 +1,76 @@
+import { credentialText } from './credential-file.ts'
+import type { SourceOffers } from './secret-source.ts'
+import { sourceFailed } from './source-failed.ts'
+import { type AskVault, isRefusal, memberAt, serverFault } from './vault-answers.ts'
+
+/** The token with which a source reads Vault. */
+export interface VaultToken {
+  /** Null without a token: an agent adds its own. */
+  readonly current: () => Promise<string | null>
+  readonly renew: NonNullable<SourceOffers['renewAccess']>
+}
+
+/** What a header can hold. */
+const TOKEN = /^[\x21-\x7e]+$/
+
+/** So often a token file is read: its new token may have a short life. */
+const LOOK_EVERY_MS = 1_000
+const SHORTEST_PAUSE_MS = 250
+/** A policy may come to allow the renewal. */
+const REFUSED_PAUSE_MS = 30_000
+const LONGEST_PAUSE_MS = 3_600_000
+
+function validated(token: string): string {
+  if (TOKEN.test(token)) return token
+  throw sourceFailed('the source has no valid token for Vault; give the token alone, as Vault printed it')
+}
+
+/** The one line of a token file that is no comment, without quotes around it; null for an empty file. */
+function tokenIn(text: string): string | null {
+  const [line, ...more] = text
+    .split(/[\r\n]+/)
+    .map((each) => each.trim())
+    .filter((each) => each !== '' && !each.startsWith('#'))
+  if (more.length > 0) throw sourceFailed('the token file of the source has several lines; leave only the token')
+  return line === undefined ? null : validated(line.replace(/^(["'])(.*)\1$/, '$2'))
+}
+
+export function vaultToken(
+  { token, tokenFile }: { readonly token: string | undefined; readonly tokenFile: string | undefined },
+  ask: AskVault,
+): VaultToken {
+  let last: string | null = null
+  const current = async (): Promise<string | null> => {
+    if (tokenFile === undefined) return token === undefined ? null : validated(token.trim())
+    // A file that is rewritten in place is empty for a moment.
+    last = tokenIn(await credentialText(tokenFile, 'the token file of the source')) ?? last
+    if (last === null) throw sourceFailed('the token file of the source is empty; write a token into it')
+    return last
+  }
+
+  /** Renews a token, and gives the time until its next renewal. */
+  const extend = async (own: string, signal: AbortSignal): Promise<number> => {
+    const answer = await ask('POST', 'auth/token/renew-self', { token: own, signal })
+    if (isRefusal(answer)) return REFUSED_PAUSE_MS
+    // The token is not renewable, as a root token or a batch token.
+    if (answer.status === 400 || answer.status === 404) return LONGEST_PAUSE_MS
+    if (answer.status !== 200) throw serverFault(answer)
+    const seconds = memberAt(answer.json, 'auth', 'lease_duration')
+    if (typeof seconds !== 'number' || seconds <= 0) return REFUSED_PAUSE_MS
+    // Half of its time is left for an outage.
+    return Math.min(Math.max((seconds * 1000) / 2, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
+  }
+
+  let renewed: { readonly token: string; readonly at: number; readonly dueAt: number } | null = null
+  return {
+    current,
+    renew: async ({ signal, now }) => {
+      const [own, at] = [await current(), now()]
+      if (own === null) return LONGEST_PAUSE_MS
+      // A clock that was set back does not say how much time is left.
+      if (renewed?.token !== own || at >= renewed.dueAt || at < renewed.at)
+        renewed = { token: own, at, dueAt: at + (await extend(own, signal)) }
+      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : LOOK_EVERY_MS)
+    },
+  }
+}

@@ -1,0 +1,65 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Sources } from '../manager/sources/outside.ts'
+import type { SecretSource } from '../sources/secret-source.ts'
+
+/**
+ * The calls that managers of a testbed make to their sources. A source answers in real time, so the test clock waits
+ * for it. A step of the clock would otherwise end the call by its deadline.
+ */
+export interface SourceCalls {
+  /** The same sources, with their calls counted. */
+  readonly watch: (sources: Sources) => Sources
+  /** Resolves when each call has ended, or has been waited for long enough. */
+  readonly settled: () => Promise<void>
+}
+
+/** Real time. A call that takes longer hangs, or waits for the test clock. */
+const PATIENCE_MS = 2000
+/** For a call like one that was given up before. */
+const SHORT_PATIENCE_MS = 20
+
+const CALLS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const
+
+export function createSourceCalls(): SourceCalls {
+  const open = new Set<{ readonly key: string; readonly giveUpAt: number }>()
+  const slow = new Set<string>()
+
+  const watchOne = (name: string, source: SecretSource): SecretSource => {
+    const invoke = (member: string, given: readonly unknown[]): unknown =>
+      Reflect.apply(Reflect.get(source, member) as () => unknown, source, given)
+    const has = (member: string): boolean => typeof Reflect.get(source, member) === 'function'
+    const counted =
+      (member: string) =>
+      async (...given: readonly unknown[]): Promise<unknown> => {
+        const key = JSON.stringify([name, member, given.slice(0, -1)])
+        const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_PATIENCE_MS : PATIENCE_MS) }
+        open.add(call)
+        try {
+          return await invoke(member, given)
+        } finally {
+          if (open.delete(call)) slow.delete(key)
+        }
+      }
+    return {
+      ...Object.fromEntries(CALLS.filter(has).map((member) => [member, counted(member)])),
+      ...(has('groupOf') ? { groupOf: (path: string) => invoke('groupOf', [path]) } : {}),
+    } as SecretSource
+  }
+
+  return {
+    watch: (sources) => {
+      const watched = new Map(Object.entries(sources).map(([name, source]) => [source, watchOne(name, source)]))
+      return Object.fromEntries(Object.entries(sources).map(([name, source]) => [name, watched.get(source) ?? source]))
+    },
+    settled: async () => {
+      while (open.size > 0) {
+        await pause(1)
+        for (const call of open) {
+          if (performance.now() < call.giveUpAt) continue
+          open.delete(call)
+          slow.add(call.key)
+        }
+      }
+    },
+  }
+}
