@@ -31,15 +31,18 @@ function stopping(): AbortSignal {
 async function start(log: SealedLog = memoryLog()) {
   const [store, clock, real] = [await openStore(log), manualClock(), fileEngine(log, {} as ManagerKeys)]
   const seen = { erasures: 0, isFull: false, events: [] as string[] }
+  let spentMs = 0
+  const now = (): number => clock.now() + spentMs
   const engine: Engine = {
     ...real,
     erase: async (options) => {
       if (seen.isFull) throw Object.assign(new Error('full'), { code: 'DISK_FULL' })
       seen.erasures += 1
+      spentMs += 500
       await real.erase(options)
     },
   }
-  const eraser = createEraser({ store, engine, ...clock, announce: ({ event }) => void seen.events.push(event) })
+  const eraser = createEraser({ store, engine, ...clock, now, announce: ({ event }) => void seen.events.push(event) })
   eraser.run(stopping()).catch(() => undefined)
   const operations = secretOperations({ store, eraser, now: clock.now } as unknown as OperationContext)
   const write = async (path: string, value: string, query: Record<string, string>) =>
@@ -71,12 +74,12 @@ describe('a dropped value of a secret', () => {
 
   it.each(['time', 'flush', 'close'] as const)('shares an erasure in a long series, which %s completes', async (by) => {
     const { log, store, clock, eraser, seen, remove } = await start()
-    const names = Array.from({ length: 160 }, (_, at) => `value-number-${at}`)
+    const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)
     await store.commit(() => names.map((name, at) => createSecretWithId(`s${at}`, name)))
     for (const name of names) await remove(name)
-    expect([await holds(log, 'value-number-159'), seen.erasures]).toEqual([true, 128])
+    expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([true, 5])
     await (by === 'time' ? clock.advance(2 * ERASE_AFTER_MS) : eraser[by]())
-    expect([await holds(log, 'value-number-159'), seen.erasures]).toEqual([false, 129])
+    expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([false, 6])
   })
 
   it('is reported while it cannot be erased, and is erased later', async () => {

@@ -1,7 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { type EtcdLogOptions, etcdLog } from '@leastwise/cluster/etcd'
 import { callManager } from '@leastwise/cluster/operator'
 import { hsmRoot } from '@leastwise/cluster/root'
@@ -53,6 +54,54 @@ describePeer('managers in programs that share a log in etcd', needs('etcd'), () 
         await second.secrets.create({ name: 'mail', value: 'egret' })
         expect(second.secrets.list()).toHaveLength(2)
         await expect(openManager({ directory: at('m1'), listen })).rejects.toMatchObject({ code: 'ENGINE_DIFFERS' })
+      } finally {
+        await etcd.close()
+      }
+    })
+  })
+})
+
+describePeer('two managers on one etcd', needs('etcd'), () => {
+  it('erase removed secrets while both write, and announce an outage of the log', {
+    timeout: 2 * TEST_MS,
+  }, async () => {
+    await inDirectory(async (at) => {
+      const etcd = await startEtcd(at(''))
+      try {
+        const log = etcdLog(etcdOptions(etcd.managerArguments))
+        const events: string[] = []
+        await using first = await openManager({
+          ...{ directory: at('m1'), listen, log },
+          onEvent: (told) => void events.push('kind' in told ? `${told.event} ${told.kind}` : told.event),
+        })
+        const { token } = await first.tokens.create({ role: 'manager' })
+        await using second = await openManager({ directory: at('m2'), listen, log, managers: [first.address], token })
+        await first.autolock.on({ unlockKey: createUnlockKey() })
+        await Promise.all(
+          [first, second].map(async ({ secrets }, one) => {
+            for (let round = 0; round < 5; round += 1) {
+              await secrets.create({ name: `gone-${one}`, value: randomBytes(200_000) })
+              await secrets.create({ name: `kept-${one}-${round}`, value: 'heron' })
+              await secrets.remove(`gone-${one}`)
+            }
+          }),
+        )
+        await callManager(at('m1'), { path: 'backup/create', body: { file: at('backup') } })
+        expect(statSync(at('backup')).size).toBeLessThan(100_000)
+        expect(first.secrets.list()).toHaveLength(10)
+
+        for (const pid of etcd.pids) process.kill(pid, 'SIGSTOP')
+        try {
+          await until('the outage is announced', () => events.includes('condition-began log-unreachable'))
+          const { text } = await callManager<{ readonly text: string }>(at('m1'), { path: 'metrics' })
+          expect(text).toContain('leastwise_conditions{kind="log-unreachable"} 1\n')
+        } finally {
+          for (const pid of etcd.pids) process.kill(pid, 'SIGCONT')
+        }
+        await until(
+          'its end is announced',
+          () => events.findLast((one) => one.includes('log-un')) === 'condition-ended log-unreachable',
+        )
       } finally {
         await etcd.close()
       }

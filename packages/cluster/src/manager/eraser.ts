@@ -1,4 +1,3 @@
-import type { SnapshotSource } from '@leastwise/raftlog'
 import { ClusterError, codeOf } from '../errors.ts'
 import type { Needs } from './parts.ts'
 
@@ -21,11 +20,11 @@ export interface Eraser {
 
 /** Values that are dropped within this time share one erasure, unless a caller waits for it. */
 export const ERASE_AFTER_MS = 30_000
-/** So much can be written at once for erasures, and so much is added to the budget each millisecond: 4 MiB a second. */
-const BUDGET_BYTES = 64 * 1024 * 1024
-const BYTES_PER_MS = (4 * 1024 * 1024) / 1000
-/** An erasure of a small state costs its syncs and its new key. */
-const LEAST_BYTES = 512 * 1024
+/** Erasures may take so long in a row. After that they may take this share of the time. */
+const BUDGET_MS = 2_000
+const SHARE = 0.1
+/** An erasure counts as no longer than this, since the clock may have jumped meanwhile. */
+const LONGEST_MS = 30_000
 
 export function createEraser({
   store,
@@ -40,23 +39,21 @@ export function createEraser({
   // A snapshot hides which values the entries before it have dropped.
   let hasUnknown = log.firstIndex <= (log.snapshotAt?.index ?? 0n)
   let isOwed = false
-  let budget = { bytes: BUDGET_BYTES, at: now() }
+  let budget = { ms: BUDGET_MS, at: now() }
 
   const isDue = (): boolean => hasUnknown || (store.state().lastDrop ?? erased) !== erased
-  const bytesLeft = (): number => Math.min(BUDGET_BYTES, budget.bytes + Math.abs(now() - budget.at) * BYTES_PER_MS)
-  const snapshot: SnapshotSource = async (atLeast) => {
-    const made = await store.snapshot(atLeast)
-    budget = { bytes: bytesLeft() - Math.max(made.data.length, LEAST_BYTES), at: now() }
-    return made
-  }
+  const leftMs = (): number => Math.min(BUDGET_MS, budget.ms + Math.abs(now() - budget.at) * SHARE)
   const noteErased = (drop: object | null): void => {
     erased = drop
     hasUnknown = false
     isOwed &&= isDue()
   }
   const eraseAll = async (): Promise<void> => {
-    const { lastDrop } = store.state()
-    await engine.erase({ snapshot })
+    const [{ lastDrop }, began] = [store.state(), now()]
+    await engine.erase({ snapshot: store.snapshot })
+    // Callers that share an erasure pay for it once.
+    const spentMs = Math.max(0, now() - Math.max(began, budget.at))
+    budget = { ms: leftMs() - Math.min(spentMs, LONGEST_MS), at: now() }
     noteErased(lastDrop)
   }
   const erase = async (): Promise<void> => {
@@ -79,7 +76,7 @@ export function createEraser({
     flush,
     eraseSoon: async () => {
       if (!isDue()) return
-      if (bytesLeft() > 0) await erase()
+      if (leftMs() > 0) await erase()
       else isOwed = true
     },
     close: async () => {
@@ -94,7 +91,7 @@ export function createEraser({
           if (erased !== erasedBefore) continue
           // Another manager or a regular snapshot may have removed the entries.
           if (log.firstIndex > upTo) noteErased(lastDrop)
-          else if (bytesLeft() > 0) await flush()
+          else if (leftMs() > 0) await flush()
         }
     },
   }
