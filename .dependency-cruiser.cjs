@@ -1,7 +1,8 @@
 // Who may import whom. `npm run arrows` checks it.
 
-/** What each package may import of ours; everything else is forbidden. */
+/** What each package may import of ours; everything else is forbidden. Every package may import `base`. */
 const ARROWS = {
+  base: [],
   tokens: [],
   identity: [],
   secrets: [],
@@ -20,7 +21,7 @@ const DOORS = [
   { module: '@peculiar/webcrypto', from: '^packages/identity/src/x509/' },
   { module: 'tweetnacl', from: '^packages/(raftlog|raftlog-etcd|secrets)/src/' },
   { module: 'lru-cache', from: '^packages/[^/]+/src/' },
-  { module: '@connectrpc', from: '^packages/(swarm|raftlog-etcd)/src/' },
+  { module: '@connectrpc', from: '^packages/((swarm|raftlog-etcd)/src|base/src/node/connect)/' },
   { module: '@bufbuild', from: '^packages/(swarm|raftlog-etcd)/src/' },
   { module: '@sigstore', from: '^packages/trust/src/node/images/' },
   { module: 'yaml', from: '^packages/secrets/src/template/' },
@@ -32,10 +33,10 @@ const escape = (text) => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&')
 
 const arrows = Object.entries(ARROWS).map(([name, allowed]) => ({
   name: `arrows-of-${name}`,
-  comment: `packages/${name} imports ${allowed.length === 0 ? 'none of ours' : allowed.join(', ')}`,
+  comment: `packages/${name} imports at most ${['base', ...allowed].join(', ')}`,
   severity: 'error',
   from: { path: `^packages/${name}/` },
-  to: { path: '^(packages|examples|test|bench)/', pathNot: `^packages/(${[name, ...allowed].join('|')})/` },
+  to: { path: '^(packages|examples|test|bench)/', pathNot: `^packages/(${[name, 'base', ...allowed].join('|')})/` },
 }))
 
 const doors = DOORS.map(({ module, from }) => ({
@@ -73,9 +74,16 @@ module.exports = {
         path: '^packages/[^/]+/',
         pathNot: [
           '^packages/$2/',
-          '^packages/[^/]+/(src|dist)/((node|x509|operator|testing)/)?index\\.(ts|js|d\\.ts)$',
+          '^packages/[^/]+/(src|dist)/((node|node/connect|x509|operator|testing)/)?index\\.(ts|js|d\\.ts)$',
         ],
       },
+    },
+    {
+      name: 'base-is-internal',
+      comment: 'users cannot import base, so examples do not',
+      severity: 'error',
+      from: { path: '^examples/' },
+      to: { path: '^packages/base/' },
     },
     {
       name: 'tests-read-sources',

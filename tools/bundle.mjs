@@ -16,6 +16,18 @@ const STARTED = {
   tokens: ['node/leak-command'],
 }
 
+/** The internal package. Each bundle contains the parts of it that it uses, so an import loads no further file. */
+export const INTERNAL = 'base'
+
+/** Resolves an import of the internal package to its source, beside the package in `dir`. */
+const inlineInternal = (dir) => ({
+  name: 'inline-internal',
+  resolveId: (id) =>
+    isInternal(id)
+      ? { id: join(dir, '..', INTERNAL, 'src', ...id.split('/').slice(2), 'index.ts'), moduleSideEffects: false }
+      : null,
+})
+
 /** Its commands each load only what they need, so it is split as they need it. */
 export const SPLIT_BY_USE = 'cluster'
 
@@ -33,7 +45,8 @@ const SHARED_NODE = 'node/shared'
 
 /** `using` is younger than the oldest Node that we support; this is what it becomes, and the one foreign thing inside. */
 const isHelper = (id) => id.includes('@oxc-project/runtime/')
-const isOutside = (id) => !id.startsWith('.') && !isAbsolute(id) && !isHelper(id)
+const isInternal = (id) => `${id}/`.startsWith(`@leastwise/${INTERNAL}/`)
+const isOutside = (id) => !id.startsWith('.') && !isAbsolute(id) && !isHelper(id) && !isInternal(id)
 
 /** The stems of the files that others import or start: `index`, `node/index`, … */
 export function entriesOf(dir, name) {
@@ -58,6 +71,7 @@ async function build(dir, entries, input, output) {
     cwd: dir, // what is written names sources from here
     input: Object.fromEntries(entries.map((stem) => [stem, join(dir, 'src', `${stem}.ts`)])),
     external: isOutside,
+    plugins: [inlineInternal(dir)],
     tsconfig: false,
     transform: { target: 'es2023', typescript: { onlyRemoveTypeImports: true } },
     onLog: (level, { message }) => {
@@ -112,7 +126,7 @@ export async function bundle(dir, name) {
     const library = entries.filter((stem) => !started.includes(stem))
     return new Map([...(await build(dir, library)), ...(await buildProgram(dir, started))])
   }
-  const inNode = join(dir, 'src', 'node') + sep
+  const isInNode = (id) => [name, INTERNAL].some((each) => id.startsWith(join(dir, '..', each, 'src', 'node') + sep))
   const files = await build(
     dir,
     entries,
@@ -121,8 +135,8 @@ export async function bundle(dir, name) {
       codeSplitting: {
         minShareCount: 2,
         groups: [
-          { name: SHARED, test: (id) => !id.startsWith(inNode), priority: 1 },
-          { name: SHARED_NODE, test: (id) => id.startsWith(inNode) },
+          { name: SHARED, test: (id) => !isInNode(id), priority: 1 },
+          { name: SHARED_NODE, test: isInNode },
         ],
       },
     },

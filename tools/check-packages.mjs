@@ -22,7 +22,7 @@ import { tmpdir } from 'node:os'
 import { basename, join, relative, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { bundle, bundlePackages, entriesOf, SPLIT_BY_USE } from './bundle.mjs'
+import { bundle, bundlePackages, entriesOf, INTERNAL, SPLIT_BY_USE } from './bundle.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
@@ -198,7 +198,9 @@ async function checkBundles(dir, { name, files }) {
     if (!files.includes(`${file}.map`)) continue
     for (const source of readJson(`${path}.map`).sources) {
       const from = relative(join(dir, 'packages', name), join(path, '..', source))
-      if (!files.includes(from)) fault(name, `${file} was made from ${from}, which is not in the tarball`)
+      // The internal package is a dependency, and its tarball has the source.
+      if (!files.includes(from) && !from.startsWith(`../${INTERNAL}/src/`))
+        fault(name, `${file} was made from ${from}, which is not in the tarball`)
       if (home.has(from)) fault(name, `${from} is in ${file} and in ${home.get(from)}`)
       home.set(from, file)
     }

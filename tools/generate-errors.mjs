@@ -25,7 +25,9 @@ leastwise: MANAGER_NOT_RUNNING: no manager runs in manager; start it, or name it
 /** A code with what is said of it. */
 const ROW = /^ {2}\/\/ (.+) Cause: (.+) Remedy: (.+)\n {2}'(\w+)',$/gm
 
-const sections = readdirSync(join(root, 'packages')).map((name) => {
+const names = readdirSync(join(root, 'packages')).filter((name) => name !== 'base') // base has no error codes
+
+const sections = names.map((name) => {
   const source = readFileSync(join(root, 'packages', name, 'src/errors.ts'), 'utf8')
   const [, list, codes] = /export const (\w+_ERROR_CODES) = \[\n(.*?)\] as const/s.exec(source)
   const rows = [...codes.matchAll(ROW)].map(([, meaning, cause, remedy, code]) => [

@@ -5,7 +5,7 @@ import ts from 'typescript'
 import { root, show, table, writePage } from './page.mjs'
 
 const modules = readdirSync(join(root, 'packages'))
-  .filter((name) => name !== 'cluster') // docs/api has it in full
+  .filter((name) => name !== 'cluster' && name !== 'base') // docs/api has cluster in full, and base is internal
   .flatMap((name) => {
     const { exports } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
     return Object.entries(exports)

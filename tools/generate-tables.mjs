@@ -71,11 +71,13 @@ function format(name) {
 }
 
 const packages = () =>
-  readdirSync(join(root, 'packages')).map((name) => {
-    const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
-    const entry = name === 'cluster' ? 'leastwise' : `leastwise/${name}`
-    return row([`[\`${entry}\`](../packages/${name}/README.md)`, description.replace(/\.$/, '')])
-  })
+  readdirSync(join(root, 'packages'))
+    .filter((name) => name !== 'base')
+    .map((name) => {
+      const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
+      const entry = name === 'cluster' ? 'leastwise' : `leastwise/${name}`
+      return row([`[\`${entry}\`](../packages/${name}/README.md)`, description.replace(/\.$/, '')])
+    })
 
 function rowsOf(name) {
   if (name === 'packages') return packages()

@@ -11,6 +11,8 @@ const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8
 const names = readdirSync(join(root, 'packages'))
 /** Its entry points are those of the whole. */
 const TOP = 'cluster'
+/** Has no entry point in the whole. The other packages contain its JavaScript, and import only its types. */
+const INTERNAL = 'base'
 
 /** Where each entry point of each package lies below `dist`, by the specifier that others import it by. */
 const places = new Map(
@@ -30,6 +32,7 @@ const subpathOf = (specifier) => {
 function expectedManifest() {
   const exports = Object.fromEntries(
     [...places]
+      .filter(([, file]) => !file.startsWith(`${INTERNAL}/`))
       .map(([specifier, file]) => [
         subpathOf(specifier),
         { types: `./dist/${file.replace(/\.js$/, '.d.ts')}`, default: `./dist/${file}` },
@@ -73,7 +76,7 @@ function write() {
   for (const name of names) {
     const from = join(root, 'packages', name, 'dist')
     for (const path of readdirSync(from, { recursive: true })) {
-      if (!/\.(js|d\.ts)$/.test(path)) continue
+      if (!path.endsWith('.d.ts') && (name === INTERNAL || !path.endsWith('.js'))) continue
       const file = posix.join(name, path)
       mkdirSync(dirname(join(dist, file)), { recursive: true })
       // Maps lead to sources, which are not in this package.

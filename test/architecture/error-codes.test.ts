@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ENTRY_POINTS, PACKAGES, readText } from './repository.ts'
+import { ENTRY_POINTS, PUBLIC_PACKAGES, readText } from './repository.ts'
 
 describe('the error codes', () => {
   it('are exported by every package as one list, each once', async () => {
@@ -9,14 +9,14 @@ describe('the error codes', () => {
       for (const [name, value] of Object.entries(loaded))
         if (name.endsWith('_ERROR_CODES')) lists.set(specifier.split('/')[1]!, value as readonly string[])
     }
-    expect([...lists.keys()].toSorted()).toEqual(PACKAGES)
+    expect([...lists.keys()].toSorted()).toEqual(PUBLIC_PACKAGES)
     for (const [name, codes] of lists) {
       expect(new Set(codes).size, name).toBe(codes.length)
       for (const code of codes) expect(code, name).toMatch(/^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/)
     }
   })
 
-  it.each(PACKAGES)('of %s are a union that is taken from the list', (name) => {
+  it.each(PUBLIC_PACKAGES)('of %s are a union that is taken from the list', (name) => {
     expect(readText('packages', name, 'src/errors.ts')).toMatch(
       /export type \w+ErrorCode = \(typeof \w+_ERROR_CODES\)\[number\]/,
     )

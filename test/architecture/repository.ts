@@ -25,6 +25,9 @@ export const readManifest = (...path: readonly string[]): Manifest =>
 /** The folder names of the published packages. */
 export const PACKAGES: readonly string[] = readdirSync(join(ROOT, 'packages')).toSorted()
 
+/** The packages that users import. */
+export const PUBLIC_PACKAGES: readonly string[] = PACKAGES.filter((name) => name !== 'base')
+
 export interface EntryPoint {
   /** As it is imported: `@leastwise/tokens/node`. */
   readonly specifier: string
@@ -42,4 +45,4 @@ export function entryPoints(name: string): readonly EntryPoint[] {
   })
 }
 
-export const ENTRY_POINTS: readonly EntryPoint[] = PACKAGES.flatMap(entryPoints)
+export const ENTRY_POINTS: readonly EntryPoint[] = PUBLIC_PACKAGES.flatMap(entryPoints)

@@ -1,7 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { resolve } from 'node:path'
 
-const packages = readdirSync(resolve(import.meta.dirname, '../../packages')).map((name) => `packages/${name}/README.md`)
+const packages = readdirSync(resolve(import.meta.dirname, '../../packages'))
+  .filter((name) => name !== 'base')
+  .map((name) => `packages/${name}/README.md`)
 
 /** The pages whose code runs in the tests, by its language: `readme-blocks.test.ts` runs `ts`, `tour.test.ts` the others. */
 export const EXECUTED: Readonly<Record<string, readonly string[]>> = {

@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeBase64, encodeBase64 } from '../../packages/identity/src/base64.ts'
 import { type DerReader, enter, finish, openDer, readContent, skipAny } from '../../packages/identity/src/der/reader.ts'
 import { readInteger, readOid, readSmallInteger, readTime } from '../../packages/identity/src/der/values.ts'
 import {
@@ -137,55 +136,6 @@ describe('values', () => {
 
   it('text longer than a name has is a mistake of the program', () => {
     expect(() => encodeText(0x13, 'a'.repeat(128))).toThrow(RangeError)
-  })
-})
-
-describe('base64', () => {
-  it('is what the platform writes, and reads back', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), (data) => {
-        const text = encodeBase64(data)
-        expect(Buffer.from(text).toString('latin1')).toBe(Buffer.from(data).toString('base64'))
-        expect(decodeBase64(text)).toEqual(data)
-      }),
-    )
-  })
-
-  it('has no bits left over, no padding elsewhere, and no other alphabet', () => {
-    const read = (text: string): Uint8Array | null => decodeBase64(new TextEncoder().encode(text))
-    for (const bad of [
-      'AB==',
-      'AAB=',
-      'A===',
-      '====',
-      'AA=A',
-      '=AAA',
-      'AA',
-      'A-==',
-      'AA_=',
-      'AAA ',
-      'AAAA=',
-      'AQ==AQ==',
-    ])
-      expect(read(bad), bad).toBeNull()
-    expect(read('AQ==')).toEqual(Uint8Array.of(1))
-    expect(read('AAE=')).toEqual(Uint8Array.of(0, 1))
-    expect(read('')).toEqual(new Uint8Array(0))
-  })
-
-  it('has one text for each content', () => {
-    const ascii = fc
-      .array(fc.constantFrom('A', 'B', 'Q', 'g', 'w', '+', '/', '=', '-', ' ', '\n', 'é'), { maxLength: 12 })
-      .map((letters) => letters.join(''))
-    fc.assert(
-      fc.property(ascii, (text) => {
-        const bytes = new TextEncoder().encode(text)
-        const data = decodeBase64(bytes)
-        if (data !== null) expect(encodeBase64(data)).toEqual(bytes)
-        else expect(Buffer.from(text, 'base64').toString('base64') === text && text.length % 4 === 0).toBe(false)
-      }),
-      { numRuns: 2000 },
-    )
   })
 })
 

@@ -1,7 +1,6 @@
 import { combineShares, describeShare, RaftLogError, splitUnlockKey } from '@leastwise/raftlog'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { formatBase36, parseBase36 } from '../../packages/raftlog/src/keepers/base36.ts'
 import { invert, multiply } from '../../packages/raftlog/src/keepers/gf256.ts'
 import { polynomialThrough, splitBytes } from '../../packages/raftlog/src/keepers/polynomial.ts'
 import { formatShare, parseShare } from '../../packages/raftlog/src/keepers/share-text.ts'
@@ -209,16 +208,6 @@ describe('shares', () => {
 })
 
 describe('the parts', () => {
-  it('law: base 36 gives back its bytes, and refuses what is too large', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ minLength: 8, maxLength: 8 }), (bytes) => {
-        expect(parseBase36(formatBase36(bytes, 13), 8)).toEqual(new Uint8Array(bytes))
-      }),
-    )
-    expect(parseBase36('3w5e11264sgsf', 8)).toEqual(new Uint8Array(8).fill(0xff))
-    expect(parseBase36('3w5e11264sgsg', 8)).toBeNull()
-  })
-
   it('law: a polynomial passes through all of its points', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 3, maxLength: 3 }), fc.integer({ min: 1, max: 9 }), (secret, seed) => {

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { create, toBinary } from '@bufbuild/protobuf'
 import { ConnectError, createClient, type Transport } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
+import { ClientSession } from '@leastwise/base/node/connect'
 import { expect, it, onTestFinished } from 'vitest'
 import {
   AssignmentsMessageSchema,
@@ -11,7 +12,6 @@ import {
   HeartbeatResponseSchema,
 } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { createCallTransport } from '../../packages/swarm/src/node/call-transport.ts'
-import { ClientSession } from '../../packages/swarm/src/node/client-session.ts'
 import { answerError } from '../../packages/swarm/src/wire/answer.ts'
 
 const MAX_BYTES = 1000

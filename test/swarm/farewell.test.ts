@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type ClientHttp2Stream, createServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
+import { ClientSession } from '@leastwise/base/node/connect'
 import { expect, it, onTestFinished } from 'vitest'
-import { ClientSession } from '../../packages/swarm/src/node/client-session.ts'
 
 it('a node outlives a manager that says farewell to a connection that is not in use', async () => {
   const server = createServer((_request, response) => {

@@ -11,8 +11,6 @@ import {
 } from '@leastwise/tokens'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeBase36, encodeBase36 } from '../../packages/tokens/src/base36.ts'
-import { decodeBase64, encodeBase64 } from '../../packages/tokens/src/base64.ts'
 import { engineVectors, joinTokenVectors, toHex } from './vectors.ts'
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
@@ -120,45 +118,6 @@ describe('ids', () => {
     fc.assert(
       fc.property(inputs, (text) => [text, null].includes(readId(text))),
       { numRuns: 2000 },
-    )
-  })
-})
-
-describe('number formats', () => {
-  it('base 36 agrees with BigInt and is undone by its decoder', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 32 }), (data) => {
-        const text = encodeBase36(data, 50)
-        expect(text).toBe(
-          BigInt(`0x0${toHex(data)}`)
-            .toString(36)
-            .padStart(50, '0'),
-        )
-        expect(toHex(decodeBase36(text, data.length)!)).toBe(toHex(data))
-      }),
-    )
-  })
-
-  it('base 36 knows lower-case digits and the width of the number, and nothing else', () => {
-    for (const text of ['A', '-', ' ', '_', '0.1', 'é', '/', ':', '`', '{']) expect(decodeBase36(text, 8)).toBeNull()
-    expect(decodeBase36('73', 1)).toEqual(Uint8Array.of(255))
-    expect(decodeBase36('74', 1)).toBeNull()
-  })
-
-  it('base 64 agrees with Buffer, which is laxer, and is undone by its decoder', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 70 }), (data) => {
-        const text = encodeBase64(data)
-        expect(text).toBe(Buffer.from(data).toString('base64').replace(/=+$/, ''))
-        expect(toHex(decodeBase64(text)!)).toBe(toHex(data))
-      }),
-    )
-    const letters = fc.string({ unit: oneOf('AQgw/+89z'), maxLength: 12 })
-    fc.assert(
-      fc.property(letters, (text) => {
-        const data = decodeBase64(text)
-        return data === null || encodeBase64(data) === text
-      }),
     )
   })
 })

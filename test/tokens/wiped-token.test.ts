@@ -4,7 +4,7 @@ import { seededRandom } from '../support/seeded-random.ts'
 
 const decoded = vi.hoisted((): Uint8Array[] => [])
 
-vi.mock(import('../../packages/tokens/src/base36.ts'), async (original) => {
+vi.mock(import('@leastwise/base'), async (original) => {
   const real = await original()
   return {
     ...real,

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
+import { createSerialQueue } from '@leastwise/base'
 import { codeOf } from './errors.ts'
-import { inTurns } from './in-turns.ts'
 import { type HostStates, historyIn } from './manager/host-state.ts'
 import type { Serving } from './manager/serve.ts'
 import { checkArgument } from './options.ts'
@@ -83,7 +83,7 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
     }
   }
 
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
   let [isTable, isInUse] = [false, false]
   /** A large state is shared by all commits. Each caller reads it before the events of the next one are applied. */
   const resultAt = async (after: History): Promise<unknown> =>

@@ -1,4 +1,4 @@
-import { encodeBase64 } from './base64.ts'
+import { encodeBase64 } from '@leastwise/base'
 import { INTEGER, OCTET_STRING, SEQUENCE } from './der/tags.ts'
 import { IdentityError, type IdentityErrorCode } from './errors.ts'
 

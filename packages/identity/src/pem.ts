@@ -1,4 +1,4 @@
-import { base64Length, decodedLength, readBase64Groups, readLastGroup, writeBase64 } from './base64.ts'
+import { base64Length, decodedLength, readBase64Groups, readLastGroup, writeBase64 } from '@leastwise/base'
 import { allocate } from './der/page.ts'
 import type { Refusal } from './der/reader.ts'
 import { IdentityError } from './errors.ts'

@@ -1,32 +1,6 @@
 import type { KeyType, SignatureAlgorithm } from './algorithms.ts'
 
-/** Time as this package needs it. `sleep` rejects with the signal's reason when the signal fires. */
-export interface Clock {
-  readonly now: () => number
-  readonly sleep: (ms: number, options: { readonly signal: AbortSignal }) => Promise<void>
-}
-
-/** Cryptographically strong bytes, a fresh array on each call. */
-export interface RandomSource {
-  readonly bytes: (length: number) => Uint8Array<ArrayBuffer>
-}
-
-/** Hash functions; the result is a fresh array. */
-export interface Digest {
-  readonly sha256: (data: Uint8Array) => Uint8Array<ArrayBuffer>
-}
-
-/** A key that wraps other keys: a file's password key, a KMS, an HSM. */
-export interface KeyWrapper {
-  /** Names the wrapping key without revealing it. */
-  readonly id: string
-  /** Seals `key`, so that only this wrapper gives it back. */
-  /** Set where wrapping needs no secret, as for age recipients: whoever likes can make up keys that it unwraps. */
-  readonly isPublic?: true
-  readonly wrap: (key: Uint8Array) => Uint8Array<ArrayBuffer> | Promise<Uint8Array<ArrayBuffer>>
-  /** Gives the key back, or `null` when `wrapped` was not made with this key. */
-  readonly unwrap: (wrapped: Uint8Array) => Uint8Array<ArrayBuffer> | null | Promise<Uint8Array<ArrayBuffer> | null>
-}
+export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from '@leastwise/base'
 
 /** A private key that is used but never read: in memory, in an HSM, behind a service. */
 export interface Signer {
@@ -75,16 +49,4 @@ export interface SyncSignatureVerifier extends SignatureVerifier {
     data: Uint8Array,
     signature: Uint8Array,
   ) => boolean
-}
-
-/**
- * A state machine without input, output, clock or randomness.
- *
- * `decide` throws the package's coded error and then has changed nothing; its events are plain data which the host keeps.
- * `evolve` never fails on an event that `decide` gave for that state.
- */
-export interface Decider<State, Command, Event> {
-  readonly initial: State
-  readonly decide: (state: State, command: Command) => readonly Event[]
-  readonly evolve: (state: State, event: Event) => State
 }

@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { FRAME_TYPE, RaftLogError } from '@leastwise/raftlog'
-import { sameBytes } from './byte-fields.ts'
 import type { KeyValue, Operation } from './etcd/etcd.ts'
 import { decodeHead, encodeHead, type HeadRecord } from './head/head-record.ts'
 import type { Places } from './head/places.ts'
@@ -184,7 +184,7 @@ export function logView(parts: LogParts): LogView & { readonly load: (signal: Ab
   const take = async (kv: KeyValue, seenAt: bigint, signal: AbortSignal, floor: bigint | null): Promise<KnownHead> => {
     if (known !== null && kv.modRevision === known.modRevision) {
       const seen = decodeValue(kv.value, suite)
-      if (seen === null || !sameBytes(seen.tag, known.tag)) throw rolledBack()
+      if (seen === null || !equalBytes(seen.tag, known.tag)) throw rolledBack()
       if (seenAt > known.seenAt) known = { ...known, seenAt }
       return known
     }
@@ -201,7 +201,7 @@ export function logView(parts: LogParts): LogView & { readonly load: (signal: Ab
       if (unfinished !== null) await learnRoster(signal)
     }
     const newest = head()
-    if (record.change === newest.record.change && !sameBytes(fresh.tag, newest.tag)) throw rolledBack()
+    if (record.change === newest.record.change && !equalBytes(fresh.tag, newest.tag)) throw rolledBack()
     return fresh.record.change >= newest.record.change ? fresh : newest
   }
 

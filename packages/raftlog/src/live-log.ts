@@ -1,3 +1,4 @@
+import { createSerialQueue } from '@leastwise/base'
 import {
   checkAt,
   checkCompaction,
@@ -22,7 +23,6 @@ import { type KeptSnapshot, keyChange } from './key-change.ts'
 import { checkLock, isClear } from './keys/key-wrapper.ts'
 import type { KeyWrapper } from './ports.ts'
 import type { AppendOptions, EntryRange, Repair, RotationOptions, SealedLog } from './sealed-log.ts'
-import { turns } from './turns.ts'
 
 /** What a log that is open consists of. */
 export interface LiveLogParts {
@@ -36,7 +36,7 @@ export interface LiveLogParts {
 
 /** The log over its proven segments: orders what is asked of it, and checks it. */
 export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }: LiveLogParts): SealedLog {
-  const maintenance = turns()
+  const maintain = createSerialQueue()
   const loop = commitLoop({ nextIndex: segments.last().index + 1n, turn, commit: segments.commit })
   let kept = found
   // What the log will be once everything that is queued is durable.
@@ -137,7 +137,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
 
   const close = async (): Promise<void> => {
     try {
-      await maintenance.take(loop.drained)
+      await maintain(loop.drained)
       if (loop.failure() === null) await segments.end()
     } finally {
       log.keys.close()
@@ -230,7 +230,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     },
     installSnapshot: async (snapshot) => {
       checkWritable()
-      await maintenance.take(async () => {
+      await maintain(async () => {
         const running = install(snapshot).finally(() => {
           installing = null
         })
@@ -242,7 +242,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     batches: (range) => read(range),
     saveSnapshot: async (snapshot) => {
       checkWritable()
-      await maintenance.take(async () => {
+      await maintain(async () => {
         await keepSnapshot(snapshot)
       })
     },
@@ -253,7 +253,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     },
     compact: async (upTo) => {
       checkWritable()
-      await maintenance.take(async () => {
+      await maintain(async () => {
         checkCompaction(upTo, kept?.at.index ?? 0n)
         const anchor = kept?.anchor ?? 0n
         await loop.exclusive(async () => {
@@ -264,7 +264,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     rotateDek: async (options) => {
       checkWritable()
       // The one that is still waiting serves this caller as well; the one that runs may be past its snapshot.
-      nextRotation ??= maintenance.take(async () => {
+      nextRotation ??= maintain(async () => {
         nextRotation = null
         await rotate(options)
       })
@@ -273,7 +273,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     rewrap: async (wrapper) => {
       checkWritable()
       checkLock(wrapper)
-      await maintenance.take(async () => {
+      await maintain(async () => {
         const wasOpen = isClear(log.keys.wrapper().id) && !isClear(wrapper.id)
         if (wasOpen || log.keys.state().phase === 'rotating') {
           await changeKey(async () => await readNewest(log, () => kept?.at ?? null), { wrapper, isWhole: true })
@@ -287,7 +287,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     lock: async (wrapper, options) => {
       checkWritable()
       checkLock(wrapper)
-      await maintenance.take(async () => {
+      await maintain(async () => {
         await rotate(options, wrapper)
       })
     },

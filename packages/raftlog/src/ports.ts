@@ -1,18 +1,6 @@
-/** The time, and waiting for a later one. */
-export interface Clock {
-  readonly now: () => number
-  readonly sleep: (ms: number, options: { readonly signal: AbortSignal }) => Promise<void>
-}
+import type { Digest, KeyWrapper } from '@leastwise/base'
 
-/** Cryptographically strong random bytes. */
-export interface RandomSource {
-  readonly bytes: (length: number) => Uint8Array<ArrayBuffer>
-}
-
-/** A hash function. */
-export interface Digest {
-  readonly sha256: (data: Uint8Array) => Uint8Array<ArrayBuffer>
-}
+export type { Clock, Digest, KeyWrapper, RandomSource } from '@leastwise/base'
 
 /**
  * One AES-256-GCM key, ready for use. The caller never repeats a nonce. What is passed in holds during the call alone:
@@ -47,18 +35,6 @@ export interface CipherSuite extends Digest {
   readonly hkdf: (key: Uint8Array, salt: Uint8Array, info: Uint8Array, length: number) => Uint8Array<ArrayBuffer>
   /** CRC-32 (IEEE 802.3); `seed` continues an earlier one. */
   readonly crc32: (data: Uint8Array, seed?: number) => number
-}
-
-/**
- * Wraps data keys. `unwrap` gives null for "not wrapped by me" and throws only if the key holder itself is broken or
- * cannot be reached. The `id` is stored in the clear beside the wrapped key and must not tell anything about the key.
- */
-export interface KeyWrapper {
-  readonly id: string
-  /** Set where wrapping needs no secret, as for age recipients: whoever likes can make up keys that it unwraps. */
-  readonly isPublic?: true
-  readonly wrap: (key: Uint8Array) => Uint8Array<ArrayBuffer> | Promise<Uint8Array<ArrayBuffer>>
-  readonly unwrap: (wrapped: Uint8Array) => Uint8Array<ArrayBuffer> | null | Promise<Uint8Array<ArrayBuffer> | null>
 }
 
 /**

@@ -1,4 +1,4 @@
-import { encodeBase36 } from './base36.ts'
+import { encodeBase36 } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'

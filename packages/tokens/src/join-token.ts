@@ -1,4 +1,4 @@
-import { decodeBase36, encodeBase36 } from './base36.ts'
+import { decodeBase36, encodeBase36 } from '@leastwise/base'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
 import { createTokenSecret, TOKEN_SECRET_BYTES, TokenSecret } from './token-secret.ts'

@@ -1,4 +1,4 @@
-import { encodeHex } from './hex.ts'
+import { formatHex } from '@leastwise/base'
 import type { Digest } from './ports.ts'
 import { TOKEN_SECRET_BYTES, type TokenSecret } from './token-secret.ts'
 
@@ -28,7 +28,7 @@ export function hashTokenSecret(secret: TokenSecret, digest: Digest): TokenHash 
   secret.expose((bytes) => {
     input.set(bytes, DOMAIN.length)
   })
-  const hash = encodeHex(digest.sha256(input)) as TokenHash
+  const hash = formatHex(digest.sha256(input)) as TokenHash
   input.fill(0)
   return hash
 }
@@ -39,5 +39,5 @@ export function hashTokenSecret(secret: TokenSecret, digest: Digest): TokenHash 
  * @param spki - The key as DER SubjectPublicKeyInfo (RFC 5280 section 4.1), the one form that is the same in each request for it.
  */
 export function hashPublicKey(spki: Uint8Array, digest: Digest): string {
-  return encodeHex(digest.sha256(spki))
+  return formatHex(digest.sha256(spki))
 }

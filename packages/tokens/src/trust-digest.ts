@@ -1,5 +1,5 @@
+import { formatHex } from '@leastwise/base'
 import { TokenError } from './errors.ts'
-import { encodeHex } from './hex.ts'
 import type { Digest } from './ports.ts'
 
 /** SHA-256. */
@@ -39,8 +39,8 @@ export function verifyTrustBundle(
   digest: Digest,
 ): Uint8Array<ArrayBuffer> {
   const copy = Uint8Array.from(bundle)
-  const seenDigest = encodeHex(trustDigestOf(copy, digest))
-  const expectedDigest = encodeHex(token.trustDigest)
+  const seenDigest = formatHex(trustDigestOf(copy, digest))
+  const expectedDigest = formatHex(token.trustDigest)
   // Both are public, so an ordinary comparison gives nothing away.
   if (seenDigest === expectedDigest) return copy
   throw new TokenError(

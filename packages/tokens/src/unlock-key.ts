@@ -1,4 +1,4 @@
-import { decodeBase64, encodeBase64 } from './base64.ts'
+import { decodeUnpaddedBase64, encodeUnpaddedBase64 } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
@@ -59,7 +59,7 @@ export function parseUnlockKey(text: string): UnlockKey {
   if (!text.startsWith(PREFIX)) throw malformed(`it does not start with ${PREFIX}`)
   const expected = PREFIX.length + KEY_CHARS
   if (text.length !== expected) throw malformed(`it does not have ${expected} characters`)
-  const bytes = decodeBase64(text.slice(PREFIX.length))
+  const bytes = decodeUnpaddedBase64(text.slice(PREFIX.length))
   if (bytes === null) throw malformed('it is not canonical base64')
   const key = new UnlockKey(bytes)
   bytes.fill(0)
@@ -72,7 +72,7 @@ export function parseUnlockKey(text: string): UnlockKey {
  * @throws TypeError if the key was wiped.
  */
 export function formatUnlockKey(key: UnlockKey): string {
-  return key.expose((bytes) => PREFIX + encodeBase64(bytes))
+  return key.expose((bytes) => PREFIX + encodeUnpaddedBase64(bytes))
 }
 
 function malformed(why: string): TokenError {

@@ -1,9 +1,9 @@
+import { createSerialQueue } from '@leastwise/base'
 import type { KeyWrapper, Membership } from '@leastwise/identity'
 import { type BackupSource, clearWrapper, type SealedLog, type SnapshotSource } from '@leastwise/raftlog'
 import { systemClock } from '@leastwise/raftlog/node'
 import type { SwarmManager } from '@leastwise/swarm'
 import { codeOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
 import { unsignedIn } from './issuing/unsigned.ts'
 import type { ManagerIdentity, ManagerKeys } from './manager-keys.ts'
 import type { Needs } from './parts.ts'
@@ -64,7 +64,7 @@ const FINISH_MS = 1000
 export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
   // A change of the data key that a crash or a full disk cut short, now or before the last start.
   let isUnfinished = log.rotating
-  const take = inTurns()
+  const take = createSerialQueue()
   let next: Promise<void> | null = null
   const finish = async ({ store, announce }: BackgroundWork, signal: AbortSignal): Promise<void> => {
     for (;;) {

@@ -1,8 +1,8 @@
+import { createSerialQueue } from '@leastwise/base'
 import type { KeyWrapper } from '@leastwise/identity'
 import type { KeyFile, KeyFileContent } from '@leastwise/identity/node'
 import type { KeyStore } from '@leastwise/raftlog'
 import { ClusterError } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
 
 /** Name of the log's wrapped data keys among the companions. */
 export const RING = 'raftlog'
@@ -91,7 +91,7 @@ export function managerKeys({
   let wrapper = startWrapper
   let staged: ManagerIdentity | null = null
   /** One writer at a time: each starts from what the one before it left. */
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
 
   const replace = async (change: () => Omit<ManagerKeysStart, 'file'>): Promise<void> => {
     await inTurn(async () => {

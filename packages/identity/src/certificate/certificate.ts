@@ -1,5 +1,5 @@
+import { formatHex } from '@leastwise/base'
 import { canSign, type KeyType, type SignatureAlgorithm } from '../algorithms.ts'
-import { formatHex } from '../bytes.ts'
 import type { DerReader } from '../der/reader.ts'
 import { formatPem } from '../pem.ts'
 import { type AltName, listAltNames } from './alt-names.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from './certificate.ts'
 import {
   AUTHORITY_KEY_ID,

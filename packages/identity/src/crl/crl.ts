@@ -1,5 +1,5 @@
+import { concatBytes, formatHex } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
-import { concatBytes, formatHex } from '../bytes.ts'
 import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
 import { explicit, implicit, SEQUENCE } from '../der/tags.ts'
 import { encodeElement, encodeSequence, encodeSigned, encodeTime, encodeUnsigned } from '../der/writer.ts'

@@ -1,5 +1,5 @@
+import { concatBytes } from '@leastwise/base'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../buckets.ts'
-import { concatBytes } from '../bytes.ts'
 import { IdentityError } from '../errors.ts'
 import type { Decider } from '../ports.ts'
 import { type Eviction, placeOf, targetOf } from './eviction.ts'

@@ -1,4 +1,4 @@
-import { formatHex } from '../bytes.ts'
+import { formatHex } from '@leastwise/base'
 import { IdentityError } from '../errors.ts'
 import { parseNodeId } from '../membership/node-identity.ts'
 import type { Eviction, EvictionReason } from './eviction.ts'

@@ -1,8 +1,8 @@
+import { createSerialQueue } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import type { ClusterId } from '../membership/node-identity.ts'
 import type { Digest, SignatureVerifier } from '../ports.ts'
-import { inTurns } from '../turns.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
 import { malformed } from './eviction-codec.ts'
 import { type OpenList, takeList, takePart } from './eviction-intake.ts'
@@ -80,7 +80,7 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
   let view = options.view ?? noEvictions
   let heardAt: number | null = null
   let forgottenAt = 0
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
 
   const recheck = (): void => {
     for (const follower of [...followers]) follower.recheck()

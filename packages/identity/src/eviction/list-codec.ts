@@ -1,5 +1,5 @@
+import { concatBytes } from '@leastwise/base'
 import type { SignatureAlgorithm } from '../algorithms.ts'
-import { concatBytes } from '../bytes.ts'
 import { MAX_CERTIFICATE_BYTES } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import { type ClusterId, parseClusterId } from '../membership/node-identity.ts'

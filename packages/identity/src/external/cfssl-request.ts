@@ -1,5 +1,4 @@
-import { encodeBase64 } from '../base64.ts'
-import { formatHex } from '../bytes.ts'
+import { encodeBase64, formatHex } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { BASIC_CONSTRAINTS } from '../certificate/extensions.ts'
 import { COMMON_NAME, ORGANIZATION, ORGANIZATIONAL_UNIT } from '../certificate/name.ts'

@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
-import { equalBytes } from '../bytes.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { explicit } from '../der/tags.ts'
 import { encodeBitString, encodeElement, encodeSequence, encodeUnsigned } from '../der/writer.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
 import type { Validity } from '../certificate/validity.ts'

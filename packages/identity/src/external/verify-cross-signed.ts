@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { BASIC_CONSTRAINTS, CLIENT_AUTH, type KeyUsage, SERVER_AUTH } from '../certificate/extensions.ts'
 import { isWithin } from '../certificate/validity.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { CLIENT_AUTH } from '../certificate/extensions.ts'
 import type { Csr } from '../issuing/csr.ts'

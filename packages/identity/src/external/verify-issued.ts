@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { CLIENT_AUTH, type KeyUsage, SERVER_AUTH } from '../certificate/extensions.ts'
 import { NODE_RULES, type PathRules } from '../certificate/issuer-rules.ts'

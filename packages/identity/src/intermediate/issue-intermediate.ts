@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { isDnsName } from '../certificate/certified-names.ts'
 import { encodeHolder } from '../certificate/name.ts'

@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
-import { equalBytes } from '../bytes.ts'
 import { type Certificate, couldSign } from '../certificate/certificate.ts'
 import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
 import { isAuthority } from '../certificate/issuer-rules.ts'

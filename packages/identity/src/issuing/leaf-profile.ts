@@ -1,4 +1,4 @@
-import { concatBytes } from '../bytes.ts'
+import { concatBytes } from '@leastwise/base'
 import { DNS_NAME, URI } from '../certificate/alt-names.ts'
 import {
   BASIC_CONSTRAINTS,

@@ -1,3 +1,4 @@
+import { systemDigest, systemRandom } from '@leastwise/base/node'
 import { IdentityError } from '../errors.ts'
 import type { EvictionView } from '../eviction/eviction-view.ts'
 import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from '../eviction/view-codec.ts'
@@ -5,7 +6,6 @@ import type { ClusterId } from '../membership/node-identity.ts'
 import type { RandomSource } from '../ports.ts'
 import { type Files, systemFiles } from './files.ts'
 import { heldPlace, removeLeftovers, replaceFile } from './replace-file.ts'
-import { systemDigest, systemRandom } from './system.ts'
 
 /** Where a node keeps what it has heard of evictions, so that it refuses the same peers after a restart, also while no manager can be reached. */
 export interface EvictionFile {

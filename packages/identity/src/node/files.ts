@@ -1,5 +1,8 @@
 import { closeSync, constants, existsSync, openSync, type Stats } from 'node:fs'
-import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
+import { type OpenFile, systemFileSteps } from '@leastwise/base/node'
+
+export type { OpenFile }
 
 /** Who may do what with a file or directory, as `stat` says. */
 export interface FileFacts {
@@ -14,14 +17,6 @@ export interface FileFacts {
 export interface ReadFile extends FileFacts {
   /** `null` when the file has more bytes than were asked for, or is no ordinary file. */
   readonly bytes: Uint8Array<ArrayBuffer> | null
-}
-
-/** A file that is being written. Each method is one step at which power may fail. */
-export interface OpenFile {
-  readonly write: (bytes: Uint8Array) => Promise<void>
-  /** Durable before the promise resolves. */
-  readonly sync: () => Promise<void>
-  readonly close: () => Promise<void>
 }
 
 /** A directory that is held open for as long as this value is in use. */
@@ -51,7 +46,6 @@ export interface Files {
   readonly remove: (path: string) => Promise<void>
 }
 
-const OWNER_ONLY = 0o600
 /** Linux shows here what this process has open. */
 const DESCRIPTORS = '/proc/self/fd'
 
@@ -115,34 +109,6 @@ export const systemFiles: Files = {
       await handle.close()
     }
   },
-  create: async (path) => {
-    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
-    const handle = await open(path, flags, OWNER_ONLY)
-    return {
-      write: async (bytes) => {
-        await handle.writeFile(bytes)
-      },
-      sync: async () => {
-        await handle.sync()
-      },
-      close: async () => {
-        await handle.close()
-      },
-    }
-  },
-  rename: async (from, to) => {
-    await rename(from, to)
-  },
-  syncDirectory: async (path) => {
-    const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY)
-    try {
-      await handle.sync()
-    } finally {
-      await handle.close()
-    }
-  },
   list: async (directory) => await readdir(directory),
-  remove: async (path) => {
-    await rm(path, { force: true })
-  },
+  ...systemFileSteps(),
 }

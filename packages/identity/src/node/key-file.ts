@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
-import { equalBytes } from '../bytes.ts'
+import { createSerialQueue, equalBytes } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node'
 import { IdentityError } from '../errors.ts'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
-import { inTurns } from '../turns.ts'
 import { parseCertificateChain } from '../verifying/chain.ts'
 import { type FileFacts, type Files, isSystemError, systemFiles } from './files.ts'
 import { decodeKeyFile, FILE_KEY_BYTES, openSealedKeyFile, type SealedKeyFile, sealKeyFile } from './key-file-codec.ts'
@@ -10,7 +10,6 @@ import { CLEAR_WRAPPER_ID, type KeyFileContent, type KeyFileFacts, MAX_KEY_FILE_
 import { readFailed, writeFailed } from './key-file-failure.ts'
 import { heldPlace, removeLeftovers, replaceFile } from './replace-file.ts'
 import { openSigner } from './signer.ts'
-import { systemRandom } from './system.ts'
 
 /** Leaves the key as it is, for a node whose disk is its only protection. */
 export const clearWrapper: KeyWrapper = {
@@ -172,7 +171,7 @@ export async function openKeyFile(path: string, options: KeyFileOptions = {}): P
       throw writeFailed(error)
     })
   }
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
   return {
     inspect: async () =>
       await inTurn(async () => {

@@ -1,8 +1,8 @@
 import type { TLSSocket, TlsOptions } from 'node:tls'
+import { systemDigest } from '@leastwise/base/node'
 import { type OperatorIdentity, verifyOperator } from '../operator/verify-operator.ts'
 import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from './peer-of.ts'
 import { systemVerifier } from './signer.ts'
-import { systemDigest } from './system.ts'
 import { serverContextOptions, type TlsIdentity } from './tls-options.ts'
 
 /** Against what the operator on a connection is verified. */

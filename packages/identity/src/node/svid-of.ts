@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { systemDigest } from '@leastwise/base/node'
 import type { Certificate } from '../certificate/certificate.ts'
 import { listedIssuers, noEvictions, notEvicted } from '../eviction/eviction-view.ts'
 import type { HeldEvictions } from '../eviction/held-evictions.ts'
@@ -7,7 +8,6 @@ import type { TrustDomainRoots } from '../spiffe/federation.ts'
 import { type SvidIdentity, verifySvidSync } from '../verifying/verify-svid.ts'
 import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from './peer-of.ts'
 import { systemVerifier } from './signer.ts'
-import { systemDigest } from './system.ts'
 
 /** Against what the workload at the other end of a connection is verified. */
 export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest' | 'isRevokedIssuer' | 'knownIssuers'> {

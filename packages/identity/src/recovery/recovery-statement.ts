@@ -1,5 +1,5 @@
+import { concatBytes } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../algorithms.ts'
-import { concatBytes } from '../bytes.ts'
 import { IdentityError } from '../errors.ts'
 import type { Csr } from '../issuing/csr.ts'
 import type { Digest, SignatureVerifier, Signer, VerificationKey } from '../ports.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import { authorityProblem, isFitIntermediate, NODE_RULES, rootProblem } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'

@@ -1,4 +1,4 @@
-import { formatHex } from '../bytes.ts'
+import { formatHex } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import { type Certificate, couldSign } from '../certificate/certificate.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'

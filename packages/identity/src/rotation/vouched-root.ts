@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import type { SyncSignatureVerifier } from '../ports.ts'

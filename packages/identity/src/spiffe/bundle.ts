@@ -1,5 +1,4 @@
-import { decodeBase64, encodeBase64 } from '../base64.ts'
-import { equalBytes } from '../bytes.ts'
+import { decodeBase64, encodeBase64, equalBytes } from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import { maySign } from '../certificate/issuer-rules.ts'
 import { IdentityError } from '../errors.ts'

@@ -1,4 +1,4 @@
-import { encodeBase64 } from '../base64.ts'
+import { encodeBase64 } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { CERTIFICATE_REFUSAL } from '../certificate/certificate-layout.ts'
 import { descend, openDer, skipContent } from '../der/reader.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { isWellFormed } from '../certificate/certified-names.ts'

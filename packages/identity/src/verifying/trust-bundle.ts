@@ -1,4 +1,4 @@
-import { equalBytes } from '../bytes.ts'
+import { equalBytes } from '@leastwise/base'
 import { type Certificate, couldSign, MAX_CERTIFICATE_BYTES, readCertificate } from '../certificate/certificate.ts'
 import { rootProblem } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'

@@ -1,4 +1,4 @@
-import { equalBytes, formatHex } from '../bytes.ts'
+import { equalBytes, formatHex } from '@leastwise/base'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { PathRules } from '../certificate/issuer-rules.ts'

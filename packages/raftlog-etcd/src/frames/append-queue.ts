@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { type Appended, FRAME_TYPE, MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
-import { sameBytes } from '../byte-fields.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare } from '../etcd/etcd.ts'
 import { changeHead, type HeadChange } from '../head/head-changes.ts'
@@ -89,11 +89,11 @@ export async function appendGroup(view: LogView, group: readonly Job[], signal: 
   /** Whether the frame that was sealed last is in the log: its tag is like no other. */
   const happened = async ({ record }: KnownHead, ends: AbortSignal): Promise<boolean | null> => {
     if (sealedTag === null || record.last.index < last) return false
-    if (sameBytes(record.last.tag, sealedTag)) return true
+    if (equalBytes(record.last.tag, sealedTag)) return true
     if (record.base.index >= last) return null
     const { kvs } = await view.parts.etcd.range({ key: places.frame(last) }, { signal: ends })
     const found = kvs[0] === undefined ? null : decodeValue(kvs[0].value, view.parts.suite)
-    if (found !== null) return sameBytes(found.tag, sealedTag)
+    if (found !== null) return equalBytes(found.tag, sealedTag)
     // Nothing ends there: either others stand there, or it was compacted away just now.
     return (await view.refresh(ends)).record.base.index >= last ? null : false
   }

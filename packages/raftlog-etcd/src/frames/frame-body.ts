@@ -1,12 +1,12 @@
+import { concatBytes, u32 } from '@leastwise/base'
 import type { Entry } from '@leastwise/raftlog'
-import { join, u32 } from '../byte-fields.ts'
 
 /** Bytes that each entry adds to its data. */
 export const ENTRY_OVERHEAD_BYTES = 4
 
 /** length(4) ‖ data, entry after entry: the body of the log format. */
 export const encodeEntries = (entries: readonly Uint8Array[]): Uint8Array<ArrayBuffer> =>
-  join(entries.flatMap((data) => [u32(data.length), data]))
+  concatBytes(entries.flatMap((data) => [u32(data.length), data]))
 
 /** Reads a body that holds exactly `count` entries; null for any other. The entries are views on it. */
 export function decodeEntries(

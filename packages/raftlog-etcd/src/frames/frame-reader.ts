@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { type Entry, RaftLogError } from '@leastwise/raftlog'
-import { sameBytes } from '../byte-fields.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyValue, RangeAnswer } from '../etcd/etcd.ts'
 import type { ChainEnd } from '../head/head-record.ts'
@@ -148,12 +148,12 @@ function checkLink(
   const chained = before ?? (end.frames === base.frames + 1n ? base : null)
   if (
     chained !== null &&
-    (end.frames !== chained.frames + 1n || first !== chained.index + 1n || !sameBytes(previous, chained.tag))
+    (end.frames !== chained.frames + 1n || first !== chained.index + 1n || !equalBytes(previous, chained.tag))
   ) {
     throw damaged('frame does not follow the one before')
   }
   if (end.frames > last.frames || end.index > last.index) throw damaged('frame lies behind the head')
-  if (end.frames === last.frames && (end.index !== last.index || !sameBytes(end.tag, last.tag))) {
+  if (end.frames === last.frames && (end.index !== last.index || !equalBytes(end.tag, last.tag))) {
     throw damaged('frame is not the one that the head names')
   }
 }

@@ -1,5 +1,5 @@
+import { type ByteCursor, byteCursor, concatBytes, formatHex, u8, u32, u64 } from '@leastwise/base'
 import type { Position } from '@leastwise/raftlog'
-import { type ByteCursor, byteCursor, formatHex, join, u8, u32, u64 } from '../byte-fields.ts'
 import { TAG_BYTES } from '../keys/sealed-value.ts'
 
 /** A place in the chain of frames: an entry, the number of frames up to it, and the tag of the last of them. */
@@ -32,7 +32,8 @@ const END_BYTES: number = 8 + 8 + 8 + TAG_BYTES
 const ID_BYTES = 16
 const SNAPSHOT_BYTES: number = ID_BYTES + 8 + 8 + 4 + 8 + TAG_BYTES
 
-const encodeEnd = ({ frames, index, term, tag }: ChainEnd): Uint8Array => join([...[frames, index, term].map(u64), tag])
+const encodeEnd = ({ frames, index, term, tag }: ChainEnd): Uint8Array =>
+  concatBytes([...[frames, index, term].map(u64), tag])
 
 const readEnd = (cursor: ByteCursor): ChainEnd => ({
   frames: cursor.u64(),
@@ -46,13 +47,13 @@ const readEnd = (cursor: ByteCursor): ChainEnd => ({
 //   snapshot: id(16) ‖ index(8) ‖ term(8) ‖ chunks(4) ‖ bytes(8) ‖ tag(16)
 /** The body of the head. */
 export function encodeHead({ change, last, base, snapshot }: HeadRecord): Uint8Array<ArrayBuffer> {
-  const ends = join([u64(change), encodeEnd(last), encodeEnd(base)])
-  if (snapshot === null) return join([ends, u8(0)])
+  const ends = concatBytes([u64(change), encodeEnd(last), encodeEnd(base)])
+  if (snapshot === null) return concatBytes([ends, u8(0)])
   const id = Uint8Array.from({ length: ID_BYTES }, (_, at) =>
     Number.parseInt(snapshot.id.slice(2 * at, 2 * at + 2), 16),
   )
   const { index, term, chunks, bytes, tag } = snapshot
-  return join([ends, u8(1), id, u64(index), u64(term), u32(chunks), u64(bytes), tag])
+  return concatBytes([ends, u8(1), id, u64(index), u64(term), u32(chunks), u64(bytes), tag])
 }
 
 /** Reads what {@link encodeHead} wrote; null for anything else. */

@@ -1,4 +1,4 @@
-import { sameBytes } from '../byte-fields.ts'
+import { equalBytes } from '@leastwise/base'
 import { EtcdLogError } from '../errors.ts'
 import { openFrameAt } from '../frames/frame-reader.ts'
 import type { LogView } from '../log-view.ts'
@@ -20,7 +20,7 @@ export async function checkRemembered(view: LogView, remembered: LogHead, signal
   if (last.frames < remembered.frames || last.index < remembered.index) throw rolledBack()
   for (const end of [last, base]) {
     if (end.frames !== remembered.frames) continue
-    if (!sameBytes(end.tag, remembered.tag)) throw rolledBack()
+    if (!equalBytes(end.tag, remembered.tag)) throw rolledBack()
     return
   }
   if (base.frames > remembered.frames) return
@@ -28,5 +28,5 @@ export async function checkRemembered(view: LogView, remembered: LogHead, signal
   const { kvs } = await etcd.range({ key: places.frame(remembered.index) }, { signal })
   const found = kvs[0] === undefined ? null : (await openFrameAt(view, kvs[0], signal)).end
   if (found === null && (await view.refresh(signal)).record.base.frames >= remembered.frames) return
-  if (found?.frames !== remembered.frames || !sameBytes(found.tag, remembered.tag)) throw rolledBack()
+  if (found?.frames !== remembered.frames || !equalBytes(found.tag, remembered.tag)) throw rolledBack()
 }

@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { createDek, type SnapshotSource } from '@leastwise/raftlog'
-import { sameBytes } from '../byte-fields.ts'
 import { EtcdLogError } from '../errors.ts'
 import { changeHead } from '../head/head-changes.ts'
 import type { HeadRecord } from '../head/head-record.ts'
@@ -48,7 +48,7 @@ export async function admit(view: LogView, member: Member, signal: AbortSignal):
     (roster) => {
       const known = roster.members.find(({ id }) => id === added.id)
       if (known !== undefined) {
-        if (sameBytes(known.publicKey, added.publicKey)) return null
+        if (equalBytes(known.publicKey, added.publicKey)) return null
         throw new EtcdLogError('MEMBER_EXISTS', 'a member of this id has another box key; remove it first')
       }
       if (roster.members.length === MAX_MEMBERS) throw new RangeError(`a log has at most ${MAX_MEMBERS} members`)
@@ -140,7 +140,7 @@ export async function rotate(view: LogView, work: RotationWork, signal: AbortSig
       view,
       (roster, last) => {
         // A lost answer: it is done, and others may have gone on from there.
-        if (roster.key.id === fresh.id || roster.vouches.some((vouch) => sameBytes(vouch, mine))) return null
+        if (roster.key.id === fresh.id || roster.vouches.some((vouch) => equalBytes(vouch, mine))) return null
         if (roster.previous !== null)
           throw new EtcdLogError('LOG_CONFLICT', 'other managers change the data key all the time; try again later')
         const members = roster.members.filter(({ id }) => work.without?.includes(id) !== true)

@@ -1,6 +1,6 @@
+import { concatBytes } from '@leastwise/base'
 import type { RandomSource } from '@leastwise/raftlog'
 import nacl from 'tweetnacl'
-import { join } from '../byte-fields.ts'
 
 /** Bytes of an X25519 key, public or secret. */
 export const BOX_KEY_BYTES = 32
@@ -38,12 +38,12 @@ export function openMemberKey(secretKey: Uint8Array): MemberKey {
 export function sealTo(publicKey: Uint8Array, plain: Uint8Array, random: RandomSource): Uint8Array<ArrayBuffer> {
   const once = createMemberKey(random)
   // Of the content as well: a machine that is set back to a snapshot of its memory draws the same random bytes again.
-  const drawn = join([random.bytes(NONCE_BYTES), plain])
+  const drawn = concatBytes([random.bytes(NONCE_BYTES), plain])
   const nonce = nacl.hash(drawn).subarray(0, NONCE_BYTES)
   drawn.fill(0)
   const box = nacl.box(plain, nonce, publicKey, once.secretKey)
   once.secretKey.fill(0)
-  return join([once.publicKey, nonce, box])
+  return concatBytes([once.publicKey, nonce, box])
 }
 
 /** Opens what {@link sealTo} made for this key, or gives null. */

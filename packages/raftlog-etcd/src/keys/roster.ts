@@ -1,5 +1,5 @@
+import { byteCursor, concatBytes, equalBytes, formatHex, shortText, u8, u16, u32, u64 } from '@leastwise/base'
 import { type CipherSuite, dekId, FRAME_TYPE, RaftLogError, type RandomSource } from '@leastwise/raftlog'
-import { byteCursor, formatHex, join, sameBytes, shortText, u8, u16, u32, u64 } from '../byte-fields.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyPin, Member } from '../shared-log.ts'
 import { BOX_KEY_BYTES, BOX_OVERHEAD_BYTES, type MemberKey, openSealed, sealTo } from './member-key.ts'
@@ -108,7 +108,7 @@ export function checkMember({ id, publicKey }: Member): void {
 /** What a box holds: bound to cluster, log, generation and member, so that none fits another place. */
 function boxed(context: ValueContext, generation: number, id: string, key: DataKey): Uint8Array<ArrayBuffer> {
   const ids = [context.clusterId, context.logId, id].map(shortText)
-  return join([BOX_LABEL, u32(generation), ...ids, key.idBytes, key.dek])
+  return concatBytes([BOX_LABEL, u32(generation), ...ids, key.idBytes, key.dek])
 }
 
 // Table (bodies in etcd):
@@ -128,15 +128,15 @@ export function encodeRoster(context: ValueContext, roster: Roster, random: Rand
     return { id, publicKey, box }
   })
   const parts = boxes.flatMap(({ id, publicKey, box }) => [shortText(id), publicKey, u16(box.length), box])
-  const open = join([u32(MAGIC), u8(VERSION), u8(members.length), u32(generation), key.idBytes, ...parts])
+  const open = concatBytes([u32(MAGIC), u8(VERSION), u8(members.length), u32(generation), key.idBytes, ...parts])
   const kept = vouches.slice(-MAX_VOUCHES)
   const before = previous === null ? [u8(0)] : [u8(1), u64(previous.upTo), previous.key.dek]
-  const plain = join([context.suite.sha256(open), u8(kept.length), ...kept, ...before])
+  const plain = concatBytes([context.suite.sha256(open), u8(kept.length), ...kept, ...before])
   const place = { kind: VALUE_KIND.roster, sequence: BigInt(generation), previous: NO_TAG }
   const head = { type: FRAME_TYPE.state, count: members.length, index: 0n, term: 0n }
   const { value } = sealValue(context, key, place, head, plain, random)
   plain.fill(0)
-  return join([open, value])
+  return concatBytes([open, value])
 }
 
 /**
@@ -184,7 +184,7 @@ export function openRoster(
   const plain = clear.keyId === key.id ? openValue(context, key.dek, clear, sealed) : null
   if (plain === null) throw forged('was not made by a member')
   const inner = byteCursor(plain, () => forged('is damaged'))
-  if (!sameBytes(inner.bytes(32), context.suite.sha256(bytes.subarray(0, openBytes)))) throw forged('was changed')
+  if (!equalBytes(inner.bytes(32), context.suite.sha256(bytes.subarray(0, openBytes)))) throw forged('was changed')
   const vouches = Array.from({ length: inner.u8() }, () => inner.bytes(VOUCH_BYTES))
   const previous = inner.u8() === 0 ? null : { upTo: inner.u64(), key: dataKey(inner.bytes(DEK_BYTES), context.suite) }
   if (inner.remaining() !== 0) throw forged('goes on after its end')
@@ -208,7 +208,7 @@ function unbox(
   if (plain.length < DEK_BYTES) throw forged('holds a box that is too short')
   const found = dataKey(plain.slice(-DEK_BYTES), context.suite)
   const wanted = boxed(context, at.generation, at.id, found)
-  const fits = sameBytes(plain, wanted) && sameBytes(found.idBytes, at.keyId)
+  const fits = equalBytes(plain, wanted) && equalBytes(found.idBytes, at.keyId)
   plain.fill(0)
   wanted.fill(0)
   if (!fits) throw forged('holds a box that was made for another place')

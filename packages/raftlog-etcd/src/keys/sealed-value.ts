@@ -1,3 +1,4 @@
+import { byteCursor, concatBytes, formatHex, shortText, u8, u16, u32, u64 } from '@leastwise/base'
 import {
   type CipherSuite,
   decodeFrameHead,
@@ -7,7 +8,6 @@ import {
   type RandomSource,
   sealFrame,
 } from '@leastwise/raftlog'
-import { byteCursor, formatHex, join, shortText, u8, u16, u32, u64 } from '../byte-fields.ts'
 
 /** Which record of the log a value is; part of its key, so that none can stand for another. */
 export const VALUE_KIND: { readonly frame: 1; readonly head: 2; readonly chunk: 3; readonly roster: 4 } = {
@@ -88,7 +88,7 @@ function valueFrames(
   prefix: Uint8Array,
 ): FrameContext {
   const { clusterId, logId, suite } = context
-  const info = join([LABEL, u8(place.kind), u64(place.sequence), shortText(clusterId), shortText(logId)])
+  const info = concatBytes([LABEL, u8(place.kind), u64(place.sequence), shortText(clusterId), shortText(logId)])
   const key = suite.hkdf(dek, salt, info, 32)
   const frames = { key: suite.aead(key), headerHash: suite.sha256(prefix), life: 0 }
   key.fill(0)
@@ -108,7 +108,7 @@ function saltFor(
   random: RandomSource,
 ): Uint8Array<ArrayBuffer> {
   const at = [u8(kind), u64(sequence), previous, u8(type), u32(count), u64(index), u64(term)]
-  const sealed = join([...at, suite.sha256(body)])
+  const sealed = concatBytes([...at, suite.sha256(body)])
   return suite.hkdf(dek, random.bytes(SALT_BYTES), sealed, SALT_BYTES)
 }
 
@@ -123,7 +123,7 @@ export function sealValue(
 ): { readonly value: Uint8Array<ArrayBuffer>; readonly tag: Uint8Array<ArrayBuffer> } {
   const salt = saltFor(context, key, place, head, body, random)
   const { kind, sequence, previous } = place
-  const prefix = join([u32(MAGIC), u8(VERSION), u8(kind), u16(0), key.idBytes, salt, u64(sequence), previous])
+  const prefix = concatBytes([u32(MAGIC), u8(VERSION), u8(kind), u16(0), key.idBytes, salt, u64(sequence), previous])
   const frames = valueFrames(context, key.dek, salt, place, prefix)
   const { parts, tag } = sealFrame(
     frames,
@@ -132,7 +132,7 @@ export function sealValue(
     body,
     context.suite,
   )
-  return { value: join([prefix, ...parts]), tag: new Uint8Array(tag) }
+  return { value: concatBytes([prefix, ...parts]), tag: new Uint8Array(tag) }
 }
 
 /** Reads the clear parts; null if these bytes have another form. */

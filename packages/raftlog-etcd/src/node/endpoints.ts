@@ -1,10 +1,17 @@
 import type { SecureClientSessionOptions } from 'node:http2'
 import { type Client, createClient } from '@connectrpc/connect'
 import { createGrpcTransport } from '@connectrpc/connect-node'
+import { ClientSession } from '@leastwise/base/node/connect'
 import { EtcdLogError } from '../errors.ts'
 import { KV, Lease, Watch } from '../gen/etcdserverpb/rpc_pb.ts'
-import { ClientSession, WINDOW_BYTES } from './client-session.ts'
 import { connectWithin } from './connecting.ts'
+
+/** The bytes that etcd may send ahead. The default of 64 KiB allows only 640 KB a second at a round trip of 100 ms. */
+const WINDOW_BYTES = 16 * 1024 * 1024
+
+class EtcdSession extends ClientSession {
+  protected override readonly windowBytes = WINDOW_BYTES
+}
 
 /** Allows addresses that begin with `http:`. */
 export const allowClearText: unique symbol = Symbol('leastwise: allow clear text')
@@ -92,7 +99,7 @@ export function openEndpoints(options: EtcdClientOptions): readonly Endpoint[] {
   if (options.endpoints.length === 0) throw new TypeError('endpoints must name at least one member of etcd')
   return options.endpoints.map((text) => {
     const baseUrl = checkedUrl(text, options)
-    const sessionManager = new ClientSession(baseUrl, PINGS, session(options, baseUrl.startsWith('https:')))
+    const sessionManager = new EtcdSession(baseUrl, PINGS, session(options, baseUrl.startsWith('https:')))
     const transport = createGrpcTransport({
       baseUrl,
       sessionManager,

@@ -1,5 +1,5 @@
+import { equalBytes, formatHex } from '@leastwise/base'
 import { FRAME_TYPE, MAX_SNAPSHOT_BYTES, type Snapshot } from '@leastwise/raftlog'
-import { formatHex, sameBytes } from '../byte-fields.ts'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare, Operation, RangeAnswer, TxnRequest } from '../etcd/etcd.ts'
 import type { SnapshotRecord } from '../head/head-record.ts'
@@ -113,7 +113,7 @@ export async function readChunks(view: LogView, head: KnownHead, signal: AbortSi
       if (kv.key !== view.parts.places.chunk(id, number)) throw damaged('snapshot')
       const { clear, body } = await view.open(VALUE_KIND.chunk, kv.value, 'snapshot', signal)
       const type = number === chunks - 1 ? FRAME_TYPE.lastChunk : FRAME_TYPE.chunk
-      const fits = clear.sequence === BigInt(number) && sameBytes(clear.previous, previous) && clear.head.type === type
+      const fits = clear.sequence === BigInt(number) && equalBytes(clear.previous, previous) && clear.head.type === type
       if (!fits || clear.head.index !== index || clear.head.term !== term || at + body.length > data.length)
         throw damaged('snapshot')
       data.set(body, at)
@@ -122,7 +122,7 @@ export async function readChunks(view: LogView, head: KnownHead, signal: AbortSi
       number += 1
     }
   }
-  if (at !== data.length || !sameBytes(previous, tag)) throw damaged('snapshot')
+  if (at !== data.length || !equalBytes(previous, tag)) throw damaged('snapshot')
   return { index, term, data }
 }
 

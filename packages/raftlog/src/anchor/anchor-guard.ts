@@ -1,7 +1,6 @@
+import { createSerialQueue, equalBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
 import type { CipherSuite } from '../ports.ts'
-import { turns } from '../turns.ts'
 import { checkOwner } from './advance-rule.ts'
 import { type AnchorHead, isSameHead, MAX_ANCHORED_RINGS } from './anchor-head.ts'
 import { type Anchoring, acceptRolledBackLog, checkPace } from './anchoring.ts'
@@ -57,7 +56,7 @@ export async function openAnchorGuard({
 }: AnchorGuardParts): Promise<AnchorGuard> {
   const { anchor, pace = { kind: 'strict' } } = anchoring
   checkPace(pace)
-  const order = turns()
+  const inOrder = createSerialQueue()
   const anchored = await anchor.read()
   if (anchored !== null) checkOwner(anchored, { clusterId, logId })
   const epoch = anchored?.epoch ?? 0
@@ -125,7 +124,7 @@ export async function openAnchorGuard({
   }
 
   const take = async (at: () => ChainPlace): Promise<void> => {
-    await order.take(async () => {
+    await inOrder(async () => {
       await advance(at(), rings)
     })
   }
@@ -152,7 +151,7 @@ export async function openAnchorGuard({
       rings = [digest]
     },
     saving: async (ring) => {
-      await order.take(async () => {
+      await inOrder(async () => {
         if (rings.length === MAX_ANCHORED_RINGS) {
           throw new RaftLogError('LOG_FAILED', 'saving the keys failed several times; open the log again')
         }

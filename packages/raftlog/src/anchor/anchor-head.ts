@@ -1,7 +1,5 @@
+import { byteCursor, concatBytes, equalBytes, shortText, u8, u32, u64 } from '@leastwise/base'
 import { RaftLogError, type RollbackPlace } from '../errors.ts'
-import { byteCursor } from '../format/byte-cursor.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join, shortText, u8, u32, u64 } from '../format/fields.ts'
 import { isLogId, MAX_ID_LENGTH, TAG_BYTES } from '../format/file-header.ts'
 
 /**
@@ -68,7 +66,7 @@ export function encodeAnchorHead(head: AnchorHead): Uint8Array<ArrayBuffer> {
   const { epoch, count, sequence, offset, index, term, tag, rings, clusterId, logId } = head
   const places = [count, sequence, BigInt(offset), index, term].map(u64)
   const ids = [clusterId, logId].map(shortText)
-  return join([u32(MARK), u8(VERSION), u32(epoch), ...places, tag, u8(rings.length), ...rings, ...ids])
+  return concatBytes([u32(MARK), u8(VERSION), u32(epoch), ...places, tag, u8(rings.length), ...rings, ...ids])
 }
 
 /**

@@ -1,6 +1,5 @@
+import { byteCursor, concatBytes, shortText, u8, u16, u32 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { byteCursor } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u16, u32 } from '../format/fields.ts'
 import { isLogId, MAX_ID_LENGTH } from '../format/file-header.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from './anchor-head.ts'
 
@@ -57,13 +56,13 @@ function readHead(cursor: Cursor): AnchorHead | null {
 
 function encode(mark: number, kind: number, nonce: Uint8Array, fields: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   if (nonce.length !== ANCHOR_NONCE_BYTES) throw new RangeError(`nonce must have ${ANCHOR_NONCE_BYTES} bytes`)
-  return join([u32(mark), u8(VERSION), u8(kind), nonce, ...fields])
+  return concatBytes([u32(mark), u8(VERSION), u8(kind), nonce, ...fields])
 }
 
 /** length(2) head, of length 0 if there is none */
 const headField = (head: AnchorHead | null): Uint8Array => {
   const bytes = head === null ? new Uint8Array(0) : encodeAnchorHead(head)
-  return join([u16(bytes.length), bytes])
+  return concatBytes([u16(bytes.length), bytes])
 }
 
 // Table (anchors):

@@ -1,8 +1,6 @@
+import { concatBytes, createSerialQueue, equalBytes, u64 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join, u64 } from '../format/fields.ts'
 import type { CipherSuite } from '../ports.ts'
-import { turns } from '../turns.ts'
 import { planAdvance } from './advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from './anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from './rollback-anchor.ts'
@@ -53,9 +51,9 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
   if (key.length !== COUNTER_KEY_BYTES)
     throw new RangeError(`key must have ${COUNTER_KEY_BYTES} bytes, got ${key.length}`)
   const secret = new Uint8Array(key)
-  const order = turns()
+  const inOrder = createSerialQueue()
   const vouch = (counted: Uint8Array): Uint8Array => {
-    return suite.hkdf(secret, new Uint8Array(0), join([INFO, suite.sha256(counted)]), VOUCH_BYTES)
+    return suite.hkdf(secret, new Uint8Array(0), concatBytes([INFO, suite.sha256(counted)]), VOUCH_BYTES)
   }
   const malformed = (what: string): RaftLogError =>
     new RaftLogError('ANCHOR_MALFORMED', `head beside the counter ${what}; give the file that belongs to the counter`)
@@ -91,14 +89,14 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
   }
 
   return {
-    read: async (options) => await order.take(async () => (await current(options)).head),
+    read: async (options) => await inOrder(async () => (await current(options)).head),
     advance: async (head, after, options) => {
-      await order.take(async () => {
+      await inOrder(async () => {
         // Finishes an earlier advance first: no value of the counter may stand for two heads.
         const { at, head: stored } = await current(options)
         if (!planAdvance(stored, head, after).write) return
-        const counted = join([u64(at + 1n), encodeAnchorHead(head)])
-        await file.save(join([counted, vouch(counted)]))
+        const counted = concatBytes([u64(at + 1n), encodeAnchorHead(head)])
+        await file.save(concatBytes([counted, vouch(counted)]))
         await counter.increment(options)
       })
     },

@@ -1,5 +1,5 @@
+import { createSerialQueue } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { turns } from '../turns.ts'
 import { planAdvance } from './advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from './anchor-head.ts'
 import { decodeAnchorRequest, encodeAnchorAnswer } from './anchor-messages.ts'
@@ -45,7 +45,7 @@ export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore 
   if (kept.size !== heads.length || kept.size > MAX_KEPT_HEADS) {
     throw new RangeError(`heads must be of different logs, and at most ${MAX_KEPT_HEADS}`)
   }
-  const order = turns()
+  const inOrder = createSerialQueue()
   return {
     heads: () => [...kept.values()],
     answer: async (bytes, caller) => {
@@ -55,7 +55,7 @@ export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore 
       if (key !== keyOf(caller)) {
         throw new RaftLogError('LOG_FOREIGN', 'head is that of another log; ask for the own one')
       }
-      return await order.take(async () => {
+      return await inOrder(async () => {
         const stored = kept.get(key) ?? null
         if (request.kind === 'read') return encodeAnchorAnswer({ kind: 'kept', nonce, stored })
         if (stored === null && kept.size >= MAX_KEPT_HEADS) return encodeAnchorAnswer({ kind: 'full', nonce, stored })

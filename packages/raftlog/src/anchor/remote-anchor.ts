@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
 import type { RandomSource } from '../ports.ts'
 import { checkOwner } from './advance-rule.ts'
 import { type AnchorHead, isSameHead } from './anchor-head.ts'

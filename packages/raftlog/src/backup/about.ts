@@ -1,5 +1,4 @@
-import { readFields } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u16 } from '../format/fields.ts'
+import { concatBytes, readFields, shortText, u8, u16 } from '@leastwise/base'
 import { decodeHardState, encodeHardState, type HardState } from '../format/hard-state.ts'
 
 /** What a backup holds beside entries, snapshot and companions. */
@@ -31,7 +30,7 @@ export const isCompanionName = (name: string): boolean => NAME.test(name)
 export function encodeAbout({ state, ring }: BackupAbout): Uint8Array<ArrayBuffer> {
   const stateBytes = state === null ? new Uint8Array(0) : encodeHardState(state)
   const ringBytes = ring ?? new Uint8Array(0)
-  return join([u8(stateBytes.length), stateBytes, u16(ringBytes.length), ringBytes])
+  return concatBytes([u8(stateBytes.length), stateBytes, u16(ringBytes.length), ringBytes])
 }
 
 /** Reads what {@link encodeAbout} wrote, or gives null. */
@@ -47,7 +46,7 @@ export function decodeAbout(bytes: Uint8Array): BackupAbout | null {
 
 /** The body of a companion's part. */
 export const encodeCompanion = ({ name, bytes }: BackupCompanion): Uint8Array<ArrayBuffer> =>
-  join([shortText(name), bytes])
+  concatBytes([shortText(name), bytes])
 
 /** Reads what {@link encodeCompanion} wrote, or gives null. */
 export function decodeCompanion(body: Uint8Array): BackupCompanion | null {

@@ -1,6 +1,5 @@
+import { concatBytes, equalBytes, u32 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join, u32 } from '../format/fields.ts'
 import type { Digest } from '../ports.ts'
 
 /** Bytes of a backup's digest. */
@@ -21,7 +20,7 @@ export function runningDigest({ sha256 }: Digest): RunningDigest {
   let value = new Uint8Array(BACKUP_DIGEST_BYTES)
   return {
     add: (piece) => {
-      value = sha256(join([value, sha256(piece)]))
+      value = sha256(concatBytes([value, sha256(piece)]))
     },
     value: () => new Uint8Array(value),
   }
@@ -39,4 +38,4 @@ export function checkNoted(digest: Uint8Array, noted: Uint8Array | undefined): v
 // Table (backup trailer):
 // - trailer | `LWBE` ‖ digest(32)
 /** What stands behind the last part. */
-export const encodeTrailer = (digest: Uint8Array): Uint8Array<ArrayBuffer> => join([u32(MARK), digest])
+export const encodeTrailer = (digest: Uint8Array): Uint8Array<ArrayBuffer> => concatBytes([u32(MARK), digest])

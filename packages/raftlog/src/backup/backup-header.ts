@@ -1,7 +1,6 @@
+import { byteCursor, concatBytes, shortText, u8, u32, u64 } from '@leastwise/base'
 import { MAX_INDEX, type Position } from '../entry.ts'
 import { RaftLogError } from '../errors.ts'
-import { byteCursor } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u32, u64 } from '../format/fields.ts'
 import { isLogId } from '../format/file-header.ts'
 import type { CipherSuite } from '../ports.ts'
 
@@ -76,9 +75,9 @@ export function encodeBackupHeader(header: BackupHeader, suite: CipherSuite): Ui
   const places = [last.index, last.term, snapshot?.index ?? 0n, snapshot?.term ?? 0n]
   const numbers = [BigInt(header.madeAt), ...places].map(u64)
   const ids = [header.clusterId, header.logId, header.wrapperId].map(shortText)
-  const rest = join([header.backupId, ...numbers, ...ids, u32(wrappedKey.length), wrappedKey])
-  const checked = join([u32(MARK), u8(BACKUP_VERSION), u32(HEADER_START_BYTES + rest.length + 4), rest])
-  return join([checked, u32(suite.crc32(checked))])
+  const rest = concatBytes([header.backupId, ...numbers, ...ids, u32(wrappedKey.length), wrappedKey])
+  const checked = concatBytes([u32(MARK), u8(BACKUP_VERSION), u32(HEADER_START_BYTES + rest.length + 4), rest])
+  return concatBytes([checked, u32(suite.crc32(checked))])
 }
 
 /**

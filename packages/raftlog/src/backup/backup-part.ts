@@ -1,5 +1,5 @@
+import { concatBytes, u32, u64 } from '@leastwise/base'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
-import { join, u32, u64 } from '../format/fields.ts'
 import { TAG_BYTES } from '../format/file-header.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
 
@@ -59,8 +59,8 @@ export function encodePartHead(
   { type, count, index, bodyBytes }: PartHead,
   suite: CipherSuite,
 ): Uint8Array<ArrayBuffer> {
-  const checked = join([u32(type * 0x1000000), u32(count), u64(index), u32(bodyBytes)])
-  return join([checked, u32(suite.crc32(checked))])
+  const checked = concatBytes([u32(type * 0x1000000), u32(count), u64(index), u32(bodyBytes)])
+  return concatBytes([checked, u32(suite.crc32(checked))])
 }
 
 /** Reads a part's head; null if these bytes are no intact head. */
@@ -74,7 +74,7 @@ export function decodePartHead(bytes: Uint8Array, suite: CipherSuite): PartHead 
 
 /** zero(3) ‖ 1 for the last part, else 0 (1) ‖ number of the part(8), as in the STREAM construction (Hoang et al., 2015) */
 const partNonce = (number: number, isLast: boolean): Uint8Array<ArrayBuffer> =>
-  join([u32(isLast ? 1 : 0), u64(BigInt(number))])
+  concatBytes([u32(isLast ? 1 : 0), u64(BigInt(number))])
 
 /** Encrypts a part. No two parts of a backup may have the same number. */
 export function sealPart(
@@ -86,7 +86,7 @@ export function sealPart(
 ): Uint8Array<ArrayBuffer> {
   const headBytes = encodePartHead({ ...head, bodyBytes: body.length }, suite)
   const sealed = key.seal(partNonce(number, head.type === PART.end), headBytes, body)
-  return join([headBytes, sealed.body, sealed.tag])
+  return concatBytes([headBytes, sealed.body, sealed.tag])
 }
 
 /** Opens a whole part; null if it was not sealed under this key with this number. */

@@ -1,5 +1,5 @@
+import { concatBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { join } from '../format/fields.ts'
 
 /** Takes exact lengths from bytes that come in pieces of any size. */
 export interface ByteFeed {
@@ -35,7 +35,7 @@ export function byteFeed(source: AsyncIterable<Uint8Array>, signal?: AbortSignal
         piece = piece.subarray(part.length)
         missing -= part.length
       }
-      return join(parts)
+      return concatBytes(parts)
     },
     isAtEnd: async () => {
       await refill()

@@ -1,5 +1,5 @@
+import { concatBytes, u32, u64 } from '@leastwise/base'
 import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../entry.ts'
-import { join, u32, u64 } from '../format/fields.ts'
 import { isLogId } from '../format/file-header.ts'
 import type { HardState } from '../format/hard-state.ts'
 import { isClear } from '../keys/key-wrapper.ts'
@@ -101,7 +101,7 @@ async function* gathered(batches: AsyncIterable<readonly Entry[]>): AsyncGenerat
 }
 
 const encodeEntries = (entries: readonly Entry[]): Uint8Array<ArrayBuffer> =>
-  join(entries.flatMap(({ term, data }) => [u64(term), u32(data.length), data]))
+  concatBytes(entries.flatMap(({ term, data }) => [u64(term), u32(data.length), data]))
 
 interface Sealable {
   readonly type: number

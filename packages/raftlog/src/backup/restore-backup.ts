@@ -1,10 +1,9 @@
+import { concatBytes, formatHex } from '@leastwise/base'
 import type { Entry, Position } from '../entry.ts'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import { RaftLogError } from '../errors.ts'
 import { createSealedLog, type SealedLogParts } from '../files/file-log.ts'
-import { join } from '../format/fields.ts'
 import { parseFileName } from '../format/file-names.ts'
-import { formatHex } from '../format/hex.ts'
 import type { KeyWrapper, LogFiles } from '../ports.ts'
 import type { SealedLog } from '../sealed-log.ts'
 import type { BackupAbout, BackupCompanion } from './about.ts'
@@ -84,7 +83,7 @@ function importer(log: SealedLog, { snapshot }: BackupHeader) {
   const waiting: Promise<unknown>[] = []
   let isInstalled = snapshot === null
   const install = async (at: Position): Promise<void> => {
-    await log.installSnapshot({ ...at, data: join(pieces.splice(0)) })
+    await log.installSnapshot({ ...at, data: concatBytes(pieces.splice(0)) })
     isInstalled = true
   }
   const settle = async (most: number): Promise<void> => {

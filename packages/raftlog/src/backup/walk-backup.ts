@@ -1,7 +1,6 @@
+import { concatBytes, equalBytes } from '@leastwise/base'
 import type { Entry } from '../entry.ts'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join } from '../format/fields.ts'
 import { TAG_BYTES } from '../format/file-header.ts'
 import type { Aead, CipherSuite, KeyWrapper } from '../ports.ts'
 import { type BackupAbout, type BackupCompanion, decodeAbout, decodeCompanion } from './about.ts'
@@ -137,7 +136,7 @@ export async function* walkBackup(
     const digest = runningDigest(suite)
     const start = await feed.take(HEADER_START_BYTES)
     const rest = await feed.take(headerLength(start) - HEADER_START_BYTES)
-    const bytes = join([start, rest])
+    const bytes = concatBytes([start, rest])
     const header = decodeBackupHeader(bytes, suite)
     digest.add(bytes)
     const key = wrapper === null ? null : await openKey(header, bytes, wrapper, suite)
@@ -151,7 +150,7 @@ export async function* walkBackup(
       const head = decodePartHead(headBytes, suite)
       if (head === null) throw malformed('holds a part without an intact head')
       order.next(head)
-      const part = join([headBytes, await feed.take(head.bodyBytes + TAG_BYTES)])
+      const part = concatBytes([headBytes, await feed.take(head.bodyBytes + TAG_BYTES)])
       digest.add(part)
       if (key === null) yield { kind: 'sealed', head }
       else {

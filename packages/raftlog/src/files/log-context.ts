@@ -1,3 +1,4 @@
+import { formatHex } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import {
   type DecodedHeader,
@@ -9,7 +10,6 @@ import {
   verifyHeader,
 } from '../format/file-header.ts'
 import { type FrameContext, nonceKeyOf } from '../format/frame.ts'
-import { formatHex } from '../format/hex.ts'
 import type { FileKeys, LogKeys } from '../keys/log-keys.ts'
 import type { CipherSuite, LogFiles, RandomSource, ReadHandle } from '../ports.ts'
 

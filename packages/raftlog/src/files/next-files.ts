@@ -1,7 +1,7 @@
+import { formatHex } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import { decodeHeader, MAX_HEADER_BYTES } from '../format/file-header.ts'
 import { nameOfNext, nextName, parseFileName } from '../format/file-names.ts'
-import { formatHex } from '../format/hex.ts'
 import { type LogContext, proveHeader } from './log-context.ts'
 
 /** The final names of the files that wait and whose key the ring holds, all of them proven. */

@@ -1,6 +1,6 @@
+import { concatBytes, u32 } from '@leastwise/base'
 import type { Commit } from '../commit-loop.ts'
 import { type Entry, GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
-import { join, u32 } from '../format/fields.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../format/frame.ts'
 
 /** Entries of one term, as the body of a frame. */
@@ -13,7 +13,7 @@ function frameOf(entries: readonly Entry[]): EntryFrame | null {
   const [first] = entries
   if (first === undefined) return null
   // count × (length(4) ‖ data)
-  const body = join(entries.flatMap(({ data }) => [u32(data.length), data]))
+  const body = concatBytes(entries.flatMap(({ data }) => [u32(data.length), data]))
   return { index: first.index, term: first.term, count: entries.length, body }
 }
 

@@ -1,6 +1,6 @@
+import { concatBytes } from '@leastwise/base'
 import { MAX_SNAPSHOT_BYTES, type Position, type Snapshot } from '../entry.ts'
 import { RaftLogError } from '../errors.ts'
-import { join } from '../format/fields.ts'
 import { FILE_KIND } from '../format/file-header.ts'
 import { snapshotName } from '../format/file-names.ts'
 import { FRAME_TYPE } from '../format/frame.ts'
@@ -103,7 +103,7 @@ export async function readSnapshot(log: LogContext, index: bigint): Promise<Snap
         },
       )
     }
-    return { index, term: file.header.term, data: join(chunks) }
+    return { index, term: file.header.term, data: concatBytes(chunks) }
   } finally {
     await file.handle.close()
   }

@@ -1,8 +1,7 @@
+import { byteCursor, concatBytes, shortText, u8, u16, u32, u64 } from '@leastwise/base'
 import { RaftLogError, type RecordPlace } from '../errors.ts'
 import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from '../keys/data-key.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
-import { byteCursor } from './byte-cursor.ts'
-import { join, shortText, u8, u16, u32, u64 } from './fields.ts'
 
 /** Newest version of the format that this release writes and reads: that of a file which is written over an older one. */
 export const FORMAT_VERSION = 4
@@ -109,8 +108,8 @@ function encodeUnsealed(header: FileHeader): Uint8Array<ArrayBuffer> {
   const { over, kind, sequence, index, term, keyId, salt, previous } = header
   const numbers = [sequence, index, term].map(u64)
   const ids = [header.clusterId, header.logId].map(shortText)
-  const rest = join([...numbers, keyId, salt, previous, ...(over === null ? [] : [u32(over)]), ...ids])
-  return join([u32(MAGIC), u8(versionOf(header)), u8(kind), u16(8 + rest.length + TAG_BYTES + 4), rest])
+  const rest = concatBytes([...numbers, keyId, salt, previous, ...(over === null ? [] : [u32(over)]), ...ids])
+  return concatBytes([u32(MAGIC), u8(versionOf(header)), u8(kind), u16(8 + rest.length + TAG_BYTES + 4), rest])
 }
 
 /** Encodes and authenticates a header; the key must be the file's own, fresh one. */
@@ -121,8 +120,8 @@ export function encodeHeader(
 ): { readonly bytes: Uint8Array<ArrayBuffer>; readonly tag: Uint8Array<ArrayBuffer> } {
   const unsealed = encodeUnsealed(header)
   const tag = new Uint8Array(key.seal(HEADER_NONCE, unsealed, NOTHING).tag)
-  const sealed = join([unsealed, tag])
-  return { bytes: join([sealed, u32(suite.crc32(sealed))]), tag }
+  const sealed = concatBytes([unsealed, tag])
+  return { bytes: concatBytes([sealed, u32(suite.crc32(sealed))]), tag }
 }
 
 /** Whether frames of a file with this salt can be told from those of the file below, and that one is named in 24 bits. */

@@ -1,3 +1,4 @@
+import { concatBytes } from '@leastwise/base'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
 import { TAG_BYTES } from './file-header.ts'
@@ -207,7 +208,7 @@ export function sealFrame(
   beginFrame(context, place)
   writeHead({ ...head, bodyBytes }, life, suite)
   if (nonceKey !== undefined) makeNonce(nonceKey, body, suite)
-  const headBytes = nonceKey === undefined ? headPart.slice() : concat(headPart, nonce)
+  const headBytes = nonceKey === undefined ? headPart.slice() : concatBytes([headPart, nonce])
   const sealed = key.seal(nonce, associated, body)
   return {
     parts: [headBytes, sealed.body, sealed.tag],
@@ -215,13 +216,6 @@ export function sealFrame(
     tag: sealed.tag,
     lengthBytes: FRAME_OVERHEAD_BYTES + bodyBytes,
   }
-}
-
-function concat(one: Uint8Array, other: Uint8Array): Uint8Array {
-  const both = new Uint8Array(one.length + other.length)
-  both.set(one)
-  both.set(other, one.length)
-  return both
 }
 
 /** Decrypts a whole frame; null if it was not encrypted under this key for this place. */

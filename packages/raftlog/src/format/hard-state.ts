@@ -1,5 +1,5 @@
+import { concatBytes, shortText, u64 } from '@leastwise/base'
 import { MAX_INDEX } from '../entry.ts'
-import { join, shortText, u64 } from './fields.ts'
 import { isLogId, MAX_ID_LENGTH } from './file-header.ts'
 
 /** What a Raft node must never forget beside its entries (Raft, figure 2, "persistent state"; and how far it committed). */
@@ -18,7 +18,7 @@ export const MAX_STATE_BYTES: number = FIXED_BYTES + MAX_ID_LENGTH
 
 /** term(8) ‖ commit(8) ‖ length(1) ‖ vote, of length 0 if there is none */
 export const encodeHardState = ({ term, vote, commit }: HardState): Uint8Array<ArrayBuffer> =>
-  join([u64(term), u64(commit), shortText(vote ?? '')])
+  concatBytes([u64(term), u64(commit), shortText(vote ?? '')])
 
 /** Reads a hard state that fills these bytes exactly, or gives null. */
 export function decodeHardState(bytes: Uint8Array): HardState | null {

@@ -1,7 +1,5 @@
+import { concatBytes, formatHex, readFields, shortText, u8, u16, u32 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { readFields } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u16, u32 } from '../format/fields.ts'
-import { formatHex } from '../format/hex.ts'
 import { ANY_OF_PREFIX, isClear } from '../keys/key-wrapper.ts'
 import { MAX_WRAPPED_BYTES } from '../keys/keyring.ts'
 import type { KeyWrapper } from '../ports.ts'
@@ -26,7 +24,7 @@ interface Wrapping {
 //   between them) | `LWKA` ‖ version(1) ‖ number(1), 1 to 8 ‖ for each length(1) id ‖ length(2) what it wrapped
 function encode(wrappings: readonly Wrapping[]): Uint8Array<ArrayBuffer> {
   const parts = wrappings.flatMap(({ id, wrapped }) => [shortText(id), u16(wrapped.length), wrapped])
-  const bytes = join([u32(MARK), u8(VERSION), u8(wrappings.length), ...parts])
+  const bytes = concatBytes([u32(MARK), u8(VERSION), u8(wrappings.length), ...parts])
   if (bytes.length > MAX_WRAPPED_BYTES || wrappings.some(({ wrapped }) => wrapped.length === 0)) {
     throw new RaftLogError(
       'KEEPER_WRAPPING_TOO_LARGE',

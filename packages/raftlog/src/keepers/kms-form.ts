@@ -1,5 +1,4 @@
-import { readFields } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u16, u32 } from '../format/fields.ts'
+import { concatBytes, readFields, shortText, u8, u16, u32 } from '@leastwise/base'
 import { MAX_WRAPPED_BYTES } from '../keys/keyring.ts'
 import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../keys/secretbox.ts'
 import { isKmsCiphertext, type KmsCiphertext } from './kms-messages.ts'
@@ -37,7 +36,7 @@ function encodeHead({ ciphertext, keyId, annotations }: KmsCiphertext): Uint8Arr
   const id = text.encode(keyId)
   const shown = annotations.flatMap(({ key, value }) => [shortText(key), u16(value.length), value])
   const sealed = [u16(id.length), id, u16(ciphertext.length), ciphertext]
-  return join([u32(MARK), u8(VERSION), ...sealed, u8(annotations.length), ...shown])
+  return concatBytes([u32(MARK), u8(VERSION), ...sealed, u8(annotations.length), ...shown])
 }
 
 /** Whether a key of `keyBytes`, wrapped with this, can be kept in a key ring. */
@@ -53,7 +52,7 @@ export function sealWithSeed(
   const key = labelledHash(KEY_LABEL, [seed, head], KEY_BYTES)
   const box = sealBox(plain, nonce, key)
   key.fill(0)
-  return join([head, nonce, box])
+  return concatBytes([head, nonce, box])
 }
 
 /** The key that {@link sealWithSeed} sealed, or null. */

@@ -1,4 +1,4 @@
-import { join } from '../format/fields.ts'
+import { concatBytes } from '@leastwise/base'
 import { hash512 } from '../keys/secretbox.ts'
 
 const text = new TextEncoder()
@@ -8,7 +8,7 @@ const text = new TextEncoder()
  * lengths, except for the last, so that no two lists of parts are hashed alike.
  */
 export function labelledHash(label: string, parts: readonly Uint8Array[], length: number): Uint8Array<ArrayBuffer> {
-  const input = join([text.encode(label), Uint8Array.of(0), ...parts])
+  const input = concatBytes([text.encode(label), Uint8Array.of(0), ...parts])
   const full = hash512(input)
   input.fill(0)
   const hash = full.slice(0, length)

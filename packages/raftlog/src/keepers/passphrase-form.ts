@@ -1,5 +1,4 @@
-import { byteCursor } from '../format/byte-cursor.ts'
-import { join, u32 } from '../format/fields.ts'
+import { byteCursor, concatBytes, u32 } from '@leastwise/base'
 import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../keys/secretbox.ts'
 
 /** What stretching a passphrase costs (RFC 7914 section 2): 128 · 2^logN · r bytes of memory, 2^logN · r · p of work. */
@@ -46,7 +45,7 @@ const MAX_KEY_BYTES = 1024
 //   (RFC 7914) of the passphrase in UTF-8 and normal form C, without salt, with `leastwise raftlog passphrase key v1` and the first 40 bytes as info
 /** Everything before the nonce. */
 export const encodeStretch = ({ cost, salt }: Stretch): Uint8Array<ArrayBuffer> =>
-  join([u32(MARK), Uint8Array.of(VERSION, cost.logN, cost.r, cost.p), salt])
+  concatBytes([u32(MARK), Uint8Array.of(VERSION, cost.logN, cost.r, cost.p), salt])
 
 /** The stretch at the head of a wrapped key; null if the bytes do not have that form, or if its cost is not accepted. */
 export function decodeStretch(wrapped: Uint8Array, bounds: 'strong' | 'weak'): Stretch | null {
@@ -64,7 +63,7 @@ export function sealStretched(
   { head, nonce, key }: { readonly head: Uint8Array; readonly nonce: Uint8Array; readonly key: Uint8Array },
 ): Uint8Array<ArrayBuffer> {
   if (plain.length > MAX_KEY_BYTES) throw new RangeError(`key must have at most ${MAX_KEY_BYTES} bytes`)
-  return join([head, nonce, sealBox(plain, nonce, key)])
+  return concatBytes([head, nonce, sealBox(plain, nonce, key)])
 }
 
 /** The key that {@link sealStretched} sealed, or null. */

@@ -1,4 +1,4 @@
-import { join } from '../format/fields.ts'
+import { concatBytes } from '@leastwise/base'
 
 // As much of the protobuf wire format as messages of texts and bytes need (protobuf.dev, "Encoding"): fields of type 2
 // are written and read, those of types 0, 1 and 5 are skipped, groups are refused.
@@ -21,7 +21,7 @@ function varint(value: number): Uint8Array<ArrayBuffer> {
 
 /** Fields one after the other. Empty values are left out, as proto3 has it. */
 export function encodeFields(fields: readonly (readonly [number, Uint8Array | string])[]): Uint8Array<ArrayBuffer> {
-  return join(
+  return concatBytes(
     fields.flatMap(([number, value]) => {
       const bytes = typeof value === 'string' ? text.encode(value) : value
       return bytes.length === 0 ? [] : [varint(number * 8 + DELIMITED), varint(bytes.length), bytes]

@@ -1,6 +1,6 @@
+import { decodeBase36, encodeBase36 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import { UNLOCK_KEY_BYTES } from '../keys/key-wrapper.ts'
-import { formatBase36, parseBase36 } from './base36.ts'
 import { labelledHash } from './labelled-hash.ts'
 import type { Point } from './polynomial.ts'
 
@@ -50,10 +50,10 @@ const SHAPE = new RegExp(
 )
 
 /** The text of a set id. */
-export const formatSetId = (bytes: Uint8Array): string => formatBase36(bytes, SET_ID_DIGITS)
+export const formatSetId = (bytes: Uint8Array): string => encodeBase36(bytes, SET_ID_DIGITS)
 
 const checkOf = (body: string): string =>
-  formatBase36(labelledHash(CHECK_LABEL, [new TextEncoder().encode(body)], CHECK_BYTES), CHECK_DIGITS)
+  encodeBase36(labelledHash(CHECK_LABEL, [new TextEncoder().encode(body)], CHECK_BYTES), CHECK_DIGITS)
 
 // Table (share of an unlock key):
 // - value | 50 | 32 bytes. Each byte of the key is the value at 0 of a polynomial of degree k - 1 over GF(2^8), with x^8 + x^4 + x^3 + x + 1. The other
@@ -64,7 +64,7 @@ const checkOf = (body: string): string =>
 /** `LWSHARE-1-<k>of<n>-<index>-<set id: 25>-<value: 50>-<check: 8>`, the last three in base 36. */
 export function formatShare({ label, point }: Share): string {
   const head = `${PREFIX}-${VERSION}-${label.k}of${label.n}-${label.index}-${label.setId}`
-  const body = `${head}-${formatBase36(point.y, VALUE_DIGITS)}`
+  const body = `${head}-${encodeBase36(point.y, VALUE_DIGITS)}`
   return `${body}-${checkOf(body)}`
 }
 
@@ -93,7 +93,7 @@ export function parseShare(text: string, nth: number): Share {
   if (label.k < 2 || label.k > label.n || label.n > MAX_SHARES || label.index > label.n) {
     throw malformed('has numbers that do not fit together')
   }
-  const y = parseBase36(value, UNLOCK_KEY_BYTES)
-  if (y === null || parseBase36(setId, SET_ID_BYTES) === null) throw malformed('holds a value that is too large')
+  const y = decodeBase36(value, UNLOCK_KEY_BYTES)
+  if (y === null || decodeBase36(setId, SET_ID_BYTES) === null) throw malformed('holds a value that is too large')
   return { label, point: { x: label.index, y } }
 }

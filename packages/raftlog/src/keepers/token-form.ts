@@ -1,5 +1,4 @@
-import { byteCursor } from '../format/byte-cursor.ts'
-import { join, shortText, u8, u32 } from '../format/fields.ts'
+import { byteCursor, concatBytes, shortText, u8, u32 } from '@leastwise/base'
 import { MAX_WRAPPED_BYTES } from '../keys/keyring.ts'
 
 /** A key wrapped inside a token, taken apart. */
@@ -24,10 +23,10 @@ const VERSION = 1
 //   before the iv is associated data
 /** Everything before the iv. */
 export const encodeTokenHead = (name: string): Uint8Array<ArrayBuffer> =>
-  join([u32(MARK), u8(VERSION), shortText(name)])
+  concatBytes([u32(MARK), u8(VERSION), shortText(name)])
 
 export const encodeTokenWrapping = ({ head, iv, sealed }: TokenWrapping): Uint8Array<ArrayBuffer> =>
-  join([head, iv, sealed])
+  concatBytes([head, iv, sealed])
 
 /** Takes apart what {@link encodeTokenWrapping} made under `head`; null for anything else. */
 export function decodeTokenWrapping(wrapped: Uint8Array, head: Uint8Array<ArrayBuffer>): TokenWrapping | null {

@@ -1,6 +1,5 @@
+import { concatBytes, equalBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join } from '../format/fields.ts'
 import { UNLOCK_KEY_BYTES } from '../keys/key-wrapper.ts'
 import type { RandomSource } from '../ports.ts'
 import { labelledHash } from './labelled-hash.ts'
@@ -37,7 +36,7 @@ const MAX_PRODUCTS = 2 ** 24
  * key alone: two holders could then change their shares so that the changes cancel out in the key, and others get the blame.
  */
 function setIdOf(values: readonly Uint8Array[], { k, n }: { readonly k: number; readonly n: number }): string {
-  const bytes = join(values)
+  const bytes = concatBytes(values)
   const id = labelledHash(SET_LABEL, [Uint8Array.of(k, n), bytes], SET_ID_BYTES)
   bytes.fill(0)
   return formatSetId(id)

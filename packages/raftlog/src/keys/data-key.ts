@@ -1,4 +1,4 @@
-import { join, shortText, u8, u64 } from '../format/fields.ts'
+import { concatBytes, shortText, u8, u64 } from '@leastwise/base'
 import type { CipherSuite, RandomSource } from '../ports.ts'
 
 /** Bytes of a data key. */
@@ -41,5 +41,5 @@ export const dekId = (dek: Uint8Array, suite: CipherSuite): Uint8Array<ArrayBuff
 /** The key of one file: useless for any other cluster, log, kind, sequence or opening. */
 export function deriveFileKey(dek: Uint8Array, at: FileKeyContext, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   const info = [FILE_KEY_INFO, u8(at.kind), u64(at.sequence), shortText(at.clusterId), shortText(at.logId)]
-  return suite.hkdf(dek, at.salt, join(info), DEK_BYTES)
+  return suite.hkdf(dek, at.salt, concatBytes(info), DEK_BYTES)
 }

@@ -1,5 +1,4 @@
-import { join } from '../format/fields.ts'
-import { formatHex } from '../format/hex.ts'
+import { concatBytes, formatHex } from '@leastwise/base'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
 import { checkUnlockKey, UNLOCK_KEY_BYTES, unlockKeyId } from './key-wrapper.ts'
 import { type Hash512, keyOfSalt, openSalted, SALTED_MARK, WRAPPER_SALT_BYTES } from './salted-box.ts'
@@ -42,10 +41,10 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
     id,
     wrap: (plain) => {
       // Made from what is wrapped as well: a machine that is set back to a copy of its memory draws the same bytes again.
-      const bytes = join([NONCE_LABEL, ownKey, random.bytes(BOX_NONCE_BYTES), plain])
+      const bytes = concatBytes([NONCE_LABEL, ownKey, random.bytes(BOX_NONCE_BYTES), plain])
       const nonce = new Uint8Array(hash(bytes).subarray(0, BOX_NONCE_BYTES))
       bytes.fill(0)
-      return join([SALTED_MARK, ownSalt, nonce, sealBox(plain, nonce, ownKey)])
+      return concatBytes([SALTED_MARK, ownSalt, nonce, sealBox(plain, nonce, ownKey)])
     },
     unwrap: (wrapped) => {
       const plain = openSalted(wrapped, (salt) => {

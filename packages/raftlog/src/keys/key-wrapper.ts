@@ -1,6 +1,5 @@
+import { concatBytes, formatHex } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { join } from '../format/fields.ts'
-import { formatHex } from '../format/hex.ts'
 import type { KeyWrapper, RandomSource } from '../ports.ts'
 import { type Hash512, keyOfSalt, openSalted } from './salted-box.ts'
 import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, hash512, openBox, sealBox } from './secretbox.ts'
@@ -52,7 +51,7 @@ export function checkUnlockKey(kek: Uint8Array): void {
 
 /** A short hash of an unlock key, as the id of what wraps under it. */
 export function unlockKeyId(key: Uint8Array, hash: Hash512): string {
-  const labelled = join([ID_LABEL, key])
+  const labelled = concatBytes([ID_LABEL, key])
   const id = `unlock-${formatHex(hash(labelled).subarray(0, ID_BYTES))}`
   labelled.fill(0)
   return id
@@ -76,7 +75,7 @@ export function unlockKeyWrapper(kek: Uint8Array, random: RandomSource): KeyWrap
     id: unlockKeyId(key, hash512),
     wrap: (plain) => {
       const nonce = random.bytes(BOX_NONCE_BYTES)
-      return join([nonce, sealBox(plain, nonce, key)])
+      return concatBytes([nonce, sealBox(plain, nonce, key)])
     },
     unwrap: (wrapped) => {
       const salted = openSalted(wrapped, (salt) => keyOfSalt(key, salt, hash512))

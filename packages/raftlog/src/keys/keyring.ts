@@ -1,8 +1,5 @@
+import { byteCursor, concatBytes, equalBytes, formatHex, shortText, u8, u16, u32 } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
-import { byteCursor } from '../format/byte-cursor.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { join, shortText, u8, u16, u32 } from '../format/fields.ts'
-import { formatHex } from '../format/hex.ts'
 import type { CipherSuite, KeyWrapper } from '../ports.ts'
 import { DEK_BYTES, dekId, KEY_ID_BYTES } from './data-key.ts'
 import { isAnyOf, isClear } from './key-wrapper.ts'
@@ -56,7 +53,7 @@ const malformed = (what: string): RaftLogError =>
 
 /** What stands before a data key that is wrapped: a hash of its purpose, its cluster and its log. */
 const ownerMark = ({ clusterId, logId }: KeyOwner, suite: CipherSuite): Uint8Array =>
-  suite.sha256(join([OWNER_LABEL, shortText(clusterId), shortText(logId)]))
+  suite.sha256(concatBytes([OWNER_LABEL, shortText(clusterId), shortText(logId)]))
 
 /**
  * "LWKR" ‖ version(1) ‖ number of keys(1) ‖ length(1) wrapper id ‖ keys, each id(16) ‖ length(2) wrapped.
@@ -76,7 +73,7 @@ export function encodeKeyring(ring: Keyring): Uint8Array<ArrayBuffer> {
       throw new RangeError(`wrapped key must have 1 to ${MAX_WRAPPED_BYTES} bytes, got ${wrapped.length}`)
     return [id, u16(wrapped.length), wrapped]
   })
-  return join([u32(MAGIC), u8(version), u8(keys.length), shortText(ring.wrapperId), ...parts])
+  return concatBytes([u32(MAGIC), u8(version), u8(keys.length), shortText(ring.wrapperId), ...parts])
 }
 
 /**
@@ -118,7 +115,7 @@ export async function wrapBoundKey(
   owner: KeyOwner,
   { wrapper, suite }: { readonly wrapper: KeyWrapper; readonly suite: CipherSuite },
 ): Promise<Keyring> {
-  const bound = join([ownerMark(owner, suite), dek])
+  const bound = concatBytes([ownerMark(owner, suite), dek])
   try {
     const current = { id: dekId(dek, suite), wrapped: await wrapper.wrap(bound) }
     return { wrapperId: wrapper.id, current, pending: null, isBound: true }

@@ -1,7 +1,6 @@
+import { equalBytes, formatHex } from '@leastwise/base'
 import { closedLog } from '../append-rules.ts'
 import { RaftLogError } from '../errors.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
-import { formatHex } from '../format/hex.ts'
 import type { Aead, CipherSuite, DataKeyCache, KeyStore, KeyWrapper, RandomSource } from '../ports.ts'
 import { createDek, dekId, deriveFileKey, type FileKeyContext } from './data-key.ts'
 import {

@@ -1,4 +1,4 @@
-import { join } from '../format/fields.ts'
+import { concatBytes } from '@leastwise/base'
 import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox } from './secretbox.ts'
 
 /** SHA-512. */
@@ -19,7 +19,7 @@ const BOX_AT: number = NONCE_AT + BOX_NONCE_BYTES
 
 /** The first half of SHA-512 of the label, the unlock key and the salt. */
 export function keyOfSalt(kek: Uint8Array, salt: Uint8Array, hash: Hash512): Uint8Array<ArrayBuffer> {
-  const bytes = join([LABEL, kek, salt])
+  const bytes = concatBytes([LABEL, kek, salt])
   const key = new Uint8Array(hash(bytes).subarray(0, KEY_BYTES))
   bytes.fill(0)
   return key

@@ -1,3 +1,4 @@
+export { systemClock, systemRandom } from '@leastwise/base/node'
 export type { ScryptCost } from '../keepers/passphrase-form.ts'
 export { fileAnchor } from './anchor/file-anchor.ts'
 export { headFile } from './anchor/head-file.ts'
@@ -18,5 +19,4 @@ export {
 } from './keepers/web-crypto.ts'
 export { nodeFiles } from './node-files.ts'
 export { createLog, type LogOptions, openLog } from './open-log.ts'
-export { systemClock, systemRandom } from './system.ts'
 export { type RepairDirectoryOptions, repairDirectory } from './tools/repair-directory.ts'

@@ -2,13 +2,14 @@ import { constants, fdatasync, ftruncateSync, writeSync, writevSync } from 'node
 import { type FileHandle, open, readdir, rename, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import { temporaryName } from '../format/file-names.ts'
 import type { AppendHandle, LogFiles, ReadHandle, WriteAhead } from '../ports.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { flusher } from './flush.ts'
 import { readAhead, type SpareBuffer } from './read-ahead.ts'
-import { enterDirectory, syncDirectory } from './safe-directory.ts'
+import { enterDirectory } from './safe-directory.ts'
 import { guarded, ifThere, systemError } from './system-error.ts'
 import { writeAnew } from './write-anew.ts'
 
@@ -159,7 +160,7 @@ export function nodeFiles(directory: string): LogFiles {
     renew: async (name) => {
       if (!isInDoubt) return
       await guarded(async () => {
-        await writeAnew(directory, path(name), path(temporaryName(name)))
+        await writeAnew(path(name), path(temporaryName(name)))
       })
       isInDoubt = false
     },

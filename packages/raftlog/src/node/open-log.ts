@@ -1,3 +1,4 @@
+import { systemClock, systemRandom } from '@leastwise/base/node'
 import { createSealedLog, openSealedLog, type SealedLogParts } from '../files/file-log.ts'
 import type { Clock, LogFiles, RandomSource } from '../ports.ts'
 import type { SealedLog } from '../sealed-log.ts'
@@ -5,7 +6,6 @@ import { nodeCipherSuite } from './cipher-suite.ts'
 import { dataKeyCache } from './data-key-cache.ts'
 import { loopTurn } from './loop-turn.ts'
 import { nodeFiles } from './node-files.ts'
-import { systemClock, systemRandom } from './system.ts'
 
 /** Where a log is, whose it is, and what opens it. */
 export interface LogOptions

@@ -1,25 +1,11 @@
-import { closeSync, fsync, openSync } from 'node:fs'
 import { mkdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { promisify } from 'node:util'
+import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import { isAbsent, isPresent, systemError } from './system-error.ts'
 
 const PRIVATE_DIRECTORY = 0o700
 const OTHERS_WRITE = 0o022
-
-const flush = promisify(fsync)
-
-/** Makes what was done to the names in a directory durable. */
-export async function syncDirectory(directory: string): Promise<void> {
-  // To open and close it here takes less than the way to another thread and back, which only the flush is worth.
-  const fd = openSync(directory, 'r')
-  try {
-    await flush(fd)
-  } finally {
-    closeSync(fd)
-  }
-}
 
 /**
  * Makes sure that a directory is there, is one, is ours and is written by nobody else; gives false if it is absent

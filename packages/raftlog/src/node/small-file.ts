@@ -1,10 +1,7 @@
 import { constants, type Stats } from 'node:fs'
-import { open, rename, unlink } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import { syncDirectory } from './safe-directory.ts'
+import { open, unlink } from 'node:fs/promises'
+import { replaceAtomically } from '@leastwise/base/node'
 import { guarded, ifThere } from './system-error.ts'
-
-const PRIVATE_FILE = 0o600
 
 /**
  * Reads a file whole once `check` has found nothing to throw; null if there is none.
@@ -38,21 +35,6 @@ export async function replaceFile(path: string, bytes: Uint8Array): Promise<void
   const temporary = `${path}.tmp`
   await guarded(async () => {
     await unlink(temporary).catch(() => undefined)
-    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
-    const handle = await open(temporary, flags, PRIVATE_FILE)
-    try {
-      try {
-        await handle.writeFile(bytes)
-        await handle.sync()
-      } finally {
-        await handle.close()
-      }
-      await rename(temporary, path)
-    } catch (error) {
-      // A key ring without a lock holds its keys in the clear, so none is left lying about.
-      await unlink(temporary).catch(() => undefined)
-      throw error
-    }
-    await syncDirectory(dirname(path))
+    await replaceAtomically(path, temporary, [bytes])
   })
 }

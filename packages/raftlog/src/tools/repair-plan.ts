@@ -1,5 +1,5 @@
+import { equalBytes } from '@leastwise/base'
 import type { Position } from '../entry.ts'
-import { equalBytes } from '../format/equal-bytes.ts'
 import { FILE_KIND } from '../format/file-header.ts'
 import type { HardState } from '../format/hard-state.ts'
 import type { GoodSegment, NamedHeader, Piece, RepairSurvey } from './repair-survey.ts'

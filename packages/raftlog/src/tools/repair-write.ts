@@ -1,3 +1,4 @@
+import { concatBytes } from '@leastwise/base'
 import { type Entry, MAX_SNAPSHOT_BYTES, type Snapshot } from '../entry.ts'
 import { RaftLogError } from '../errors.ts'
 import type { LogContext } from '../files/log-context.ts'
@@ -5,7 +6,6 @@ import { framesOf } from '../files/reseal.ts'
 import { createSealedFile } from '../files/sealed-file.ts'
 import { openSegments } from '../files/segments.ts'
 import { writeSnapshot } from '../files/snapshot-file.ts'
-import { join } from '../format/fields.ts'
 import { FILE_KIND, TAG_BYTES } from '../format/file-header.ts'
 import { FRAME_TYPE } from '../format/frame.ts'
 import type { LogFiles } from '../ports.ts'
@@ -45,7 +45,7 @@ async function readWhole(log: LogContext, snapshot: NamedHeader, signal: AbortSi
     size += step.chunk.length
     if (size > MAX_SNAPSHOT_BYTES) throw changed()
   }
-  return { index: snapshot.header.index, term: snapshot.header.term, data: join(chunks) }
+  return { index: snapshot.header.index, term: snapshot.header.term, data: concatBytes(chunks) }
 }
 
 /** Writes the log of a plan into an empty directory, sealed anew under the keys of the old one. */

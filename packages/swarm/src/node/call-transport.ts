@@ -18,7 +18,7 @@ import {
   transformSplitEnvelope,
 } from '@connectrpc/connect/protocol'
 import { createTransport, validateTrailer } from '@connectrpc/connect/protocol-grpc'
-import type { ClientSession } from './client-session.ts'
+import type { ClientSession } from '@leastwise/base/node/connect'
 import { headersOf } from './direct-calls.ts'
 import { beginExchange, type Received } from './exchange.ts'
 

@@ -1,7 +1,7 @@
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders, type IncomingHttpStatusHeader } from 'node:http2'
 import type { DescMethod } from '@bufbuild/protobuf'
 import { Code, ConnectError } from '@connectrpc/connect'
-import type { ClientSession } from './client-session.ts'
+import type { ClientSession } from '@leastwise/base/node/connect'
 
 /** What has come back of a call so far. */
 export interface Received {

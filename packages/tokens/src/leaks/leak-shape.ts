@@ -1,6 +1,4 @@
-import { decodeBase36 } from '../base36.ts'
-import { decodeBase64 } from '../base64.ts'
-import { encodeHex } from '../hex.ts'
+import { decodeBase36, decodeUnpaddedBase64, formatHex } from '@leastwise/base'
 import { MAX_JOIN_TOKEN_CHARS } from '../join-token.ts'
 import { TOKEN_SECRET_BYTES } from '../token-secret.ts'
 import { TRUST_DIGEST_BYTES } from '../trust-digest.ts'
@@ -46,7 +44,7 @@ export function* secretParts(text: string): Generator<SecretPart, void, void> {
       const length = MARK_CHARS + token.length
       yield { kind: 'join-token', start, length, secretLength: tokenSecret.length, digestPrefix }
     } else if (unlockKey !== undefined && key !== undefined) {
-      if (!isWhole(decodeBase64(key))) continue
+      if (!isWhole(decodeUnpaddedBase64(key))) continue
       const length = MARK_CHARS + unlockKey.length
       yield { kind: 'unlock-key', start, length, secretLength: key.length, digestPrefix: null }
     } else if (share !== undefined && value !== undefined) {
@@ -62,7 +60,7 @@ export function* secretParts(text: string): Generator<SecretPart, void, void> {
 function prefixOfToken(digestDigits: string, secretDigits: string): string | null {
   const digest = decodeBase36(digestDigits, TRUST_DIGEST_BYTES)
   if (digest === null || !isWhole(decodeBase36(secretDigits, TOKEN_SECRET_BYTES))) return null
-  return encodeHex(digest).slice(0, DIGEST_PREFIX_DIGITS)
+  return formatHex(digest).slice(0, DIGEST_PREFIX_DIGITS)
 }
 
 /** Whether the secret decoded. Its bytes are of no further use and go at once. */

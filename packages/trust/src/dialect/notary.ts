@@ -1,7 +1,8 @@
+import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
-import { countIn, decodeBase64, encodeHex, isObject, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'
+import { countIn, decodeBase64, isObject, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'
 import type { Json, JsonObject } from '../json/json.ts'
 import type { Delegation, Dialect, FileFacts, Metadata, Target } from '../metadata.ts'
 import type { KeyReader, PublicKey, WrittenKey } from '../ports.ts'
@@ -34,7 +35,7 @@ function expiryOf(body: JsonObject): number {
 function sha256In(facts: JsonObject): string {
   const hash = decodeBase64(textIn(objectIn(facts, 'hashes'), 'sha256'))
   if (hash?.length !== 32) throw malformed('a SHA-256 that is none')
-  return encodeHex(hash)
+  return formatHex(hash)
 }
 
 const factsIn = (files: JsonObject, name: string): FileFacts => {
@@ -59,7 +60,7 @@ export function notaryDialect(reader: KeyReader, digest: Digest): Dialect {
       ['private', null],
       ['public', key],
     ])
-    return encodeHex(
+    return formatHex(
       digest.sha256(
         canonicalJson(
           new Map<string, Json>([

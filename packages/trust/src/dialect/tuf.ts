@@ -1,3 +1,4 @@
+import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { TrustError } from '../errors.ts'
 import { matchesGlob } from '../glob.ts'
@@ -5,7 +6,6 @@ import {
   countIn,
   decodeBase64,
   decodeHex,
-  encodeHex,
   isList,
   isObject,
   isSha256,
@@ -94,7 +94,7 @@ function coverage(role: JsonObject, digest: Digest): Delegation['covers'] {
   }
   const beginnings = namesIn(role, 'path_hash_prefixes').map((prefix) => prefix.toLowerCase())
   return (name) => {
-    const hash = encodeHex(digest.sha256(new TextEncoder().encode(name)))
+    const hash = formatHex(digest.sha256(new TextEncoder().encode(name)))
     return beginnings.some((beginning) => hash.startsWith(beginning))
   }
 }

@@ -1,10 +1,10 @@
+import { decodeBase64 as decodeCanonicalBase64 } from '@leastwise/base'
 import { TrustError } from '../errors.ts'
 import type { Json, JsonObject } from './json.ts'
 
 const HEX = /^(?:[0-9a-f]{2})+$/i
 const SHA256 = /^[0-9a-f]{64}$/i
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
-const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 
 const refuse = (what: string): TrustError => new TrustError('METADATA_MALFORMED', `metadata has no ${what}`)
 
@@ -62,26 +62,10 @@ export const decodeHex = (text: string): Uint8Array<ArrayBuffer> | null =>
 /** Whether the text is a SHA-256 in hex. */
 export const isSha256 = (text: string): boolean => SHA256.test(text)
 
-/** Lower-case hex. */
-export function encodeHex(bytes: Uint8Array): string {
-  let text = ''
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0')
-  return text
-}
-
 /** The bytes of base64 with its padding (RFC 4648 section 4), or `null` if it is none. */
 export function decodeBase64(text: string): Uint8Array<ArrayBuffer> | null {
   if (!BASE64.test(text)) return null
-  const letters = text.replace(/=+$/, '')
-  const bytes = new Uint8Array(Math.floor((letters.length * 6) / 8))
-  let [at, bits, count] = [0, 0, 0]
-  for (const letter of letters) {
-    bits = ((bits << 6) | LETTERS.indexOf(letter)) & 0xffff
-    count += 6
-    if (count < 8) continue
-    count -= 8
-    bytes[at] = (bits >> count) & 0xff
-    at += 1
-  }
-  return bytes
+  // Other writers may leave bits set before the padding. With zeros in place of the padding, these bits are cut off.
+  const bytes = decodeCanonicalBase64(new TextEncoder().encode(text.replaceAll('=', 'A')))
+  return bytes?.slice(0, Math.floor((text.replace(/=+$/, '').length * 6) / 8)) ?? null
 }

@@ -1,6 +1,6 @@
+import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node'
 import { canonicalJson } from '../json/canonical-json.ts'
-import { encodeHex } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 import type { Metadata, Root, Signers, Targets } from '../metadata.ts'
 import { emptyBody, stamped } from '../publish/bodies.ts'
@@ -123,7 +123,7 @@ async function sign(
   const signers = [...signersOf(role, draft, published), ...formerSigners(role, published)]
   for (const id of new Set(signers.flatMap((each) => [...each.keys.keys()]))) {
     const key = all.has(id) ? null : await keys.find(id)
-    if (key !== null) all.set(id, encodeHex(await key.sign(canonicalJson(body))))
+    if (key !== null) all.set(id, formatHex(await key.sign(canonicalJson(body))))
   }
   return { body, signatures: all }
 }
@@ -177,7 +177,7 @@ export async function complete(draft: Draft, desk: Desk): Promise<Publication | 
   const factsIn = (role: string, file: Uint8Array): object => ({
     version: metadataOf(role, file).version,
     length: file.length,
-    hashes: { sha256: encodeHex(systemDigest.sha256(file)) },
+    hashes: { sha256: formatHex(systemDigest.sha256(file)) },
   })
   const missing: DraftRole[] = []
   const make = async (role: 'timestamp' | 'snapshot', meta: object): Promise<Uint8Array> => {

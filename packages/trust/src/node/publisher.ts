@@ -1,10 +1,11 @@
 import { join } from 'node:path'
+import { formatHex } from '@leastwise/base'
 import type { KeyWrapper, Signer } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
 import { POLICY_NAME, type Policy } from '../admit/policy.ts'
 import { policyOf } from '../admit/signed-work.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
-import { encodeHex, objectIn } from '../json/fields.ts'
+import { objectIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 import type { Targets } from '../metadata.ts'
 import {
@@ -268,7 +269,7 @@ export function workshop({ directory, wrapper, signers = [], now = Date.now }: P
     status: async () =>
       await inTurn(async () => {
         const [published, draft] = [await read(), await readDraft(places.draft)]
-        const root = encodeHex(systemDigest.sha256(published.root.bytes))
+        const root = formatHex(systemDigest.sha256(published.root.bytes))
         return { root, roles: rolesOf(published), draft: draft.size === 0 ? null : factsOf(draft, published) }
       }),
     createKey: async () => await inTurn(async () => (await keys.create()).pem),

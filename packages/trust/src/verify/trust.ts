@@ -1,7 +1,7 @@
+import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { type DialectName, dialectOf } from '../dialect/dialect-of.ts'
 import { TrustError } from '../errors.ts'
-import { encodeHex } from '../json/fields.ts'
 import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Dialect, FileFacts } from '../metadata.ts'
 import type { KeyReader, MetadataSource, TrustMemory } from '../ports.ts'
@@ -47,7 +47,7 @@ async function handedOver(root: Uint8Array | string, source: MetadataSource, { f
   // An editor may have put a byte order mark before it, which the decoder takes away.
   if (typeof root !== 'string') return new TextEncoder().encode(new TextDecoder().decode(root))
   const bytes = await coded(source).fetch(fileName('root', null), MAX_ROOT_BYTES)
-  if (bytes !== null && encodeHex(digest.sha256(bytes)) === root.toLowerCase()) return bytes
+  if (bytes !== null && formatHex(digest.sha256(bytes)) === root.toLowerCase()) return bytes
   throw new TrustError(
     'METADATA_UNSIGNED',
     'the source has no root with the SHA-256 that was given; ask the operators for the present one',
@@ -156,7 +156,7 @@ function trustOver(begun: Known, repository: Repository | null, parts: OpenedPar
   /** From what is kept if it is the same, else from the source. */
   const fetch = async (role: string, facts: FileFacts | null, maxBytes: number): Promise<Uint8Array | null> => {
     const kept = known.files.get(role)
-    if (kept !== undefined && facts !== null && facts.sha256 === encodeHex(digest.sha256(kept))) return kept
+    if (kept !== undefined && facts !== null && facts.sha256 === formatHex(digest.sha256(kept))) return kept
     const { consistent } = known.root.root
     return await source.fetch(dialect.fileName(role, consistent ? (facts?.version ?? null) : null), maxBytes)
   }

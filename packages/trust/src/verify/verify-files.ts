@@ -1,6 +1,6 @@
+import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
-import { encodeHex } from '../json/fields.ts'
 import { MAX_DELEGATIONS, MAX_SNAPSHOT_BYTES, MAX_TARGETS_BYTES, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Delegation, Dialect, FileFacts, Metadata, Root, Signers, Snapshot, Targets } from '../metadata.ts'
 import { isSignedBy } from './quorum.ts'
@@ -62,7 +62,7 @@ export async function verifyFiles(checks: FileChecks): Promise<VerifiedFiles> {
     if (bytes === null) throw refuse('METADATA_MISSING', role, 'is not at the source')
     if (bytes.length > most) throw refuse('METADATA_TOO_LARGE', role, `has over ${most} bytes`)
     const [length, sha256] = [facts?.length ?? null, facts?.sha256 ?? null]
-    if ((length !== null && length !== bytes.length) || (sha256 !== null && sha256 !== encodeHex(digest.sha256(bytes))))
+    if ((length !== null && length !== bytes.length) || (sha256 !== null && sha256 !== formatHex(digest.sha256(bytes))))
       throw refuse('METADATA_MIXED', role, 'is not the one that the file above it names; the source mixes versions')
     const metadata = read(bytes)
     files.set(role, bytes)
@@ -173,6 +173,6 @@ function checkNamedFiles({ files }: Snapshot, { dialect, digest, rootBytes, vers
       throw refuse('METADATA_ROLLED_BACK', 'snapshot', 'names older files than one that was seen before')
   }
   const sha256 = files.get('root')?.sha256 ?? null
-  if (sha256 !== null && sha256 !== encodeHex(digest.sha256(rootBytes)))
+  if (sha256 !== null && sha256 !== formatHex(digest.sha256(rootBytes)))
     throw refuse('METADATA_MIXED', 'snapshot', 'goes with another root than the source has')
 }

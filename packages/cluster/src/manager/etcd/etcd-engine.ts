@@ -1,9 +1,9 @@
+import { createSerialQueue } from '@leastwise/base'
 import { clearWrapper, type SnapshotSource } from '@leastwise/raftlog'
 import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey, type SharedLog } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
 import { codeOf } from '../../errors.ts'
-import { inTurns } from '../../in-turns.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../log-store.ts'
 import type { Engine } from '../engine.ts'
 import type { ManagerKeys } from '../manager-keys.ts'
@@ -34,7 +34,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
   const closing = new AbortController()
 
   /** One at a time: each starts from what the one before it left, and none brings an old box key back. */
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
   const keep = async (next: OwnMembership, wrapper = keys.wrapper()): Promise<void> => {
     await keys.saveCompanion(MEMBERSHIP, await encodeMembership(next, wrapper), wrapper)
     membership = next
@@ -74,7 +74,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       settledUnder = generation
     })
   }
-  const erasures = inTurns()
+  const erasures = createSerialQueue()
   let nextErasure: Promise<void> | null = null
   const isNewKey = (): boolean => log.membership.pin.generation !== membership.pin?.generation
   const isFarBehind = (): boolean => log.head.index - (membership.head?.index ?? 0n) >= ENTRIES_PER_SNAPSHOT

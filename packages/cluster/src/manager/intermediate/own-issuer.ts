@@ -1,3 +1,4 @@
+import { createSerialQueue } from '@leastwise/base'
 import {
   type Certificate,
   createCsr,
@@ -12,7 +13,6 @@ import {
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identity/node'
 import { ClusterError, codeOf } from '../../errors.ts'
-import { inTurns } from '../../in-turns.ts'
 import { warnNodesBelow, withdrawIntermediates } from '../eviction/withdraw-intermediates.ts'
 import { foundedCluster } from '../issuing/issuing.ts'
 import type { ManagerKeys } from '../manager-keys.ts'
@@ -71,7 +71,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   let kept: KeptIssuer = decodeIssuer(keys.sealed(ISSUER))
   let opened: { readonly of: CertifiedKey; readonly issuerId: string; readonly by: Promise<SigningAuthority> } | null =
     null
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
 
   const keep = async (next: KeptIssuer): Promise<void> => {
     await keys.saveSealed(ISSUER, encodeIssuer(next))

@@ -1,6 +1,6 @@
+import { createSerialQueue } from '@leastwise/base'
 import { nodeOf, parseCertificateChain } from '@leastwise/identity'
 import { codeOf } from '../../errors.ts'
-import { inTurns } from '../../in-turns.ts'
 import type { ManagerIdentity, ManagerKeys } from '../manager-keys.ts'
 import type { Needs } from '../parts.ts'
 import { fingerprintOf } from './fingerprint.ts'
@@ -45,7 +45,7 @@ export interface OwnIdentityOptions extends Needs<'nodeId' | 'now' | 'store'> {
 const MAX_TRIES = 3
 
 export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
 
   /** @returns whether the certificate in use is the only one that counts. */
   const endOthers = async (exposed: boolean): Promise<boolean> => {

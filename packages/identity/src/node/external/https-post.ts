@@ -1,9 +1,9 @@
 import { type RequestOptions, request } from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
+import { LONGEST_TIMER_MS } from '@leastwise/base/node'
 import { inWords } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
-import { LONGEST_TIMER_MS } from '../system.ts'
 import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls-options.ts'
 import { connectionFailure, tooLarge } from './post-failure.ts'
 

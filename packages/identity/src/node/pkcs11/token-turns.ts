@@ -1,4 +1,4 @@
-import { inTurns } from '../../turns.ts'
+import { createSerialQueue } from '@leastwise/base'
 import { hsmError, isSessionGone, tokenFailure } from './p11-failure.ts'
 import { type LoadP11, libraryName } from './p11-library.ts'
 import type { P11Crypto, P11Package } from './p11-shape.ts'
@@ -69,7 +69,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
 
   let ended: Error | null = null
   let closed = false
-  const inTurn = inTurns()
+  const inTurn = createSerialQueue()
 
   const reopen = async (): Promise<P11Crypto> => {
     if (crypto !== null) closeSession(crypto)

@@ -1,5 +1,5 @@
 import type { TLSSocket } from 'node:tls'
-import { LONGEST_TIMER_MS } from '../system.ts'
+import { LONGEST_TIMER_MS } from '@leastwise/base/node'
 
 /**
  * Ends a connection that is not secure in time, with the system's code for that, `ETIMEDOUT`. Nothing else does when the other end takes it and says nothing: Node

@@ -1,7 +1,7 @@
+import { createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
-import { turns } from '../../turns.ts'
 import { headFile } from './head-file.ts'
 
 /**
@@ -13,7 +13,7 @@ import { headFile } from './head-file.ts'
  */
 export function fileAnchor(path: string): RollbackAnchor {
   const file = headFile(path, MAX_HEAD_BYTES)
-  const order = turns()
+  const inOrder = createSerialQueue()
   const load = async () => {
     const bytes = await file.load()
     return bytes === null ? null : decodeAnchorHead(bytes)
@@ -21,11 +21,11 @@ export function fileAnchor(path: string): RollbackAnchor {
   return {
     read: async (options) => {
       options?.signal?.throwIfAborted()
-      return await order.take(load)
+      return await inOrder(load)
     },
     advance: async (head, after, options) => {
       options?.signal?.throwIfAborted()
-      await order.take(async () => {
+      await inOrder(async () => {
         // Always from the file: another process may have advanced it.
         if (planAdvance(await load(), head, after).write) await file.save(encodeAnchorHead(head))
       })

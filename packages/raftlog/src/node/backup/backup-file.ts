@@ -1,9 +1,9 @@
 import { constants } from 'node:fs'
 import { open, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { syncDirectory } from '@leastwise/base/node'
 import type { BackupReceipt } from '../../backup/create-backup.ts'
 import { RaftLogError } from '../../errors.ts'
-import { syncDirectory } from '../safe-directory.ts'
 import { guarded, ifThere, isPresent } from '../system-error.ts'
 
 const PRIVATE_FILE = 0o600

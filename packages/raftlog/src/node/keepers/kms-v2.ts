@@ -1,6 +1,6 @@
+import { equalBytes, formatHex } from '@leastwise/base'
+import { systemClock, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
-import { equalBytes } from '../../format/equal-bytes.ts'
-import { formatHex } from '../../format/hex.ts'
 import { decodeKmsWrapping, fitsWrapping, KMS_SEED_BYTES, openWithSeed, sealWithSeed } from '../../keepers/kms-form.ts'
 import {
   decodeDecryptResponse,
@@ -14,7 +14,6 @@ import {
 } from '../../keepers/kms-messages.ts'
 import { BOX_NONCE_BYTES } from '../../keys/secretbox.ts'
 import type { Clock, KeyWrapper, RandomSource } from '../../ports.ts'
-import { systemClock, systemRandom } from '../system.ts'
 import { type UnaryAnswer, type UnaryCall, withUnaryCalls } from './grpc-unary.ts'
 
 /** Options of {@link kmsWrapper}. */

@@ -1,6 +1,7 @@
 import { scrypt } from 'node:crypto'
+import { formatHex } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
-import { formatHex } from '../../format/hex.ts'
 import {
   DEFAULT_SCRYPT_COST,
   decodeStretch,
@@ -15,7 +16,6 @@ import {
 import { BOX_NONCE_BYTES } from '../../keys/secretbox.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
 import { nodeCipherSuite } from '../cipher-suite.ts'
-import { systemRandom } from '../system.ts'
 
 /**
  * **Warning**: lets a passphrase be stretched so little that it can be guessed from a copy of the disk. For tests, where

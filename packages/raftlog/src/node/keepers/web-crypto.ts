@@ -1,5 +1,6 @@
+import { equalBytes } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
-import { equalBytes } from '../../format/equal-bytes.ts'
 import {
   decodeTokenWrapping,
   encodeTokenHead,
@@ -9,7 +10,6 @@ import {
 } from '../../keepers/token-form.ts'
 import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
-import { systemRandom } from '../system.ts'
 
 /** AES-GCM parameters as Web Crypto takes them. */
 export interface AesGcmParameters {

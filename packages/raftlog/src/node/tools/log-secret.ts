@@ -1,11 +1,11 @@
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { combineShares } from '../../keepers/unlock-shares.ts'
 import { clearWrapper, UNLOCK_KEY_BYTES, unlockKeyWrapper } from '../../keys/key-wrapper.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { passphraseWrapper } from '../keepers/passphrase.ts'
-import { systemRandom } from '../system.ts'
 import { guarded, isAbsent } from '../system-error.ts'
 
 /** What unlocks, and where it is kept: a path, or `-` for what is piped in. Never the secret itself. */

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { realpath, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import type { LogFiles } from '../../ports.ts'
 import { type RepairParts, type RepairReport, repairLog } from '../../tools/repair-log.ts'
 import { nodeCipherSuite } from '../cipher-suite.ts'
 import { nodeFiles } from '../node-files.ts'
-import { syncDirectory } from '../safe-directory.ts'
 import { guarded } from '../system-error.ts'
 
 /** What {@link repairDirectory} works on. */

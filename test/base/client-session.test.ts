@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer } from 'node:http2'
 import { type AddressInfo, connect, createServer as createProxy, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
+import { ClientSession } from '@leastwise/base/node/connect'
 import { expect, it, onTestFinished } from 'vitest'
-import { ClientSession } from '../../packages/raftlog-etcd/src/node/client-session.ts'
 
 async function portOf(server: Server): Promise<number> {
   const sockets = new Set<Socket>()
@@ -17,7 +17,7 @@ async function portOf(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-it('a connection that etcd closes while it is asked whether it is there is replaced by the next call', async () => {
+it('the next call replaces a connection that the peer closes during a ping', async () => {
   const etcd = createServer()
   etcd.on('stream', (stream) => {
     stream.respond()

@@ -96,3 +96,20 @@ export function decodeBase64(text: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const canonical = readBase64Groups(text, 0, last, out, 0) && readLastGroup(text, last, out, (last / 4) * 3)
   return canonical ? out : null
 }
+
+/** Encodes bytes as a base64 string without padding. */
+export function encodeUnpaddedBase64(data: Uint8Array): string {
+  const letters = encodeBase64(data)
+  const text = new TextDecoder().decode(letters.subarray(0, Math.ceil((data.length * 4) / 3)))
+  letters.fill(0) // The data may be a key.
+  return text
+}
+
+/** Decodes the output of {@link encodeUnpaddedBase64}. Returns `null` for any other string. */
+export function decodeUnpaddedBase64(text: string): Uint8Array<ArrayBuffer> | null {
+  if (text.includes('=')) return null
+  const letters = new TextEncoder().encode(text.padEnd(Math.ceil(text.length / 4) * 4, '='))
+  const data = decodeBase64(letters)
+  letters.fill(0)
+  return data
+}

@@ -1,0 +1,16 @@
+import { concatBytes } from './bytes.ts'
+
+const encoder = new TextEncoder()
+
+// Big-endian numbers, of as many bits as their names say.
+export const u8 = (value: number): Uint8Array => Uint8Array.of(value)
+export const u16 = (value: number): Uint8Array => Uint8Array.of(value >>> 8, value)
+export const u32 = (value: number): Uint8Array => Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)
+export const u64 = (value: bigint): Uint8Array =>
+  concatBytes([u32(Number(value >> 32n)), u32(Number(value & 0xffffffffn))])
+
+/** ASCII text of at most 255 characters, its length(1) before it. */
+export function shortText(value: string): Uint8Array {
+  const bytes = encoder.encode(value)
+  return concatBytes([u8(bytes.length), bytes])
+}

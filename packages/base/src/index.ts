@@ -1,0 +1,19 @@
+export { decodeBase36, encodeBase36 } from './base36.ts'
+export {
+  base64Length,
+  decodeBase64,
+  decodedLength,
+  decodeUnpaddedBase64,
+  encodeBase64,
+  encodeUnpaddedBase64,
+  readBase64Groups,
+  readLastGroup,
+  writeBase64,
+} from './base64.ts'
+export { type ByteCursor, byteCursor, readFields } from './byte-cursor.ts'
+export { shortText, u8, u16, u32, u64 } from './byte-fields.ts'
+export { concatBytes, equalBytes } from './bytes.ts'
+export { formatHex } from './hex.ts'
+export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.ts'
+export { createSerialQueue, type SerialQueue } from './serial-queue.ts'
+export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from './strict-json.ts'

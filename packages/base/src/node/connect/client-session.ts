@@ -1,0 +1,47 @@
+import type { ClientHttp2Session } from 'node:http2'
+import { Http2SessionManager } from '@connectrpc/connect-node'
+import { resetsApart } from '../resets-apart.ts'
+
+/**
+ * Connect stops listening to a connection that it has replaced, and destroys it with an error on GOAWAY. An error
+ * without a listener would end the process. Calls get the error through their streams.
+ */
+const ignoreError = (): void => undefined
+
+/** An HTTP/2 client connection that resets streams only in a turn of their own: see {@link resetsApart}. */
+export class ClientSession extends Http2SessionManager {
+  /** The receive window of each connection. The default is that of HTTP/2. */
+  protected readonly windowBytes: number | null = null
+
+  #watch(session: ClientHttp2Session | undefined): void {
+    if (session?.listeners('error').includes(ignoreError) !== false) return
+    session.on('error', ignoreError)
+    if (this.windowBytes !== null) session.setLocalWindowSize(this.windowBytes)
+    // After a pause Connect sends a ping, and waits for its answer or an error. A clean close is neither, so every
+    // later call would wait for ever.
+    session.once('close', () => session.emit('error', new Error('the connection has ended')))
+  }
+
+  override async connect(): ReturnType<Http2SessionManager['connect']> {
+    const state = await super.connect()
+    // No public member shows a connection before its first call.
+    const { conn } = Reflect.get(this, 's') as { readonly conn?: ClientHttp2Session }
+    this.#watch(conn)
+    return state
+  }
+
+  override async request(
+    ...call: Parameters<Http2SessionManager['request']>
+  ): ReturnType<Http2SessionManager['request']> {
+    const stream = await super.request(...call)
+    this.#watch(stream.session as ClientHttp2Session | undefined)
+    return resetsApart(stream)
+  }
+
+  /** Aborts all calls, in a later turn of the event loop. */
+  override abort(reason: Error): void {
+    setImmediate(() => {
+      super.abort(reason)
+    })
+  }
+}

@@ -1,0 +1,4 @@
+export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
+export { systemDigest, systemRandom } from './crypto.ts'
+export { type OpenFile, replaceAtomically, syncDirectory, systemFileSteps } from './replace-atomically.ts'
+export { resetsApart } from './resets-apart.ts'

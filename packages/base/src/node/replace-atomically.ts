@@ -1,0 +1,92 @@
+import { closeSync, constants, fsync, openSync } from 'node:fs'
+import { open, rename, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+
+/** A file that is being written. Each method is one step at which power may fail. */
+export interface OpenFile {
+  readonly write: (bytes: Uint8Array) => Promise<void>
+  /** Durable before the promise resolves. */
+  readonly sync: () => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+/** The calls to a file system that replace a file. Failures are the system's errors with their `code`. */
+export interface FileSteps {
+  /** Fails with `EEXIST` if the name is taken. */
+  readonly create: (path: string) => Promise<OpenFile>
+  readonly rename: (from: string, to: string) => Promise<void>
+  readonly syncDirectory: (path: string) => Promise<void>
+  /** Succeeds if the file is absent. */
+  readonly remove: (path: string) => Promise<void>
+}
+
+/** Makes the names in a directory durable. */
+export async function syncDirectory(directory: string): Promise<void> {
+  // Opening and closing take less time than a trip to the thread pool.
+  const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
+  try {
+    await new Promise<void>((resolve, reject) => {
+      fsync(descriptor, (error) => {
+        if (error === null) resolve()
+        else reject(error)
+      })
+    })
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** Returns the steps of the real file system. New files get `mode`. */
+export const systemFileSteps = (mode = 0o600): FileSteps => ({
+  create: async (path) => {
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
+    const handle = await open(path, flags, mode)
+    return {
+      write: async (bytes) => {
+        await handle.writeFile(bytes)
+      },
+      sync: async () => {
+        await handle.sync()
+      },
+      close: async () => {
+        await handle.close()
+      },
+    }
+  },
+  rename: async (from, to) => {
+    await rename(from, to)
+  },
+  syncDirectory,
+  remove: async (path) => {
+    await rm(path, { force: true })
+  },
+})
+
+/**
+ * Replaces the content of a file. A reader finds the old or the new content, also after a power failure. The new
+ * content is durable when the promise resolves. After a rejection, either content may be there.
+ *
+ * @param temporary - An unused name in the same directory. A crash leaves this file behind for the caller to remove.
+ */
+export async function replaceAtomically(
+  path: string,
+  temporary: string,
+  content: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  files: FileSteps = systemFileSteps(),
+): Promise<void> {
+  try {
+    const file = await files.create(temporary)
+    try {
+      for await (const piece of content) await file.write(piece)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
+    await files.rename(temporary, path)
+  } catch (error) {
+    // The file may hold keys. If removing it fails too, the first error says more.
+    await files.remove(temporary).catch(() => undefined)
+    throw error
+  }
+  await files.syncDirectory(dirname(path))
+}
