@@ -49,7 +49,6 @@ import { caBehind } from './root/external-ca/external-ca.ts'
 import { checkFitsLog } from './root/external-ca/fits-log.ts'
 import type { KeyOutside, RootSigner } from './root/root-signer.ts'
 import { createRotationDriver } from './root/rotation-driver.ts'
-import { followSources } from './sources/follow-sources.ts'
 import { createOutside } from './sources/outside.ts'
 import type { ManagerSettings } from './start-manager.ts'
 import type { Store } from './store.ts'
@@ -274,7 +273,7 @@ export async function serveCluster(
     keepChangingKeys({ store, now, sleep: clock.sleep, announce, isAsked: networkKeys }, stop.signal),
     announceAgain(store, told, stop.signal),
     revokeOutside({ store, rootSigner: outside, sleep: clock.sleep, announce }, stop.signal),
-    followSources({ store, outside: sourced, now, sleep: clock.sleep, announce }, stop.signal),
+    sourced.follow(),
   ])
     work.catch((error: unknown) => {
       if (!stop.signal.aborted) fail(error)
