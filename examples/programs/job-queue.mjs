@@ -8,8 +8,8 @@ const manager = await openManager({ directory: join(directory, 'manager'), liste
 const { token } = await manager.tokens.create({ role: 'worker', uses: 3 })
 const openWorker = async (name) => {
   const worker = await openNode({ directory: join(directory, name), managers: [manager.address], token })
-  worker.run(async ({ spec }) => {
-    await pause(spec.ms)
+  worker.run(async ({ spec }, { signal }) => {
+    await pause(spec.ms, undefined, { signal })
     if (spec.attempt <= spec.failures) throw new Error('the disk was full')
     return { message: `${spec.job}, done by try ${spec.attempt}` }
   })

@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runWithSecrets } from '@leastwise/cluster'
 import { expect, it } from 'vitest'
+import { tempDir } from '../support/temp-dir.ts'
+import { until } from '../support/until.ts'
 
 const hasMemoryDirectory = existsSync('/dev/shm')
 
@@ -39,3 +41,26 @@ it('a command is a list, and no text for a shell', async () => {
   for (const command of ['psql -l', [], undefined])
     await expect(runWithSecrets({}, command as never)).rejects.toThrow(/^runWithSecrets: command has to be a list/)
 })
+
+it.skipIf(!hasMemoryDirectory)(
+  'a program that is stopped keeps its secrets for the grace period, and is then killed',
+  async () => {
+    const cwd = tempDir()
+    const stopped = async (onTerm: string, stopGraceMs: number): Promise<void> => {
+      const stop = new AbortController()
+      const script = `trap '${onTerm}' TERM; touch ready; while :; do sleep 0.02; done`
+      const ended = runWithSecrets({ key: 'dunlin' }, ['/bin/sh', '-c', script], {
+        cwd,
+        signal: stop.signal,
+        stopGraceMs,
+      })
+      await until('the start', () => existsSync(join(cwd, 'ready')))
+      rmSync(join(cwd, 'ready'))
+      stop.abort()
+      await expect(ended).rejects.toMatchObject({ name: 'AbortError' })
+    }
+    await stopped('sleep 0.1; cat "$LEASTWISE_SECRETS_DIR/key" >copy; exit', 600_000)
+    expect(readFileSync(join(cwd, 'copy'), 'utf8')).toBe('dunlin')
+    await stopped('', 50)
+  },
+)

@@ -55,7 +55,7 @@ export interface Node extends AsyncDisposable {
   readonly events: EventStream<NodeAnnouncement>['read']
   /** Resolves when the node has ended: the program has closed it, or an operator has removed it. Rejects with the error if it ended by one. */
   readonly closed: Promise<'closed' | 'evicted'>
-  /** Ends its tasks and wipes their secrets. */
+  /** Stops its tasks, each within its grace period, and then wipes their secrets. */
   readonly close: () => Promise<void>
 }
 
@@ -111,7 +111,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
 /** The same node where its managers, its clock and what it keeps are given. */
 export async function openNodeWith(
   options: NodeOptions,
-  ports: Pick<NodeSettings, 'clock' | 'openHome' | 'openLink'>,
+  ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
 ): Promise<Node> {
   const known = nodeOptions(options)
   const { directory, managers, token, name, share = [], signal, onEvent, trust } = known

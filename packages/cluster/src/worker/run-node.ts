@@ -9,6 +9,7 @@ import type { AnnounceNode } from '../announce.ts'
 import { describeSystemError } from '../data-directory.ts'
 import { ClusterError } from '../errors.ts'
 import type { ServiceTls } from '../service-tls.ts'
+import { sleepUntilWoken } from '../sleepers.ts'
 import { admissionBy } from '../trust/admission.ts'
 import type { AskManagers } from '../trust/manager-source.ts'
 import { beginTrust, type NodeTrust, type SignedPolicy } from '../trust/node-trust.ts'
@@ -61,6 +62,8 @@ export interface NodeSettings extends LinkOptions {
   readonly joined?: (node: JoinedNode) => void
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
+  /** Fires with `signal` or after it, and ends the grace periods of the tasks. */
+  readonly kill?: AbortSignal
   /** {@link openNodeDirectory} unless given. */
   readonly openHome?: (settings: NodeSettings, beginTrust: BeginTrust) => Promise<NodeHome>
   /** The system's unless given. */
@@ -136,7 +139,11 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     // The session outlives the tasks, so that the manager hears how they ended, and the node hears of an eviction.
     const session = new AbortController()
     const leave = (): void => {
-      const told = executor.stop().then(executor.wipe).then(executor.told)
+      const killed =
+        settings.kill === undefined ? [] : [sleepUntilWoken(new Set(), AbortSignal.any([settings.kill, over.signal]))]
+      const told = Promise.race([executor.stop(), ...killed])
+        .then(executor.wipe)
+        .then(executor.told)
       void told
         .catch(() => undefined)
         .then(() => {
