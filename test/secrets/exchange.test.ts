@@ -55,7 +55,7 @@ const valuesIn = (directory: string): Values =>
 /** What the mount may ask of the system while files are exchanged and wiped. */
 const OPERATIONS = [
   ...(['closeSync', 'fchmodSync', 'fstatSync', 'lstatSync', 'mkdirSync', 'openSync', 'readdirSync'] as const),
-  ...(['renameSync', 'rmSync', 'symlinkSync', 'unlinkSync', 'writeSync'] as const),
+  ...(['linkSync', 'renameSync', 'rmSync', 'symlinkSync', 'unlinkSync', 'writeSync'] as const),
 ]
 
 /** Runs `act`, and has the operation on files with this number fail. `look` is called after it and the next ones, and for the number 0 after each. */
@@ -116,6 +116,9 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
           return null
         })
         isFormer = true
+        await wipeFormer?.({ keepOpenFiles: true }).catch((error: unknown) => {
+          expect(error).toMatchObject({ code: 'MOUNT_FAILED' })
+        })
         await wipeFormer?.().catch((error: unknown) => {
           expect(error).toMatchObject({ code: 'MOUNT_FAILED' })
         })
@@ -162,7 +165,26 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(readdirSync(join(root, 't1')).sort()).toEqual(['..1', '..2', '..data', 'added', 'both', 'open'])
     expect(valuesIn(join(root, 't1', '..1'))).toEqual(valuesOf(OLD))
     await wipeFormer()
-    expect(valuesIn(join(root, 't1', '..1'))).toEqual({ both: 'new!', open: 'new!' })
+    expect(valuesIn(join(root, 't1', '..1'))).toEqual(valuesOf(NEW))
+  })
+
+  it('are found through every former set before it is wiped, while an open file keeps its value', async () => {
+    const { root, mount } = opened()
+    await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
+    const first = real.realpathSync(join(root, 't1', '..data'))
+    const held = real.openSync(join(first, 'both'), 'r')
+    onTestFinished(() => {
+      real.closeSync(held)
+    })
+    const wipeFirst = await mount.exchange('t1', filesOf(LAST), { signal })
+    await wipeFirst({ keepOpenFiles: true })
+    expect(valuesIn(first)).toEqual(LAST)
+    await (await mount.exchange('t1', filesOf(NEW), { signal }))({ keepOpenFiles: true })
+    expect(valuesIn(first)).toEqual(NEW)
+    expect(real.readFileSync(`/proc/self/fd/${held}`, 'utf8')).toBe('old')
+    await wipeFirst()
+    expect(real.readFileSync(held, 'utf8')).toBe('\0\0\0')
+    expect(readdirSync(first).sort()).toEqual(['added', 'both', 'open'])
   })
 
   it('are seen by whoever watches the directory at once, and by whoever watches a file or a set when the former ones are wiped', async () => {

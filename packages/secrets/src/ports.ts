@@ -79,10 +79,12 @@ export interface ExchangeableMount extends SecretMount {
    * Throws `TASK_WITHDRAWN` if the task has no files that were placed as `exchangeable`, and what {@link SecretMount.place} throws. The former files stay then.
    *
    * @returns What wipes the former values. Whoever has opened `..data` before finds the new ones from then on.
+   * With `keepOpenFiles` it only makes every path lead to the new values, and a file that is open keeps its value
+   * until the next call.
    */
   readonly exchange: (
     taskId: string,
     files: readonly SecretFile[],
     options: { readonly signal: AbortSignal },
-  ) => Promise<() => Promise<void>>
+  ) => Promise<(options?: { readonly keepOpenFiles?: boolean }) => Promise<void>>
 }

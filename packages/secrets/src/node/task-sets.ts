@@ -1,4 +1,4 @@
-import { closeSync, fchmodSync, mkdirSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
+import { closeSync, fchmodSync, linkSync, mkdirSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { SecretsError } from '../errors.ts'
 import type { FileOwner, SecretFile } from '../secret-file.ts'
 import { anchorOf, openInside } from './anchor.ts'
@@ -26,6 +26,8 @@ export interface TaskSets {
   current: string
   /** Former sets without values: their files lead to the current ones. They are used again, so that whoever still has one open finds everything in it. */
   readonly free: string[]
+  /** Former sets whose files lead to the current ones, and whose values are kept under reserved names. */
+  readonly redirected: Set<string>
   /** How many sets there are. */
   count: number
 }
@@ -81,7 +83,7 @@ export async function makeSets(
     return 0
   })
   symlinkSync(FIRST_SET, `${directory}/${CURRENT_SET}`)
-  return { owner, names: namesOf(files), current: FIRST_SET, free: [], count: 1 }
+  return { owner, names: namesOf(files), current: FIRST_SET, free: [], redirected: new Set(), count: 1 }
 }
 
 /** Writes a set that nobody is led to yet. */
@@ -97,20 +99,70 @@ async function fill(path: string, owner: FileOwner, files: readonly SecretFile[]
   })
 }
 
+/** Puts a link to the current file of this name in the place of a file of a former set, in one step. */
+function leadToCurrent(set: string, name: string): void {
+  symlinkSync(`../${CURRENT_SET}/${name}`, `${set}/${COMING_LINK}`)
+  renameSync(`${set}/${COMING_LINK}`, `${set}/${name}`)
+}
+
+/** Gives a former set the names of the current one: a program may have it as its working directory. */
+async function followNames(set: string, { names }: TaskSets, mayGoOn: () => void): Promise<void> {
+  const entries = readdirSync(set, { withFileTypes: true })
+  for (const entry of entries) if (entry.isSymbolicLink() && !names.has(entry.name)) remove(`${set}/${entry.name}`)
+  const there = new Set(entries.map(({ name }) => name))
+  await inTurns(
+    [...names].filter((name) => !there.has(name)),
+    mayGoOn,
+    (name) => {
+      symlinkSync(`../${CURRENT_SET}/${name}`, `${set}/${name}`)
+      return 0
+    },
+  )
+}
+
+/** Has the files of a former set, and those of all earlier ones, lead to the current ones. {@link freeSet} wipes the values. */
+export async function redirectSet(directory: string, sets: TaskSets, name: string, mayGoOn: () => void): Promise<void> {
+  await changing(`${directory}/${name}`, sets.owner, async (set) => {
+    const values = readdirSync(set, { withFileTypes: true }).filter((one) => one.isFile() && !RESERVED.test(one.name))
+    await inTurns([...values.entries()], mayGoOn, ([at, entry]) => {
+      linkSync(`${set}/${entry.name}`, `${set}/..${at}`)
+      leadToCurrent(set, entry.name)
+      return 0
+    })
+  })
+  sets.redirected.add(name)
+  await followAll(directory, sets, [...sets.redirected, ...sets.free], mayGoOn)
+}
+
+async function followAll(
+  directory: string,
+  sets: TaskSets,
+  formers: readonly string[],
+  mayGoOn: () => void,
+): Promise<void> {
+  for (const former of formers)
+    await changing(`${directory}/${former}`, sets.owner, async (set) => {
+      await followNames(set, sets, mayGoOn)
+    })
+}
+
 /** Wipes the values of a set that is not the current one, and has its files lead to the current ones. */
 export async function freeSet(directory: string, sets: TaskSets, name: string, mayGoOn: () => void): Promise<void> {
   await changing(`${directory}/${name}`, sets.owner, async (set) => {
-    const values = readdirSync(set, { withFileTypes: true }).filter((entry) => entry.isFile())
+    // After a redirection that failed half-way a value has two names, and its own one has to go first.
+    const values = readdirSync(set, { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .sort((a, b) => Number(RESERVED.test(a.name)) - Number(RESERVED.test(b.name)))
+    remove(`${set}/${COMING_LINK}`)
     await inTurns(values, mayGoOn, (entry) => {
       const [path, link] = [`${set}/${entry.name}`, `${set}/${COMING_LINK}`]
       const away = (): void => {
-        if (entry.name === COMING_FILE) {
+        if (RESERVED.test(entry.name)) {
           unlinkSync(path)
           return
         }
         try {
-          symlinkSync(`../${CURRENT_SET}/${entry.name}`, link)
-          renameSync(link, path)
+          leadToCurrent(set, entry.name)
         } catch {
           // Without room for a link the file goes all the same.
           remove(link)
@@ -121,7 +173,10 @@ export async function freeSet(directory: string, sets: TaskSets, name: string, m
       return 0
     })
   })
+  sets.redirected.delete(name)
   sets.free.push(name)
+  // The values are gone. The next set that is freed makes up for a link that is missing now.
+  await followAll(directory, sets, sets.free, mayGoOn).catch(() => undefined)
 }
 
 /**

@@ -19,7 +19,7 @@ import { anchorOf } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
 import { proveTmpfs } from './prove-tmpfs.ts'
 import { placingFault, wipingFault } from './system-error.ts'
-import { checkSetNames, exchangeSets, freeSet, makeSets, type TaskSets } from './task-sets.ts'
+import { checkSetNames, exchangeSets, freeSet, makeSets, redirectSet, type TaskSets } from './task-sets.ts'
 import { wipeDirectory, wiping } from './wipe-directory.ts'
 import { makeDirectory, writeFiles } from './write-secret-file.ts'
 
@@ -205,13 +205,13 @@ function mountAt(
         throw placingFault(error)
       })
       let isWiped = false
-      const wipeFormer = async (mayGoOn: () => void): Promise<void> => {
-        if (isWiped || setsOf.get(taskId) !== sets) return
-        await freeSet(directory, sets, former, mayGoOn)
-        isWiped = true
-      }
-      return async () => {
+      return async ({ keepOpenFiles = false } = {}) => {
         if (!open) return
+        const wipeFormer = async (mayGoOn: () => void): Promise<void> => {
+          if (isWiped || setsOf.get(taskId) !== sets) return
+          await (keepOpenFiles ? redirectSet : freeSet)(directory, sets, former, mayGoOn)
+          isWiped = !keepOpenFiles
+        }
         await work(taskId, wipeFormer).catch((error: unknown) => {
           throw wipingFault(error)
         })
