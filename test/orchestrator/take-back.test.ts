@@ -1,3 +1,4 @@
+import { systemClock } from '@leastwise/identity/node'
 import { memoryMount, Secret, SecretsError } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { createFileReturn } from '../../packages/cluster/src/worker/take-back.ts'
@@ -23,9 +24,13 @@ async function place(...tasks: readonly string[]) {
       return await real.withdraw(taskId)
     },
   }
-  const files = createFileReturn(mount, (fact) => {
-    announced.push(fact)
-  })
+  const files = createFileReturn(
+    mount,
+    (fact) => {
+      announced.push(fact)
+    },
+    systemClock,
+  )
   return { files, stuck, announced, mount, give }
 }
 

@@ -194,7 +194,7 @@ export type NodeAnnouncement =
   | { readonly event: 'task-history-failed'; readonly taskId: string; readonly code: string; readonly message: string }
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
-  /** New values could not be given to a running task yet. It keeps those that it has. It is tried again. */
+  /** New values could not be given to a running task yet. It keeps those that it has. It is tried again, unless a template refuses the value. */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /** The program of a task does not handle the signal for new secrets, so the signal would end it. The program gets the signal once it handles it. */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
@@ -207,8 +207,8 @@ export type NodeAnnouncement =
     }
   /** Secret files of a running task had been deleted. The node has made them again. */
   | { readonly event: 'files-put-back'; readonly taskId: string }
-  /** Deleted secret files of a running task could not be made again yet. */
-  | { readonly event: 'files-missing'; readonly code: string; readonly message: string }
+  /** Deleted secret files of a running task could not be made again yet, or its program cannot see them and is stopped. */
+  | { readonly event: 'files-missing'; readonly taskId?: string; readonly code: string; readonly message: string }
   /** Secrets could not be removed from memory. It is tried again. */
   | {
       readonly event: 'wipe-failed'

@@ -46,7 +46,7 @@ import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from './membership/two-
 import { wireKeys } from './network-keys/network-ring.ts'
 import type { Needs } from './parts.ts'
 import type { PresenceBoard } from './presence-board.ts'
-import { reportOrders } from './receipts/take-reports.ts'
+import { reportOrders, singleReports } from './receipts/take-reports.ts'
 import { findTask, hasEnded } from './task-list.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -305,7 +305,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
         )
     },
 
-    secretReports: async (nodeId, reports) => {
+    secretReports: async (nodeId, given) => {
+      const reports = singleReports(store.state(), given)
       for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
         await store.commit((state) => reportOrders(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
     },

@@ -1,5 +1,4 @@
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
-import type { Clock } from '@leastwise/identity'
 import { createHold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, TaskState, Worker } from '@leastwise/swarm'
 import { describeSystemError } from '../data-directory.ts'
@@ -35,7 +34,6 @@ export interface Executor {
 
 export interface ExecutorOptions extends Omit<LaunchOptions, 'news'> {
   readonly history: TaskHistory
-  readonly clock: Clock
   /** Asked before anything of a task is started or delivered; every task may run unless given. */
   readonly admission?: Admission
   /** Of this node, by its certificate; some secrets are for tasks in other ones. */
@@ -74,8 +72,8 @@ export function createExecutor(options: ExecutorOptions): Executor {
   const { now } = clock
   const hold = createHold<HeldTask>()
   const board = createStatusBoard()
-  const files = createFileReturn(mount, announce)
-  const fileWatch = createFileWatch(mount, announce)
+  const files = createFileReturn(mount, announce, clock)
+  const fileWatch = createFileWatch(mount, announce, clock)
   const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(now)
   const news = createSecretNews(now)
@@ -94,10 +92,20 @@ export function createExecutor(options: ExecutorOptions): Executor {
 
   const takeBack = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
-    await files.takeBack(taskId)
-    news.wiped(taskId)
+    await files.takeBack(taskId, () => {
+      news.wiped(taskId)
+    })
     hold.release(taskId)
   }
+
+  /** The receipts of an earlier worker may not have reached the manager, or may never have been made. */
+  const takeBackFormer = (taskId: string): void => {
+    void files.takeBack(taskId, () => {
+      news.wipedAll(taskId)
+    })
+  }
+  // Some of them may have been removed meanwhile, and are not assigned any more.
+  for (const taskId of history.interrupted ?? []) takeBackFormer(taskId)
 
   const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
@@ -254,6 +262,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
       return
     }
     hold.release(task.id)
+    if (past !== null && task.container.secrets.length > 0) takeBackFormer(task.id)
     if (past === null) post(task.id, 'shutdown')
     else post(task.id, past.state, past)
   }

@@ -1,6 +1,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
+import type { Clock } from '@leastwise/identity'
 import { filesOf, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
 import {
   drawTaskUser,
@@ -13,10 +14,11 @@ import {
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNode } from '../announce.ts'
 import { ClusterError } from '../errors.ts'
+import { type AttendedTask, attendTask } from './attend-task.ts'
 import type { DeliveryMount } from './mount.ts'
 import { openOutputPipes } from './output-pipes.ts'
 import type { OutputWriter } from './output-store.ts'
-import { createRenewal } from './renewal.ts'
+import type { PutBack } from './put-back.ts'
 import { type ProgramPlace, runHandler } from './run-handler.ts'
 import type { SecretNews } from './secret-news.ts'
 import { parseSignal, SIGNAL_LABEL } from './secret-signal.ts'
@@ -40,6 +42,7 @@ export interface LaunchOptions {
   readonly echo: Writable | null
   readonly announce: AnnounceNode
   readonly news: SecretNews
+  readonly clock: Clock
 }
 
 /** What one task is started with. */
@@ -49,7 +52,7 @@ export interface LaunchSteps {
   readonly versions: () => ReadonlyMap<string, number>
   readonly openOutput: () => OutputWriter
   /** Told once the secrets are there, and what puts them there again. */
-  readonly delivered: (place: () => Promise<string>) => void
+  readonly delivered: (putBack: PutBack) => void
   /** The task may run once this resolves, and only then. */
   readonly begin: () => Promise<void>
   readonly signal: AbortSignal
@@ -66,6 +69,9 @@ export interface LaunchedTask {
 
 /** What every task finds in its environment; nothing of the worker's own is passed on. */
 const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+const FILES_LOST =
+  'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
 
 const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
 
@@ -89,7 +95,7 @@ export async function launchTask(
   options: LaunchOptions,
   { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
 ): Promise<LaunchedTask> {
-  const { mount, capabilities, announce, news } = options
+  const { mount, capabilities, announce, news, clock } = options
   if (container.unsupported !== undefined)
     throw new ClusterError(
       'TASK_INVALID',
@@ -133,11 +139,20 @@ export async function launchTask(
   if (spec !== undefined && options.handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
+  let attended: AttendedTask | null = null
+  let isCutOff = false
+  const putBack: PutBack = async () => {
+    const isStopped = attended?.stopCutOff() === true
+    isCutOff ||= isStopped
+    // A function may start more programs.
+    await secrets.place()
+    return !isStopped
+  }
   let placing: Promise<void> | null = null
   const placeOnce = async (): Promise<void> => {
     placing ??= secrets.place().then(
       () => {
-        delivered(secrets.place)
+        delivered(putBack)
       },
       (error: unknown) => {
         placing = null
@@ -164,39 +179,31 @@ export async function launchTask(
     }
     return { ...printer, end }
   }
-  /** What a task that was started has from here on. */
-  const launched = (
-    running: LaunchedTask['running'],
-    ended: Promise<HandledExit>,
-    printer: TaskPrinter,
-    tell: () => boolean | null,
-  ): LaunchedTask => {
-    const over = new AbortController()
-    const exited = ended.finally(() => {
-      over.abort()
+  const attend = (renewed: () => void): AttendedTask =>
+    attendTask({
+      taskId: id,
+      secrets,
+      signal: signalName,
+      graceMs: container.stopGraceMs,
+      renewed,
+      news,
+      announce,
+      clock,
     })
-    news.held(id, secrets.versions())
-    news.taken(id, secrets.versions())
-    const renew = createRenewal({ taskId: id, secrets, tell, news, announce, over: over.signal })
-    return { running, exited, printer, renew }
-  }
   if (spec !== undefined && options.handler !== undefined) {
     const printer = await begin()
+    attended = attend(() => {
+      renewed()
+    })
     const { running, exited, renewed } = runHandler(options.handler, {
-      ...{ id, spec: JSON.parse(spec) as unknown, secrets, printer, announce },
-      taken: (name) => {
-        news.taken(id, secrets.versions(name))
-      },
+      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer, announce },
       planOf: async (program, args, where) => {
         await placeOnce()
         return planOf(program, args, where)
       },
     })
     announce({ event: 'task-started', taskId: id, deliveredTo: join(mount.root, id) })
-    return launched(running, exited, printer, () => {
-      renewed()
-      return null
-    })
+    return { running, exited: exited.finally(attended.end), printer, renew: attended.renew }
   }
   const [command = '', ...args] = [...container.command, ...container.args]
   const prepare = async (): Promise<IsolationPlan> => {
@@ -236,8 +243,13 @@ export async function launchTask(
     isInterrupted ||= running.child.exitCode === null && running.child.signalCode === null
     running.signal(name)
   }
-  const exited = running.exited.then((exit) => ({ ...exit, message: '', isInterrupted }))
-  return launched({ pid: running.pid, signal: stop }, exited, printer, () =>
-    signalName === null ? null : running.tell(signalName),
-  )
+  attended = attend(() => undefined)
+  attended.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
+  const exited = running.exited.then((exit) => ({ ...exit, message: isCutOff ? FILES_LOST : '', isInterrupted }))
+  return {
+    running: { pid: running.pid, signal: stop },
+    exited: exited.finally(attended.end),
+    printer,
+    renew: attended.renew,
+  }
 }

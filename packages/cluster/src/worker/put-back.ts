@@ -1,4 +1,4 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../announce.ts'
 import { publicFace } from '../errors.ts'
 import type { DeliveryMount } from './mount.ts'
@@ -6,17 +6,24 @@ import type { DeliveryMount } from './mount.ts'
 /** How often a worker checks that the files of its tasks are still there. */
 const LOOK_MS = 2_000
 
+const CUT_OFF = {
+  code: 'MOUNT_FAILED',
+  message: 'a program in a namespace cannot get deleted files again, so it is stopped; keep them from being deleted',
+}
+
+/** Puts the files of a task there again. Gives false if a program cannot see them, and is stopped for that. */
+export type PutBack = () => Promise<boolean>
+
 /** Puts deleted files of running tasks back. At the logout of an ordinary user, systemd empties that user's shared memory. */
 export interface FileWatch {
-  /** @param place - Puts the files of the task there again. */
-  readonly add: (taskId: string, place: () => Promise<string>) => void
+  readonly add: (taskId: string, place: PutBack) => void
   readonly remove: (taskId: string) => void
   /** Resolves when no file is put back any more. */
   readonly close: () => Promise<void>
 }
 
-export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: AnnounceNode): FileWatch {
-  const delivered = new Map<string, () => Promise<string>>()
+export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: AnnounceNode, clock: Clock): FileWatch {
+  const delivered = new Map<string, PutBack>()
   const closed = new AbortController()
   let watching: Promise<void> | null = null
 
@@ -24,13 +31,17 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
     const there = new Set(await mount.list())
     for (const [taskId, place] of delivered) {
       if (there.has(taskId) || !delivered.has(taskId)) continue
-      await place()
-      announce({ event: 'files-put-back', taskId })
+      try {
+        if (await place()) announce({ event: 'files-put-back', taskId })
+        else announce({ event: 'files-missing', taskId, ...CUT_OFF })
+      } catch (error) {
+        if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...publicFace(error) })
+      }
     }
   }
   const watch = async (): Promise<void> => {
     while (delivered.size > 0) {
-      await pause(LOOK_MS, undefined, { signal: closed.signal, ref: false })
+      await clock.sleep(LOOK_MS, { signal: closed.signal })
       await putBack().catch((error: unknown) => {
         if (!closed.signal.aborted) announce({ event: 'files-missing', ...publicFace(error) })
       })

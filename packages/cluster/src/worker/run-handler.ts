@@ -5,6 +5,7 @@ import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '
 import type { AnnounceNode } from '../announce.ts'
 import { ClusterError } from '../errors.ts'
 import { sleepUntilWoken } from '../sleepers.ts'
+import type { AttendedTask } from './attend-task.ts'
 import { describeThrown, isAbort, resultOf } from './handler-result.ts'
 import type { HandledExit } from './task-end.ts'
 import type { HandledTask, ProgramOutput, TaskHandler } from './task-handler.ts'
@@ -25,9 +26,9 @@ export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>
 /** What a handler is to do, and with what. */
 export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'> {
   /** They live for longer than the handler. */
-  readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf'>
-  /** Called when the handler has taken up the newest value of a secret. */
-  readonly taken: (name: string) => void
+  readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
+  /** Told of each way in which the handler reads them. */
+  readonly attended: Pick<AttendedTask, 'read' | 'started' | 'watch'>
   /** Resolves once the files of the secrets are there. */
   readonly planOf: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
@@ -80,7 +81,7 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
-  { id, spec, secrets, taken, planOf, printer, announce }: HandlerWork,
+  { id, spec, secrets, attended, planOf, printer, announce }: HandlerWork,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
@@ -105,18 +106,23 @@ export function runHandler(
   async function* watch(name: string): AsyncGenerator<Buffer, void, void> {
     over.signal.throwIfAborted()
     let last = copyOf(name)
-    yield last
-    while (!over.signal.aborted && !stop.signal.aborted) {
-      // The other value of a rotation goes with it.
-      if (!secrets.has(name)) return
-      const value = copyOf(name)
-      if (value === last) {
-        taken(name)
-        await sleepUntilWoken(watchers, over.signal)
-        continue
+    const { took, end: endWatch } = attended.watch(name)
+    try {
+      yield last
+      while (!over.signal.aborted && !stop.signal.aborted) {
+        // The other value of a rotation goes with it.
+        if (!secrets.has(name)) return
+        const value = copyOf(name)
+        if (value === last) {
+          took()
+          await sleepUntilWoken(watchers, over.signal)
+          continue
+        }
+        last = value
+        yield value
       }
-      last = value
-      yield value
+    } finally {
+      endWatch()
     }
     mayKnowOfStop = true
   }
@@ -130,7 +136,9 @@ export function runHandler(
       mayKnowOfStop = true
       throw stop.signal.reason
     }
+    const versions = secrets.versions()
     const started = await startTask(planned, { stdio: ['ignore', 'pipe', 'pipe'] })
+    attended.started(started, { level: planned.level, versions })
     const kill = (): void => {
       if (!terminated.has(started)) started.signal('SIGKILL')
     }
@@ -181,6 +189,7 @@ export function runHandler(
     spec,
     secret: (name) => {
       over.signal.throwIfAborted()
+      attended.read(name)
       return copyOf(name)
     },
     secrets: { watch },

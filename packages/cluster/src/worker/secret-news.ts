@@ -4,9 +4,11 @@ import {
   type SecretReportQueue,
   type SecretReportState,
 } from '@leastwise/swarm'
+import { secretOf } from './task-contents.ts'
+import type { Versions } from './task-secrets.ts'
 
-/** Versions by the ids of secrets, as a task has them. */
-type Versions = ReadonlyMap<string, number>
+/** In a report `wiped`, in the place of an id: every version of every secret. Managers before 0.3 pass over it. */
+export const ALL_SECRETS = 'all'
 
 /** Tells the manager which task has which version of a secret, each change once. */
 export interface SecretNews {
@@ -19,11 +21,13 @@ export interface SecretNews {
   readonly fixed: (taskId: string, versions: Versions) => void
   /** The task has no others than these any more. */
   readonly wiped: (taskId: string, left?: Versions) => void
+  /** A task of an earlier worker has no files any more. Only the manager knows which versions it had. */
+  readonly wipedAll: (taskId: string) => void
+  /** The program cannot be told of these values. Those that it has taken up are left out. */
+  readonly untold: (taskId: string, versions: Versions, reason: string) => void
+  /** The task does not get this version. A later `held` or `taken` clears that. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
-
-/** The other value of a rotation is a version of the same secret. */
-const secretOf = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
 export function createSecretNews(now: () => number): SecretNews {
   const queue = createSecretReportQueue()
@@ -44,6 +48,9 @@ export function createSecretNews(now: () => number): SecretNews {
       reports.push(report)
     }
     if (reports.length > 0) queue.add(reports)
+  }
+  const refused: SecretNews['refused'] = (taskId, secretId, version, reason) => {
+    queue.add([{ taskId, secretId, version, state: 'refused', at: now(), reason }])
   }
   return {
     queue,
@@ -71,8 +78,17 @@ export function createSecretNews(now: () => number): SecretNews {
       if (ofTask.size === 0) known.delete(taskId)
       if (gone.length > 0) queue.add(gone.map(([, report]) => ({ ...report, state: 'wiped', at: now() })))
     },
-    refused: (taskId, secretId, version, reason) => {
-      queue.add([{ taskId, secretId, version, state: 'refused', at: now(), reason }])
+    wipedAll: (taskId) => {
+      queue.add([{ taskId, secretId: ALL_SECRETS, version: 1, state: 'wiped', at: now(), reason: '' }])
     },
+    untold: (taskId, versions, reason) => {
+      for (const [id, version] of versions) {
+        // No signal changes a variable, and the manager knows which secrets are in one.
+        const isAwaited = secretOf(id) === id && inVariables.get(taskId)?.has(id) !== true
+        if (isAwaited && known.get(taskId)?.get(`${id} ${version}`)?.state === 'held')
+          refused(taskId, id, version, reason)
+      }
+    },
+    refused,
   }
 }

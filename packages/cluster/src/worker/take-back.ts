@@ -1,4 +1,4 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/identity'
 import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../announce.ts'
@@ -9,8 +9,8 @@ const LONGEST_PAUSE_MS = 60_000
 
 /** Takes the files of tasks away, however often it needs. Nothing here rejects: a fault is announced, and costs neither the worker nor another task. */
 export interface FileReturn {
-  /** Settles after the first attempt; what failed is tried again until it succeeds. */
-  readonly takeBack: (taskId: string) => Promise<void>
+  /** Settles after the first attempt; what failed is tried again until it succeeds, and `onWiped` is called then. */
+  readonly takeBack: (taskId: string, onWiped?: () => void) => Promise<void>
   /** The same for whatever lies on the mount. */
   readonly takeBackAll: () => Promise<void>
   /** Ends the waiting between attempts, tries once more for everything, and says how many tasks still have files. */
@@ -20,13 +20,17 @@ export interface FileReturn {
 export function createFileReturn(
   mount: Pick<TmpfsMount, 'list' | 'place' | 'withdraw'>,
   announce: AnnounceNode,
+  clock: Clock,
 ): FileReturn {
   const leaving = new AbortController()
   const due = new Set<string>()
+  const listeners = new Map<string, () => void>()
   const attempt = async (taskId: string): Promise<void> => {
     try {
       await withdraw(mount, taskId)
       due.delete(taskId)
+      listeners.get(taskId)?.()
+      listeners.delete(taskId)
     } catch (error) {
       due.add(taskId)
       announce({ event: 'wipe-failed', taskId, ...publicFace(error) })
@@ -42,12 +46,13 @@ export function createFileReturn(
   }
   const goOn = async (taskId: string): Promise<void> => {
     for (let ms = FIRST_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
-      await pause(ms, undefined, { signal: leaving.signal, ref: false })
+      await clock.sleep(ms, { signal: leaving.signal })
       // Somebody else may have succeeded, and the task may have new files since.
       if (due.has(taskId)) await attempt(taskId)
     }
   }
-  const takeBack = async (taskId: string): Promise<void> => {
+  const takeBack = async (taskId: string, onWiped?: () => void): Promise<void> => {
+    if (onWiped !== undefined) listeners.set(taskId, onWiped)
     const isTried = due.has(taskId)
     await attempt(taskId)
     // The pause is the one thing that rejects: the node leaves, and takes everything back at once.

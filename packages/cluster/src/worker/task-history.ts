@@ -18,6 +18,8 @@ export interface TaskEnd {
 export interface TaskHistory {
   /** How the task ended, {@link UNKNOWN_END} as long as that is not known; `null` for one that was never begun here. */
   readonly endOf: (taskId: string) => TaskEnd | null
+  /** The tasks that ran when the last worker went away. */
+  readonly interrupted?: readonly string[]
   /** Durable when it resolves: from then on the task may run, and only now. */
   readonly begin: (taskId: string) => Promise<void>
   /** Durable when it resolves. */
@@ -100,6 +102,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     throw error
   })
   for (const [taskId, end = UNKNOWN_END] of text === null ? [] : linesIn(text)) ends.set(taskId, end)
+  const interrupted = [...ends].flatMap(([taskId, end]) => (end === UNKNOWN_END ? [taskId] : []))
 
   let file: FileHandle | null = null
   let lines = 0
@@ -160,6 +163,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
 
   await rewrite()
   return {
+    interrupted,
     endOf: (taskId) => ends.get(taskId) ?? null,
     begin: async (taskId) => {
       ends.set(taskId, UNKNOWN_END)

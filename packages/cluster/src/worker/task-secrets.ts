@@ -15,6 +15,9 @@ import { type HeldValue, type HeldValues, secretOf, taskContents, type Unfit } f
 /** Versions by the ids of secrets. */
 export type Versions = ReadonlyMap<string, number>
 
+/** Wipes the files that an exchange has replaced. */
+export type WipeFormer = Awaited<ReturnType<DeliveryMount['exchange']>>
+
 /** The secrets of one task, for its files, its handler and whoever reads what it prints. */
 export interface TaskSecrets {
   /** Every value that the task may still print, in each form that its templates and variables make. No other text. */
@@ -39,7 +42,7 @@ export interface TaskSecrets {
    * @returns what wipes the former ones, and null when neither a value nor its version has changed.
    * @throws what the mount throws. The task keeps all its values then.
    */
-  readonly renew: () => Promise<(() => Promise<void>) | null>
+  readonly renew: () => Promise<WipeFormer | null>
   /** Wipes every value that no other task has. */
   readonly end: () => void
 }
@@ -121,7 +124,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     return values
   }
   /** Gives the task the newest values that fit. */
-  const take = async (): Promise<(() => Promise<void>) | null> => {
+  const take = async (): Promise<WipeFormer | null> => {
     const fitting = contents.fit(await read(), now.values)
     const { values } = fitting
     unfit = fitting.unfit

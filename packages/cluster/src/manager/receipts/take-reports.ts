@@ -1,9 +1,10 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
 import { lookUp } from '../../shared-map.ts'
+import { ALL_SECRETS } from '../../worker/secret-news.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import { findTask } from '../task-list.ts'
-import type { Reported } from './receipt-book.ts'
+import { keyOf, type Reported } from './receipt-book.ts'
 
 /** What the id of a secret in an assignment says; null for none of this task. */
 function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 'secretId'> | null {
@@ -20,6 +21,17 @@ function nameOf(state: ClusterState, taskId: string, secretId: string, nodeId: s
     ? (inspectSecret(state.secrets, secretId)?.name ?? '')
     : null
 }
+
+/** The reports, with one for each version that a task holds in the place of a report on all its secrets. */
+export const singleReports = ({ receipts }: ClusterState, reports: readonly SecretReport[]): readonly SecretReport[] =>
+  reports.flatMap((report) => {
+    if (report.secretId !== ALL_SECRETS || report.state !== 'wiped') return [report]
+    return Object.entries(lookUp(receipts.tasks, report.taskId)?.secrets ?? {}).flatMap(([key, { held }]) => {
+      const [id = ''] = key.split('.')
+      const secretId = key === keyOf(id, true) ? `${id}.${report.taskId}` : id
+      return held.map(({ version }) => ({ ...report, secretId, version }))
+    })
+  })
 
 /** What a node says of its own tasks, and of versions that there are. Everything else it says is passed over. */
 export function reportOrders(

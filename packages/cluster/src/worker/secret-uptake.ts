@@ -1,0 +1,114 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Secret } from '@leastwise/secrets'
+import type { RunningTask } from '@leastwise/secrets/node'
+import type { TaskSecrets, Versions } from './task-secrets.ts'
+
+/**
+ * Follows each reader of the secrets of a task, and says when a version is taken up.
+ *
+ * A version is taken up when every reader of that secret has it. A function that watches a secret answers for its own
+ * earlier reads, and for programs that get no signal.
+ */
+export interface Uptake {
+  /** The function has got the present content of a file. */
+  readonly read: (name: string) => void
+  /** The function begins to watch a file. `took` says that it has dealt with the present content. */
+  readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
+  /** A program was started with files of these versions, or newer ones. */
+  readonly started: (program: Pick<RunningTask, 'exited' | 'tell'>, versions: Versions) => void
+  /** Signals each program that does not know of these versions. Gives false while one cannot be told. */
+  readonly tell: (versions: Versions) => boolean
+  /** The task has other versions. */
+  readonly renewed: () => void
+}
+
+interface UptakeOptions {
+  readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
+  /** Tells programs of new values; null if they are not told. */
+  readonly signal: NodeJS.Signals | null
+  readonly taken: (versions: Versions) => void
+}
+
+interface Reader {
+  versions: Versions
+}
+
+export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake {
+  /** The last read of each file. */
+  const reads = new Map<string, Reader & { readonly value: Secret | null }>()
+  const watches = new Set<Reader>()
+  const programs = new Set<Reader & Pick<RunningTask, 'tell'>>()
+  /** Of the program that was started last. It may have ended, so it holds nothing back. */
+  let lastStarted: Versions = new Map()
+
+  const isTaken = ([id, version]: readonly [string, number]): boolean => {
+    const versionsOf = (readers: Iterable<Reader>): readonly number[] =>
+      [...readers].flatMap(({ versions }) => versions.get(id) ?? [])
+    const watched = versionsOf(watches)
+    const all =
+      watched.length > 0
+        ? [...watched, ...versionsOf(signal === null ? [] : programs)]
+        : [...versionsOf(reads.values()), ...versionsOf(programs)]
+    return all.length > 0 ? all.every((one) => one === version) : lastStarted.get(id) === version
+  }
+  const report = (): void => {
+    taken(new Map([...secrets.versions()].filter(isTaken)))
+  }
+  const send = (program: Pick<RunningTask, 'tell'>, name: NodeJS.Signals): boolean => {
+    try {
+      return program.tell(name)
+    } catch {
+      // The processes cannot be read now, for example without a free descriptor. The caller tries again.
+      return false
+    }
+  }
+  return {
+    read: (name) => {
+      const value = secrets.valueOf(name)
+      if (reads.get(name)?.value === value) return
+      reads.set(name, { value, versions: secrets.versions(name) })
+      report()
+    },
+    watch: (name) => {
+      // No version has the number 0.
+      const own: Reader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
+      watches.add(own)
+      return {
+        took: () => {
+          own.versions = secrets.versions(name)
+          report()
+        },
+        end: () => {
+          watches.delete(own)
+          // The loop may have failed at the last value that it got.
+          reads.set(name, { value: null, versions: own.versions })
+          report()
+        },
+      }
+    },
+    started: ({ exited, tell }, versions) => {
+      const own = { tell, versions }
+      programs.add(own)
+      lastStarted = versions
+      report()
+      void exited.then(() => {
+        programs.delete(own)
+        report()
+      })
+    },
+    tell: (versions) => {
+      if (signal === null) return true
+      const isBehind = (program: Reader): boolean => !isDeepStrictEqual(program.versions, versions)
+      const behind = [...programs].filter(isBehind)
+      for (const program of behind) if (send(program, signal)) program.versions = versions
+      report()
+      return !behind.some(isBehind)
+    },
+    renewed: () => {
+      // A later version may have the value of an earlier one.
+      for (const [name, read] of reads)
+        if (secrets.has(name) && secrets.valueOf(name) === read.value) read.versions = secrets.versions(name)
+      report()
+    },
+  }
+}
