@@ -10,7 +10,7 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
-import { systemClock } from './system.ts'
+import { systemClock } from '@leastwise/base/node'
 import { attendServer } from './tls/attend-server.ts'
 import { endWithCertificate } from './tls/end-with-certificate.ts'
 import { createLiveConnections, type DrainOptions, type DrainReport } from './tls/live-connections.ts'

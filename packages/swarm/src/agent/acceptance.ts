@@ -1,3 +1,4 @@
+import { equalBytes } from '@leastwise/base'
 import {
   type ClusterId,
   formatCertificateChain,
@@ -30,10 +31,6 @@ export interface CertificateExpectation {
 /** A certificate that passed. */
 export type AcceptedCertificate = Omit<NodeCredentials, 'privateKey' | 'trustBundle'>
 
-/** Whether two byte strings are the same. */
-export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, index) => byte === b[index])
-
 const unacceptable = (why: string, cause?: unknown): SwarmError =>
   new SwarmError('CERTIFICATE_UNACCEPTABLE', `the certificate from the manager ${why}; join through another manager`, {
     cause,
@@ -58,7 +55,7 @@ export async function acceptCertificate(
     if (leaf === undefined) throw unacceptable('is missing')
     const clusterId = (expected.clusterId ?? parseNodeSubject(leaf.subject).clusterId) as ClusterId
     peer = await verifyPeer(chain, { roots: bundle.roots, now, clusterId, verifier })
-    if (!sameBytes(leaf.publicKey, expected.publicKey)) throw unacceptable('is for another key')
+    if (!equalBytes(leaf.publicKey, expected.publicKey)) throw unacceptable('is for another key')
   } catch (error) {
     throw error instanceof SwarmError ? error : unacceptable('does not verify', error)
   }

@@ -2,7 +2,7 @@ import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { IssuanceState } from '../session-update.ts'
 import { codeOf } from '../wire/status.ts'
-import { sameBytes } from './acceptance.ts'
+import { equalBytes } from '@leastwise/base'
 import { statusPollBackoff, unitOf } from './backoff.ts'
 
 /** One answer to "is my certificate there". */
@@ -51,7 +51,7 @@ export async function obtainCertificate(
       if (codeOf(error) !== 'MANAGER_UNREACHABLE' || attempt >= MAX_POLLS) throw error
       return null
     })
-    if (answer !== null && sameBytes(answer.csr, csr)) {
+    if (answer !== null && equalBytes(answer.csr, csr)) {
       if (answer.state === 'failed')
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
       // Told to rotate already, the node still needs this one to do so.

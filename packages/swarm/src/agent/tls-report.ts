@@ -1,15 +1,15 @@
 import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import type { NodeTlsInfo } from '../node-description.ts'
-import { sameBytes } from './acceptance.ts'
+import { equalBytes } from '@leastwise/base'
 import type { NodeCredentials } from './events.ts'
 
 /** Whether two reports say the same. */
 export function sameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
   if (a === null || b === null) return a === b
   return (
-    sameBytes(a.trustRoot, b.trustRoot) &&
-    sameBytes(a.issuerSubject, b.issuerSubject) &&
-    sameBytes(a.issuerPublicKey, b.issuerPublicKey)
+    equalBytes(a.trustRoot, b.trustRoot) &&
+    equalBytes(a.issuerSubject, b.issuerSubject) &&
+    equalBytes(a.issuerPublicKey, b.issuerPublicKey)
   )
 }
 
@@ -23,13 +23,13 @@ export function tlsReportOf({ certificateChain, trustBundle }: NodeCredentials):
   const [leaf, ...above] = parseCertificateChain(certificateChain)
   if (leaf === undefined) return null
   const named = [...above, ...parseTrustBundle(trustBundle).roots].filter(({ subject }) =>
-    sameBytes(subject.der, leaf.issuer.der),
+    equalBytes(subject.der, leaf.issuer.der),
   )
   // Roots may share a name; the key identifier tells them apart.
   const { authorityKeyId } = leaf
   const issuer =
     named.find(
-      ({ subjectKeyId }) => authorityKeyId !== null && subjectKeyId !== null && sameBytes(subjectKeyId, authorityKeyId),
+      ({ subjectKeyId }) => authorityKeyId !== null && subjectKeyId !== null && equalBytes(subjectKeyId, authorityKeyId),
     ) ?? named[0]
   if (issuer === undefined) return null
   return { trustRoot: trustBundle, issuerSubject: leaf.issuer.der, issuerPublicKey: issuer.publicKey }

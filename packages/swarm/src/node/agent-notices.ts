@@ -1,4 +1,4 @@
-import { sameBytes } from '../agent/acceptance.ts'
+import { equalBytes } from '@leastwise/base'
 import type { NodeCredentials } from '../agent/events.ts'
 import { firstOf } from '../agent/first-of.ts'
 import type { ManagerPool } from '../agent/manager-pool.ts'
@@ -58,7 +58,7 @@ export function createNotices(options: NoticesOptions): Notices {
       const [first, ...rest] = notice.managers
       if (first !== undefined && pool.replace(notice.managers)) await managerLists.take([first, ...rest])
       if (notice.trustBundle !== null) {
-        if (sameBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
+        if (equalBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
         else await trustBundles.take(notice.trustBundle)
       }
       if (notice.certificate === 'rotate') askForRenewal()

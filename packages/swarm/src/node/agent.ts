@@ -1,7 +1,8 @@
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { linkSignals, onAbort, within } from '../abortable.ts'
-import { acceptTrustBundle, sameBytes } from '../agent/acceptance.ts'
+import { equalBytes } from '@leastwise/base'
+import { acceptTrustBundle } from '../agent/acceptance.ts'
 import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, unitOf } from '../agent/backoff.ts'
 import { createEventQueue } from '../agent/event-queue.ts'
 import type { AgentEvent, NodeCredentials } from '../agent/events.ts'
@@ -81,7 +82,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
     ...ownBridges(held, clock.now()),
-    ...(learned !== null && sameBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
+    ...(learned !== null && equalBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
   ]
   const believed = evictions === null ? {} : { evictions }
   const linkTo = (at: string, held: NodeCredentials): ManagerLink =>
@@ -108,7 +109,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   }
 
   const vouchedBy = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
-    sameBytes(pem, held.trustBundle)
+    equalBytes(pem, held.trustBundle)
       ? held
       : await acceptTrustBundle(pem, held, { now: clock.now(), verifier: systemVerifier })
 

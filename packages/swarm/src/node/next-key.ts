@@ -1,5 +1,5 @@
 import { parseCertificateChain } from '@leastwise/identity'
-import { sameBytes } from '../agent/acceptance.ts'
+import { equalBytes } from '@leastwise/base'
 import type { NodeCredentials } from '../agent/events.ts'
 import { codeOf } from '../wire/status.ts'
 import { createPendingKey, type PendingKey } from './certificate-request.ts'
@@ -39,7 +39,7 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
   const asked = (): PendingKey | null => {
     // One that was certified meanwhile has become the old one.
     const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
-    return current === null || sameBytes(current.publicKey, certified) ? null : current
+    return current === null || equalBytes(current.publicKey, certified) ? null : current
   }
   return {
     wasAsked: () => asked() !== null,

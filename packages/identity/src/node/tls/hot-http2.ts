@@ -9,7 +9,7 @@ import {
 import type { HotTls } from '../hot-tls.ts'
 import type { ManagerServerName } from '../tls-options.ts'
 import { onDrainNotice } from './drain-session.ts'
-import { resetsApart } from './resets-apart.ts'
+import { resetsApart } from '@leastwise/base/node'
 
 /** How the session of a {@link hotHttp2} is made. */
 export interface HotHttp2Options {

@@ -9,7 +9,7 @@ import { allowRoles, type LeafAuthorizer } from '../../verifying/authorizer.ts'
 import { type PeerIdentity, verifyPeerSync } from '../../verifying/verify.ts'
 import { presentedChain } from '../peer-of.ts'
 import { systemVerifier } from '../signer.ts'
-import { systemClock } from '../system.ts'
+import { systemClock } from '@leastwise/base/node'
 import { refusalBy } from './refusal.ts'
 
 /** What a client requires of a manager, besides a certificate under its trust bundle. */

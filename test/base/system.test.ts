@@ -1,8 +1,23 @@
 import { createHash } from 'node:crypto'
-import { systemClock, systemDigest, systemRandom } from '@leastwise/identity/node'
+import { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 import { describe, expect, it } from 'vitest'
 
+const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+
 describe('systemClock', () => {
+it('does not wake early from a sleep of thirty days', async () => {
+  const ending = new AbortController()
+  let awake = false
+  const sleeping = systemClock.sleep(30 * 86_400_000, { signal: ending.signal }).finally(() => {
+    awake = true
+  })
+  await systemClock.sleep(20, { signal: ending.signal })
+  expect(awake).toBe(false)
+  const reason = new Error('enough')
+  ending.abort(reason)
+  await expect(sleeping).rejects.toBe(reason)
+})
+
   it('tells the time and sleeps', async () => {
     const before = Date.now()
     await systemClock.sleep(5, { signal: new AbortController().signal })
@@ -29,10 +44,11 @@ describe('systemRandom', () => {
   })
 
   it('gives as many as asked, in an array of its own', () => {
-    for (const length of [0, 1, 20, 1024, 1025, 100_000]) {
+    for (const length of [0, 1, 16, 20, 32, 1024, 1025, 70_000, 100_000]) {
       const bytes = systemRandom.bytes(length)
       expect(bytes).toHaveLength(length)
       expect(bytes.buffer.byteLength).toBe(length)
+      expect(Buffer.isBuffer(bytes)).toBe(false)
     }
     for (const length of [-1, 1.5, Number.NaN]) expect(() => systemRandom.bytes(length)).toThrow(RangeError)
   })
@@ -45,5 +61,19 @@ describe('systemDigest', () => {
       'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad',
     )
     expect(systemDigest.sha256(data)).toEqual(new Uint8Array(createHash('sha256').update(data).digest()))
+  })
+
+  it('is SHA-256 (FIPS 180-4), with a result of its own', () => {
+    const empty = systemDigest.sha256(new Uint8Array(0))
+    expect(toHex(empty)).toBe('e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855')
+    expect(empty.buffer.byteLength).toBe(32)
+    expect(Buffer.isBuffer(empty)).toBe(false)
+  })
+
+  it('hashes a view and not what lies around it', () => {
+    const whole = new TextEncoder().encode('xabcx')
+    expect(toHex(systemDigest.sha256(whole.subarray(1, 4)))).toBe(
+      'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad',
+    )
   })
 })

@@ -1,1 +1,0 @@
-export { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'

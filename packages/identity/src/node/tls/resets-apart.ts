@@ -1,1 +1,0 @@
-export { resetsApart } from '@leastwise/base/node'

@@ -1,1 +1,0 @@
-export { ClientSession } from '@leastwise/base/node/connect'
