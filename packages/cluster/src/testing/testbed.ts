@@ -43,7 +43,7 @@ export interface Testbed extends AsyncDisposable {
   readonly advance: (ms: number) => Promise<void>
   /** Cuts the connections of a node to its manager, until the returned function is called. Its tasks run on. The node connects again within a few seconds on this clock. */
   readonly disconnect: (node: Pick<Node, 'id'>) => () => void
-  /** Closes all managers and nodes of the testbed. No others can be opened afterwards. */
+  /** Closes all managers and nodes of the testbed. Their tasks get no grace period. No others can be opened afterwards. */
   readonly close: () => Promise<void>
 }
 
@@ -185,7 +185,7 @@ export function createTestbed(): Testbed {
         },
       },
       {
-        ...{ clock, openLink: connections.openLink },
+        ...{ clock, openLink: connections.openLink, kill: over.signal },
         openHome: async (settings, beginTrust) => {
           const leave = take(`the node in ${path}`)
           const free = (): void => {
