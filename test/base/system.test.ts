@@ -5,18 +5,18 @@ import { describe, expect, it } from 'vitest'
 const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 describe('systemClock', () => {
-it('does not wake early from a sleep of thirty days', async () => {
-  const ending = new AbortController()
-  let awake = false
-  const sleeping = systemClock.sleep(30 * 86_400_000, { signal: ending.signal }).finally(() => {
-    awake = true
+  it('does not wake early from a sleep of thirty days', async () => {
+    const ending = new AbortController()
+    let awake = false
+    const sleeping = systemClock.sleep(30 * 86_400_000, { signal: ending.signal }).finally(() => {
+      awake = true
+    })
+    await systemClock.sleep(20, { signal: ending.signal })
+    expect(awake).toBe(false)
+    const reason = new Error('enough')
+    ending.abort(reason)
+    await expect(sleeping).rejects.toBe(reason)
   })
-  await systemClock.sleep(20, { signal: ending.signal })
-  expect(awake).toBe(false)
-  const reason = new Error('enough')
-  ending.abort(reason)
-  await expect(sleeping).rejects.toBe(reason)
-})
 
   it('tells the time and sleeps', async () => {
     const before = Date.now()

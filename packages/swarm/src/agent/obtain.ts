@@ -1,8 +1,8 @@
+import { equalBytes } from '@leastwise/base'
 import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { IssuanceState } from '../session-update.ts'
 import { codeOf } from '../wire/status.ts'
-import { equalBytes } from '@leastwise/base'
 import { statusPollBackoff, unitOf } from './backoff.ts'
 
 /** One answer to "is my certificate there". */

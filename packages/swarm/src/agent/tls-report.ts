@@ -1,6 +1,6 @@
+import { equalBytes } from '@leastwise/base'
 import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import type { NodeTlsInfo } from '../node-description.ts'
-import { equalBytes } from '@leastwise/base'
 import type { NodeCredentials } from './events.ts'
 
 /** Whether two reports say the same. */
@@ -29,7 +29,8 @@ export function tlsReportOf({ certificateChain, trustBundle }: NodeCredentials):
   const { authorityKeyId } = leaf
   const issuer =
     named.find(
-      ({ subjectKeyId }) => authorityKeyId !== null && subjectKeyId !== null && equalBytes(subjectKeyId, authorityKeyId),
+      ({ subjectKeyId }) =>
+        authorityKeyId !== null && subjectKeyId !== null && equalBytes(subjectKeyId, authorityKeyId),
     ) ?? named[0]
   if (issuer === undefined) return null
   return { trustRoot: trustBundle, issuerSubject: leaf.issuer.der, issuerPublicKey: issuer.publicKey }

@@ -1,7 +1,7 @@
+import { equalBytes } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { linkSignals, onAbort, within } from '../abortable.ts'
-import { equalBytes } from '@leastwise/base'
 import { acceptTrustBundle } from '../agent/acceptance.ts'
 import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, unitOf } from '../agent/backoff.ts'
 import { createEventQueue } from '../agent/event-queue.ts'

@@ -2,6 +2,7 @@ import type { SecureClientSessionOptions } from 'node:http2'
 import { isIP } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
 import { type Client, Code, ConnectError, createClient, type Transport } from '@connectrpc/connect'
+import { ClientSession } from '@leastwise/base/node/connect'
 import {
   allowRoles,
   type ClusterId,
@@ -37,7 +38,6 @@ import { SecretReports } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import { answerError } from '../wire/answer.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../wire/limits.ts'
 import { createCallTransport } from './call-transport.ts'
-import { ClientSession } from '@leastwise/base/node/connect'
 import { keptAlive } from './keep-alive.ts'
 
 /** Deadline of a short call, in milliseconds; Docker's nodes wait as long. */

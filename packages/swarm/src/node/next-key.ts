@@ -1,5 +1,5 @@
-import { parseCertificateChain } from '@leastwise/identity'
 import { equalBytes } from '@leastwise/base'
+import { parseCertificateChain } from '@leastwise/identity'
 import type { NodeCredentials } from '../agent/events.ts'
 import { codeOf } from '../wire/status.ts'
 import { createPendingKey, type PendingKey } from './certificate-request.ts'

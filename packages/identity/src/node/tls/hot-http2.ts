@@ -6,10 +6,10 @@ import {
   connect,
   type OutgoingHttpHeaders,
 } from 'node:http2'
+import { resetsApart } from '@leastwise/base/node'
 import type { HotTls } from '../hot-tls.ts'
 import type { ManagerServerName } from '../tls-options.ts'
 import { onDrainNotice } from './drain-session.ts'
-import { resetsApart } from '@leastwise/base/node'
 
 /** How the session of a {@link hotHttp2} is made. */
 export interface HotHttp2Options {

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls'
+import { systemClock } from '@leastwise/base/node'
 import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
 import { ORGANIZATION } from '../../certificate/name.ts'
 import { listedIssuers, noEvictions, notEvicted } from '../../eviction/eviction-view.ts'
@@ -9,7 +10,6 @@ import { allowRoles, type LeafAuthorizer } from '../../verifying/authorizer.ts'
 import { type PeerIdentity, verifyPeerSync } from '../../verifying/verify.ts'
 import { presentedChain } from '../peer-of.ts'
 import { systemVerifier } from '../signer.ts'
-import { systemClock } from '@leastwise/base/node'
 import { refusalBy } from './refusal.ts'
 
 /** What a client requires of a manager, besides a certificate under its trust bundle. */
