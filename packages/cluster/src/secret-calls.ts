@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/identity'
 import { checkReach, reachOf, type SecretVersion, secretByName, secretHasValue } from '@leastwise/secrets'
+import { codeOf } from './errors.ts'
 import type { Condition } from './manager/conditions/condition.ts'
 import type { OperatorRequest } from './manager/operator-server.ts'
 import type { Receipt } from './manager/receipts/receipt.ts'
@@ -122,7 +123,10 @@ export function secretCalls({
         ...(service === undefined ? {} : { service: [service].flat().join(',') }),
         ...(from === undefined ? {} : { from }),
       }
-      try {
+      /** The secret, if any manager has it as it is asked for. */
+      const findSame = async (): Promise<SecretAnswer | null> => {
+        closed.throwIfAborted()
+        await store.upToDate()
         const there = secretByName(store.state().secrets, name)
         const { lease = null, failure = null } = sourcedSecret(there) ?? {}
         const expected = from === undefined ? labels : labelsFrom(labels, { from, lease, failure, taskId: null })
@@ -134,10 +138,19 @@ export function secretCalls({
           }) &&
           isDeepStrictEqual(there.labels, expected) &&
           (from !== undefined || secretHasValue(store.state().secrets, there.id, bytes))
-        if (isSame) return read('secret/inspect', { secret: there.id }) as SecretAnswer
-        return (await ask('secret/create', requestOf({}, bytes, query))) as SecretAnswer
+        return isSame ? (read('secret/inspect', { secret: there.id }) as SecretAnswer) : null
+      }
+      const sent = bytes.slice()
+      try {
+        return (await findSame()) ?? ((await ask('secret/create', requestOf({}, sent, query))) as SecretAnswer)
+      } catch (error) {
+        // Programs that start together create the same secret at the same time.
+        const same = codeOf(error) === 'SECRET_EXISTS' ? await findSame() : null
+        if (same === null) throw error
+        return same
       } finally {
         bytes.fill(0)
+        sent.fill(0)
       }
     },
     update: async (secret, value, options = {}) => {
