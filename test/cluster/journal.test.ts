@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createUnlockKey, type JournalOptions, openJournal } from '@leastwise/cluster'
@@ -101,4 +101,25 @@ it('a journal names the option that is missing, and leaves nothing behind', asyn
   await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve is/)
   await expect(sum({ directory: place, initial: undefined as never })).rejects.toThrow(/undefined cannot be kept/)
   expect(readdirSync(directory)).toEqual([])
+})
+
+it.each([
+  ['its folder log', () => ['log']],
+  ['the files in its folder log', () => readdirSync(join(directory, 'log')).map((name) => join('log', name))],
+  ['its keys', () => ['keys']],
+])('a journal that has lost %s does not open', async (_lost, paths) => {
+  const journal = await sum()
+  await journal.append({ amount: 5 })
+  await journal.close()
+  for (const path of paths()) rmSync(join(directory, path), { recursive: true })
+  for (const _attempt of [1, 2]) await expect(sum()).rejects.toMatchObject({ code: 'LOG_MISSING' })
+})
+
+it('a journal whose creation was cut short is made at the next opening', async () => {
+  await (await sum()).close()
+  rmSync(join(directory, 'log'), { recursive: true })
+  writeFileSync(join(directory, 'creating'), '')
+  await using journal = await sum()
+  expect(journal.state).toBe(0)
+  expect(readdirSync(directory).sort()).toEqual(['keys', 'log'])
 })

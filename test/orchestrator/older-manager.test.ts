@@ -100,3 +100,17 @@ it('a manager says again what it reads when another one says it for the first ti
   stop.abort()
   await expect(running).rejects.toThrow()
 })
+
+it('own state gets no version while a manager of release 0.2 is in the cluster', () => {
+  const mixed = evolve(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
+    part: 'managers',
+    event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 2 },
+  })
+  const recorded = (more: object): ClusterCommand => ({
+    part: 'host',
+    command: { name: 'jobs', records: [{ type: 'host-recorded', event: 'added', ...more }] },
+  })
+  expect(decide(mixed, [recorded({})])).toHaveLength(1)
+  expect(() => decide(mixed, [recorded({ version: 2 })])).toThrowCode('MANAGER_TOO_OLD')
+  expect(decide(after(mixed, announced(nodeId(2), '10.0.0.2:4242')), [recorded({ version: 2 })])).toHaveLength(1)
+})

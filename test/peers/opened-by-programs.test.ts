@@ -1,14 +1,15 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { type EtcdLogOptions, etcdLog } from '@leastwise/cluster/etcd'
+import { etcdLog } from '@leastwise/cluster/etcd'
 import { callManager } from '@leastwise/cluster/operator'
 import { hsmRoot } from '@leastwise/cluster/root'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
 import { until } from '../support/until.ts'
+import { etcdOptions } from './support/etcd-options.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { lacksSoftHsm, softHsm } from './support/softhsm.ts'
 
@@ -22,19 +23,6 @@ const inDirectory = async (act: (at: (name: string) => string) => Promise<void>)
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
-}
-
-/** What the arguments of a manager's command line say, as options. */
-function etcdOptions(args: readonly string[]): EtcdLogOptions {
-  const valueOf = (name: string): string => args[args.indexOf(name) + 1] ?? ''
-  const fileOf = (name: string): string => readFileSync(valueOf(name), 'utf8')
-  const tls = {
-    trustBundle: fileOf('--etcd-ca'),
-    certificateChain: fileOf('--etcd-cert'),
-    privateKey: fileOf('--etcd-key'),
-    ...(args.includes('--etcd-name') ? { serverName: valueOf('--etcd-name') } : {}),
-  }
-  return { endpoints: valueOf('--etcd').split(','), tls }
 }
 
 describePeer('managers in programs that share a log in etcd', needs('etcd'), () => {

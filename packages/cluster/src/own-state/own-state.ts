@@ -13,6 +13,9 @@ export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 /** A checkpoint is due when `evolve` has run this many times as long as the last checkpoint took. */
 const EVOLVE_PER_CHECKPOINT = 32
 
+/** About how fast a state is encoded. It stands in until the first checkpoint has been measured. */
+const BYTES_PER_MS = 20_000
+
 /** So many small states that are no checkpoints stay encoded, for the commits that are under way. */
 const MAX_REMEMBERED = 1024
 
@@ -179,7 +182,7 @@ export class OwnState {
     return (
       size <= SMALL_BYTES ||
       bytes - historyBytes >= size ||
-      this.#evolvedMs > EVOLVE_PER_CHECKPOINT * Math.max(1, tookMs)
+      this.#evolvedMs > EVOLVE_PER_CHECKPOINT * Math.max(1, tookMs, size / BYTES_PER_MS)
     )
   }
 
@@ -192,7 +195,7 @@ export class OwnState {
   }
 
   #encodeAt(history: History): StateText | null {
-    this.#checkpoint(history, MAX_STATE_BYTES)
+    if (this.#checkpoint(history, MAX_STATE_BYTES) !== null) this.#onNotKept()
     return this.#known(history)
   }
 

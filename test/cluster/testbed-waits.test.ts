@@ -1,0 +1,96 @@
+import { once } from 'node:events'
+import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { Secret } from '@leastwise/secrets'
+import { describe, expect, it } from 'vitest'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+
+/** Gives `waits`, or how the promise has ended. */
+function watch(promise: Promise<unknown>): () => unknown {
+  let end: unknown = 'waits'
+  const note = (value: unknown): void => {
+    end = value
+  }
+  promise.then(note, note)
+  return () => end
+}
+
+async function cluster(bed: Testbed, more: Partial<Parameters<Testbed['openManager']>[0]> = {}) {
+  const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0', ...more })
+  const { token } = await manager.tokens.create({ role: 'worker' })
+  const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+  return { manager, node }
+}
+
+const never = new Promise<never>(() => undefined)
+
+describe('advance of a testbed ends', () => {
+  it('the wait for a ready node, and not before its time', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+    const created = watch(manager.tasks.create({ spec: {} }, { readyWithinMs: HOUR_MS }))
+    await bed.advance(HOUR_MS - 2 * MINUTE_MS)
+    expect(created()).toBe('waits')
+    await bed.advance(2 * MINUTE_MS)
+    expect(created()).toMatchObject({ code: 'NO_NODE_READY' })
+  })
+
+  it('the grace period of a task that is removed', async () => {
+    await using bed = createTestbed()
+    const { manager, node } = await cluster(bed)
+    await manager.secrets.create({ name: 'db', value: 'heron' })
+    const begun = new EventTarget()
+    let value: Uint8Array = new Uint8Array()
+    node.run(async (task) => {
+      value = task.secret('db')
+      begun.dispatchEvent(new Event('begun'))
+      return await never
+    })
+    const task = { nodeId: node.id, spec: {}, secrets: { db: 'db' }, stopGraceMs: 5 * MINUTE_MS }
+    const [{ id }] = await Promise.all([manager.tasks.create(task), once(begun, 'begun')])
+    await manager.tasks.remove(id)
+    await bed.advance(3 * MINUTE_MS)
+    expect(Buffer.from(value).toString()).toBe('heron')
+    await bed.advance(3 * MINUTE_MS)
+    expect([...value]).toEqual([0, 0, 0, 0, 0])
+  })
+
+  it('the patience of a rotation', async () => {
+    await using bed = createTestbed()
+    const { manager, node } = await cluster(bed)
+    await manager.secrets.create({ name: 'db', value: 'heron' })
+    bed.disconnect(node)
+    await manager.tasks.create({ nodeId: node.id, spec: {}, secrets: { db: 'db' } })
+    const rotated = watch(manager.secrets.rotate('db', { change: () => Promise.resolve() }))
+    await bed.advance(1000)
+    expect(rotated()).toBe('waits')
+    await bed.advance(5 * MINUTE_MS)
+    expect(rotated()).toMatchObject({ code: 'ROTATION_STOPPED' })
+  })
+
+  it('the pause between two reads of a source, and the wait for its answer', async () => {
+    await using bed = createTestbed()
+    let value: string | null = 'heron'
+    const read = async (): Promise<Secret> => (value === null ? await never : new Secret(Buffer.from(value)))
+    const { manager } = await cluster(bed, { sources: { vault: { read } } })
+    await manager.secrets.create({ name: 'db', from: 'vault:db' })
+    value = 'egret'
+    await bed.advance(MINUTE_MS)
+    expect(manager.secrets.versions('db')).toHaveLength(2)
+    value = null
+    const created = watch(manager.secrets.create({ name: 'mail', from: 'vault:mail' }))
+    await bed.advance(MINUTE_MS)
+    expect(created()).toMatchObject({ code: 'SOURCE_FAILED' })
+  })
+
+  it('the life of an intermediate, and its manager and node go on working', async () => {
+    await using bed = createTestbed()
+    const { manager, node } = await cluster(bed, { issueFrom: 'intermediate' })
+    node.run(() => ({ message: 'done' }))
+    await bed.advance(10 * 24 * HOUR_MS)
+    for (const { notAfter } of manager.nodes.list()) expect(notAfter).toBeGreaterThan(bed.now())
+    const { id } = await manager.tasks.create({ nodeId: node.id, spec: {} })
+    expect(await manager.tasks.ended(id, { lostAfterMs: 10_000 })).toMatchObject({ message: 'done' })
+  })
+})

@@ -1,0 +1,304 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { AnyDecider, Manager, ManagerOptions, Node } from '@leastwise/cluster'
+import type { Testbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { ownStateContract } from './own-state.ts'
+
+/** A place for the log of one cluster. */
+export interface EngineUnderTest extends Pick<Testbed, 'openManager' | 'openNode'> {
+  readonly log?: ManagerOptions<never>['log']
+  readonly close?: () => Promise<void>
+}
+
+type States = Readonly<Record<string, AnyDecider>>
+type CreateEngine = (directory: string) => EngineUnderTest | Promise<EngineUnderTest>
+
+/** A cluster that ends with the test. The same name opens the same manager again. */
+async function clusterOn(create: CreateEngine) {
+  const directory = mkdtempSync(join(tmpdir(), 'lw-'))
+  const engine = await create(directory)
+  const opened: Pick<Node, 'close'>[] = []
+  onTestFinished(async () => {
+    for (const one of opened.reverse()) await one.close()
+    await engine.close?.()
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const open = async <const Own extends States>(
+    name: string,
+    more: Partial<ManagerOptions<Own>> = {},
+  ): Promise<Manager<Own>> => {
+    const log = engine.log === undefined ? {} : { log: engine.log }
+    const manager = await engine.openManager({
+      directory: join(directory, name),
+      listen: '127.0.0.1:0',
+      ...log,
+      ...more,
+    })
+    opened.push(manager)
+    return manager
+  }
+  return {
+    open,
+    joinManager: async <const Own extends States>(first: Manager, name: string, state: Own): Promise<Manager<Own>> => {
+      const { token } = await first.tokens.create({ role: 'manager' })
+      return await open(name, { state, token, managers: [first.address] })
+    },
+    joinWorker: async (manager: Manager): Promise<Node> => {
+      const { token } = await manager.tokens.create({ role: 'worker' })
+      const node = await engine.openNode({ directory: join(directory, 'node'), managers: [manager.address], token })
+      opened.push(node)
+      return node
+    },
+  }
+}
+
+const range = (length: number): readonly number[] => Array.from({ length }, (_, at) => at + 1)
+
+/** Counts in place. The padding makes the state as large as the test wants. */
+const counter = (padding = 0) => ({
+  initial: { count: 0, padding: 'x'.repeat(padding) },
+  decide: (_state: unknown, note: string) => [note],
+  evolve: (state: { count: number; padding: string }, _note: string) => {
+    state.count += 1
+    return state
+  },
+})
+
+/** What a host can rely on, wherever the log of its manager is. */
+export function hostApiContract(name: string, create: CreateEngine): void {
+  ownStateContract(`a manager ${name}`, async () => {
+    const { open } = await clusterOn(create)
+    return async (decider) => {
+      const manager = await open('manager', {
+        state: { own: { decide: (_state: unknown, event: unknown) => [event], ...decider } },
+      })
+      return { add: (event) => manager.commit('own', event), state: () => manager.state('own'), close: manager.close }
+    }
+  })
+
+  describe(`a manager ${name} keeps the contract of the host API`, () => {
+    it.each([
+      ['small', 0],
+      ['large', 2_000_000],
+    ])('gives each of 1,500 concurrent commits the %s state after its own command', async (_size, padding) => {
+      const manager = await (await clusterOn(create)).open('manager', { state: { tickets: counter(padding) } })
+      const states = await Promise.all(range(1500).map(() => manager.commit('tickets', 'drawn')))
+      expect(states.map(({ count }) => count)).toEqual(range(1500))
+    })
+
+    it('takes concurrent commits that are too large for one write, and refuses only one that is too large alone', async () => {
+      const manager = await (await clusterOn(create)).open('manager', { state: { tickets: counter() } })
+      const sizes = [400_000, 400_000, 400_000, 17_000_000, 400_000]
+      const ends = await Promise.allSettled(sizes.map((size) => manager.commit('tickets', 'x'.repeat(size))))
+      expect(ends).toMatchObject([
+        ...range(3).map((count) => ({ value: { count } })),
+        { reason: { code: 'ENTRY_TOO_LARGE' } },
+        { value: { count: 4 } },
+      ])
+    })
+
+    it('decides each command as it was at the call, on a state that decide cannot change', async () => {
+      const queue = {
+        initial: ['a', 'b', 'c'],
+        decide: (jobs: string[], { by }: { by: string }) => {
+          const job = jobs.shift()
+          if (by === 'nobody') throw new Error('refused')
+          return [{ job, by }]
+        },
+        evolve: (jobs: string[], { job, by }: { job: string; by: string }) => [...jobs.slice(1), `${job} by ${by}`],
+      }
+      const manager = await (await clusterOn(create)).open('manager', { state: { queue } })
+      const command = { by: '' }
+      const commits = ['ann', 'nobody', 'bob'].map((by) => manager.commit('queue', Object.assign(command, { by })))
+      expect((await Promise.allSettled(commits)).map(({ status }) => status)).toEqual([
+        'fulfilled',
+        'rejected',
+        'fulfilled',
+      ])
+      expect(manager.state('queue')).toEqual(['c', 'a by ann', 'b by bob'])
+    })
+
+    it('runs a commit that decide makes after the one that is being decided', async () => {
+      const inner: Promise<unknown>[] = []
+      const decide = (_notes: readonly string[], note: string): readonly string[] => {
+        if (note === 'outer') inner.push(manager.commit('notes', 'inner'))
+        return [note]
+      }
+      const notes = { initial: [], decide, evolve: (all: readonly string[], note: string) => [...all, note] }
+      const manager: Manager<{ notes: typeof notes }> = await (await clusterOn(create)).open('manager', {
+        state: { notes },
+      })
+      expect(await manager.commit('notes', 'outer')).toEqual(['outer'])
+      expect(await Promise.all(inner)).toEqual([['outer', 'inner']])
+    })
+
+    it('keeps a state through a snapshot while it is open without that decider', async () => {
+      const { open } = await clusterOn(create)
+      const first = await open('manager', { state: { kept: counter() } })
+      await first.commit('kept', 'drawn')
+      await first.close()
+      const without = await open('manager', { state: { other: counter() } })
+      await Promise.all(range(1200).map(() => without.commit('other', 'drawn')))
+      await without.close()
+      const last = await open('manager', { state: { kept: counter(), other: counter() } })
+      expect([last.state('kept').count, last.state('other').count]).toEqual([1, 1200])
+    })
+
+    it('answers each of several concurrent updates of a secret with its own version', async () => {
+      const { secrets } = await (await clusterOn(create)).open('manager')
+      await secrets.create({ name: 'db', value: 'heron' })
+      const answers = await Promise.all(range(4).map((at) => secrets.update('db', `egret ${at}`)))
+      expect(new Set(answers.map(({ valueVersion }) => valueVersion))).toEqual(new Set([2, 3, 4, 5]))
+    })
+
+    it('runs a task with its secret, and has the task, the secret and the node after a restart', async () => {
+      const { open, joinWorker } = await clusterOn(create)
+      const manager = await open('manager')
+      await manager.secrets.create({ name: 'db', value: 'heron' })
+      const node = await joinWorker(manager)
+      node.run((task) => ({ message: `${task.secret('db').length} bytes` }))
+      const { id } = await manager.tasks.create({ spec: {}, secrets: { db: 'db' } }, { readyWithinMs: 60_000 })
+      const ended = { id, state: 'complete', message: '5 bytes' }
+      expect(await manager.tasks.ended(id)).toMatchObject(ended)
+      await node.close()
+      await manager.close()
+      const again = await open('manager')
+      expect(again.tasks.list()).toMatchObject([ended])
+      expect(again.secrets.list()).toMatchObject([{ name: 'db' }])
+      expect(again.nodes.list().map((one) => one.id)).toContain(node.id)
+    })
+
+    it('refuses with the same codes, and every change and sync once its signal has closed it', async () => {
+      const stop = new AbortController()
+      const { open } = await clusterOn(create)
+      const manager = await open('manager', { state: { tickets: counter() }, signal: stop.signal })
+      await expect(open('manager')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
+      await expect(manager.tasks.create({ spec: {} }, { readyWithinMs: 10 })).rejects.toMatchObject({
+        code: 'NO_NODE_READY',
+      })
+      await expect(manager.tasks.ended('unknown')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+      await manager.sync()
+      stop.abort()
+      for (const call of [
+        manager.sync,
+        () => manager.commit('tickets', 'drawn'),
+        () => manager.tokens.create({ role: 'worker' }),
+      ])
+        await expect(call()).rejects.toMatchObject({ code: 'MANAGER_NOT_RUNNING' })
+    })
+  })
+}
+
+/** A shared log whose managers can be kept from hearing of new entries. */
+interface SharedEngine extends EngineUnderTest {
+  /** Delays what the managers hear from now on. */
+  readonly delayNews?: () => void
+}
+
+/** What a host can rely on when several managers share a log. */
+export function severalManagersContract(
+  name: string,
+  create: (directory: string) => SharedEngine | Promise<SharedEngine>,
+): void {
+  describe(`managers ${name} keep the contract of the host API together`, () => {
+    it('number the concurrent commits of both without a gap or a repeat', async () => {
+      const { open, joinManager } = await clusterOn(create)
+      const first = await open('first', { state: { tickets: counter(10_000) } })
+      const second = await joinManager(first, 'second', { tickets: counter(10_000) })
+      const draw = async (manager: typeof first): Promise<readonly number[]> => {
+        const drawn: number[] = []
+        for (const _ of range(20)) drawn.push((await manager.commit('tickets', 'drawn')).count)
+        return drawn
+      }
+      const drawn = await Promise.all([first, second, first, second].map(draw))
+      expect(drawn.flat().sort((a, b) => a - b)).toEqual(range(80))
+      await Promise.all([first.sync(), second.sync()])
+      expect([first.state('tickets').count, second.state('tickets').count]).toEqual([80, 80])
+    })
+
+    it('do not deny what the other one has acknowledged', async () => {
+      let engine: SharedEngine | undefined
+      const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))
+      const first = await open('first', { state: { tickets: counter() } })
+      const node = await joinWorker(first)
+      node.run(() => ({ message: 'done' }))
+      const second = await joinManager(first, 'second', { tickets: counter() })
+      engine?.delayNews?.()
+      await first.commit('tickets', 'drawn')
+      await second.sync()
+      expect(second.state('tickets').count).toBe(1)
+      const { id } = await first.tasks.create({ nodeId: node.id, spec: {} })
+      expect(await second.tasks.ended(id)).toMatchObject({ message: 'done' })
+      const secret = await first.secrets.create({ name: 'db', value: 'heron' })
+      expect((await second.secrets.create({ name: 'db', value: 'heron' })).id).toBe(secret.id)
+      await first.secrets.remove('db')
+      expect((await second.secrets.create({ name: 'db', value: 'heron' })).id).not.toBe(secret.id)
+      const twins = await Promise.all(
+        [first, second].map(({ secrets }) => secrets.create({ name: 'twin', value: 'heron' })),
+      )
+      expect(twins[0]?.id).toBe(twins[1]?.id)
+      await first.secrets.create({ name: 'mail', value: 'heron' })
+      expect(await second.secrets.rotate('mail', { value: 'egret', change: () => Promise.resolve() })).toMatchObject({
+        name: 'mail',
+      })
+    })
+
+    it('keep the events of a new version through the snapshot of a leader with the old one', async () => {
+      const old = {
+        initial: { jobs: 0 },
+        decide: (_state: unknown, type: string) => [type],
+        evolve: (state: { jobs: number }, type: string) => (type === 'added' ? { jobs: state.jobs + 1 } : state),
+      }
+      interface Noted {
+        jobs: number
+        notes: number
+      }
+      const next = {
+        ...old,
+        version: 2,
+        initial: { jobs: 0, notes: 0 },
+        migrate: (state: { jobs: number }): Noted => ({ ...state, notes: 0 }),
+        evolve: (state: Noted, type: string): Noted => ({
+          ...state,
+          ...(type === 'noted' ? { notes: state.notes + 1 } : old.evolve(state, type)),
+        }),
+      }
+      const { open, joinManager } = await clusterOn(create)
+      const leader = await open('first', { state: { jobs: old, filler: counter() } })
+      const updated = await joinManager(leader, 'second', { jobs: next })
+      await leader.commit('jobs', 'added')
+      await updated.sync()
+      expect(updated.state('jobs')).toEqual({ jobs: 1, notes: 0 })
+      // Reading locks out no manager of the old version.
+      await leader.commit('jobs', 'added')
+      for (const _ of range(5)) await updated.commit('jobs', 'noted')
+      await expect(leader.commit('jobs', 'added')).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
+      expect(() => leader.state('jobs')).toThrowCode('STATE_TOO_NEW')
+      // The leader makes a snapshot after a thousand entries. The last commits give it the time to finish.
+      await Promise.all(range(1100).map(() => leader.commit('filler', 'drawn')))
+      for (const _ of range(20)) await leader.commit('filler', 'drawn')
+      await updated.close()
+      expect((await open('second', { state: { jobs: next } })).state('jobs')).toEqual({ jobs: 2, notes: 5 })
+    })
+
+    it('go on when evolve fails on one of them, and lose no event', async () => {
+      const strict = {
+        ...counter(),
+        evolve: (): never => {
+          throw new Error('unknown event')
+        },
+      }
+      const { open, joinManager } = await clusterOn(create)
+      const leader = await open('first', { state: { tickets: strict, filler: counter() } })
+      const second = await joinManager(leader, 'second', { tickets: counter() })
+      await second.commit('tickets', 'drawn')
+      await Promise.all(range(1100).map(() => leader.commit('filler', 'drawn')))
+      expect(() => leader.state('tickets')).toThrowCode('STATE_UNREADABLE')
+      await leader.secrets.create({ name: 'db', value: 'heron' })
+      await leader.close()
+      expect((await open('first', { state: { tickets: counter() } })).state('tickets').count).toBe(1)
+    })
+  })
+}

@@ -1,0 +1,205 @@
+import type { AnyDecider } from '@leastwise/cluster'
+import { describe, expect, it } from 'vitest'
+
+/** A journal, or one state of a manager whose commands are its events. */
+export interface StateUnderTest {
+  readonly add: (event: unknown) => Promise<unknown>
+  readonly state: () => unknown
+  readonly close: () => Promise<void>
+}
+
+/** Opens the same state again each time. */
+export type OpenState = (decider: Omit<AnyDecider, 'decide'>) => Promise<StateUnderTest>
+
+/** More than a log takes before its first snapshot. */
+const MANY = 1100
+
+const addMany = async ({ add }: StateUnderTest, event: unknown): Promise<void> => {
+  await Promise.all(Array.from({ length: MANY }, () => add(event)))
+  await add(event)
+}
+
+/** Expects the state now, and the same after a restart. */
+async function expectKept(
+  open: OpenState,
+  own: StateUnderTest,
+  decider: Parameters<OpenState>[0],
+  expected: unknown,
+): Promise<StateUnderTest> {
+  expect(own.state()).toStrictEqual(expected)
+  await own.close()
+  const again = await open(decider)
+  expect(again.state()).toStrictEqual(expected)
+  return again
+}
+
+const push = (list: unknown[], event: unknown): unknown[] => {
+  list.push(event)
+  return list
+}
+
+/** The live state equals the state after a restart, whatever the host's code does. */
+export function ownStateContract(name: string, create: () => OpenState | Promise<OpenState>): void {
+  describe(`${name} keeps the contract of own state`, () => {
+    it('counts each event once when evolve changes its state in place', async () => {
+      const open = await create()
+      const decider = {
+        initial: new Map(),
+        evolve: (map: Map<string, number>, key: string) => map.set(key, (map.get(key) ?? 0) + 1),
+      }
+      const own = await open(decider)
+      await Promise.all([addMany(own, 'a'), addMany(own, 'b')])
+      await expectKept(
+        open,
+        own,
+        decider,
+        new Map([
+          ['a', MANY + 1],
+          ['b', MANY + 1],
+        ]),
+      )
+      expect(decider.initial.size).toBe(0)
+    })
+
+    it('is not changed through an event, the initial state or a state that it gave out', async () => {
+      const open = await create()
+      const initial: unknown[] = []
+      const own = await open({ initial, evolve: push })
+      initial.push('later')
+      const event = { tags: ['first'] }
+      const added = own.add(event)
+      event.tags.push('later')
+      const result = await added
+      for (const given of [result, own.state()]) if (Array.isArray(given)) given.push('later')
+      await own.add('second')
+      await expectKept(open, own, { initial: [], evolve: push }, [{ tags: ['first'] }, 'second'])
+    })
+
+    it.each([
+      ['small', ''],
+      ['large', 'x'.repeat(2_000_000)],
+    ])('refuses an event on which evolve fails half-way, and leaves a %s state as it was', async (_size, padding) => {
+      const open = await create()
+      const evolve = (list: unknown[], event: string): unknown => {
+        list.push(event)
+        if (event === 'throws') throw new RangeError('no such job')
+        if (event === 'rejects') return Promise.reject(new Error('too late'))
+        return event === 'nothing' ? undefined : list
+      }
+      const decider = { initial: [padding], evolve }
+      const own = await open(decider)
+      const ends = await Promise.allSettled(['a', 'throws', 'nothing', 'rejects', 'b'].map(own.add))
+      const refusals = ends.map((end) => (end.status === 'rejected' ? (end.reason as Error).name : null))
+      expect(refusals).toEqual([null, 'RangeError', 'TypeError', 'TypeError', null])
+      await expectKept(open, own, decider, [padding, 'a', 'b'])
+    })
+
+    it('refuses events and next states that cannot be stored, and an evolve that adds an event', async () => {
+      const open = await create()
+      const cycle: unknown[] = []
+      cycle.push(cycle)
+      const made: Readonly<Record<string, () => unknown>> = {
+        nan: () => Number.NaN,
+        url: () => new URL('https://example.org'),
+        cycle: () => cycle,
+        getter: () => Object.defineProperty({}, 'now', { enumerable: true, get: Date.now }),
+        nested: () => own.add('inner'),
+      }
+      const decider = { initial: [], evolve: (list: unknown[], event: string) => push(list, made[event]?.() ?? event) }
+      const own: StateUnderTest = await open(decider)
+      const deep = Array.from({ length: 2000 }).reduce<unknown>((inner) => [inner], 0)
+      for (const event of [...Object.keys(made), Infinity, () => 1, [undefined], new Error('no data'), cycle, deep])
+        await expect(own.add(event)).rejects.toThrow(TypeError)
+      await own.add('good')
+      await expectKept(open, own, decider, ['good'])
+    })
+
+    it('gives evolve an event as it is stored', async () => {
+      const open = await create()
+      const decider = { initial: [], evolve: push }
+      const own = await open(decider)
+      let reads = 0
+      await own.add({ bytes: Buffer.from('a'), zero: -0, none: undefined, proxy: new Proxy({ a: 1 }, {}) })
+      await own.add(Object.defineProperty({}, 'reads', { enumerable: true, get: () => (reads += 1) }))
+      await expectKept(open, own, decider, [{ bytes: new Uint8Array([97]), zero: 0, proxy: { a: 1 } }, { reads }])
+    })
+
+    it('keeps an object that is in two places as one, and other details, through a snapshot', async () => {
+      const open = await create()
+      const stateAt = (runs: number) => {
+        const job = { runs, error: undefined, zero: -0, bytes: Buffer.from('a'), bare: Object.create(null) as object }
+        return { list: [job], byId: new Map([['a', job]]) }
+      }
+      const evolve = (state: ReturnType<typeof stateAt>): unknown => {
+        for (const job of state.list) job.runs += 1
+        return state
+      }
+      const decider = { initial: stateAt(0), evolve }
+      const own = await open(decider)
+      await addMany(own, 'ran')
+      const again = await expectKept(open, own, decider, stateAt(MANY + 1))
+      await again.add('ran')
+      expect(again.state()).toStrictEqual(stateAt(MANY + 2))
+    })
+
+    it('goes on with a large state that no snapshot can hold', async () => {
+      const open = await create()
+      const padding = 'x'.repeat(20_000)
+      const evolve = (state: { count: number }): unknown => ({
+        ...state,
+        count: state.count + 1,
+        ...(state.count === 5 ? { mean: Number.NaN, url: new URL('https://example.org') } : {}),
+      })
+      const decider = { initial: { count: 0, padding }, evolve }
+      const own = await open(decider)
+      await addMany(own, 'counted')
+      await expectKept(open, own, decider, {
+        count: MANY + 1,
+        padding,
+        mean: Number.NaN,
+        url: new URL('https://example.org'),
+      })
+    })
+
+    it.each([
+      ['events', 1],
+      ['a snapshot', MANY],
+    ])('migrates %s of the version before, which then refuses the state', async (_stored, count) => {
+      const open = await create()
+      const euros = { initial: 0, evolve: (sum: number, amount: number) => sum + amount }
+      const cents = {
+        ...{ version: 2, previous: euros, initial: { cents: 0 }, migrate: (sum: number) => ({ cents: sum * 100 }) },
+        evolve: (state: { cents: number }, event: { cents: number }) => ({ cents: state.cents + event.cents }),
+      }
+      const old = await open(euros)
+      await Promise.all(Array.from({ length: count }, () => old.add(1)))
+      await old.add(1)
+      await old.close()
+      const own = await open(cents)
+      await own.add({ cents: 5 })
+      await (await expectKept(open, own, cents, { cents: 100 * (count + 1) + 5 })).close()
+      await expect(open(euros).then(({ state }) => state())).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
+    })
+
+    it('names a stored event on which evolve fails, and skips it with recover', async () => {
+      const open = await create()
+      const lenient = await open({ initial: [], evolve: push })
+      for (const event of ['a', 'bad', 'b']) await lenient.add(event)
+      await lenient.close()
+      const evolve = (list: unknown[], event: string): unknown => {
+        list.push(event)
+        if (event === 'bad') throw new Error('no such job')
+        return list
+      }
+      const read = open({ initial: [], evolve }).then(
+        async ({ state, close }) => await Promise.resolve().then(state).finally(close),
+      )
+      await expect(read).rejects.toMatchObject({ code: 'STATE_UNREADABLE', cause: { message: 'no such job' } })
+      const decider = { initial: [], evolve, recover: (list: unknown[]) => list }
+      const own = await open(decider)
+      await expect(own.add('bad')).rejects.toThrow('no such job')
+      await own.add('c')
+      await expectKept(open, own, decider, ['a', 'b', 'c'])
+    })
+  })
+}
