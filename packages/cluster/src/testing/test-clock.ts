@@ -79,7 +79,8 @@ export function createTestClock(): TestClock {
     [...sleepers].reduce((next, one) => (one.kind === kind ? Math.min(next, one.dueAt) : next), Infinity)
 
   const stepTo = async (at: number): Promise<void> => {
-    aheadMs = Math.max(aheadMs, at - systemClock.now())
+    // Instants are whole milliseconds, although steps and waits may have fractions.
+    aheadMs = Math.max(aheadMs, Math.ceil(at - systemClock.now()))
     const due = [...sleepers].filter(({ dueAt }) => dueAt <= now()).sort(inOrder)
     for (const { timer } of due) clearTimeout(timer)
     for (const sleeper of due) {
