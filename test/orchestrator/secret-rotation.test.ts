@@ -288,7 +288,7 @@ describe('a rotation', () => {
     const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow('have the former value in a variable: t1')
     await clock.advance(61_000)
     await over
-    expect(readersOf(store.state(), findSecret(store.state(), 'db'))).toMatchObject([
+    expect(readersOf(store.state(), findSecret(store.state(), 'db'), [])).toMatchObject([
       { id: 't1', why: 'it has the secret as file file, in the variable PASSWORD' },
     ])
     await report('held', await calls.backTo(1))

@@ -60,7 +60,7 @@ const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
     ['--label KEY=VALUE', 'a label; may be repeated'],
     ['--zone ZONE', 'only tasks in this zone can have it; may be repeated'],
     ['--service SERVICE', 'only tasks of this service can have it; may be repeated'],
-    ['--replace', 'take the place of a secret with the same name that no task uses'],
+    ['--replace', 'take the place of a secret with the same name that no task uses; its limits stay'],
     ['--from SOURCE:PATH', 'follow the value in a --secret-source of the manager'],
   ],
   'secret rotate': [
@@ -68,7 +68,7 @@ const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
       '--with COMMAND',
       'finds the new value in $LEASTWISE_SECRETS_DIR/next, and makes it valid at the source beside the old one',
     ],
-    ['--continue', 'go on with a rotation that has stopped'],
+    ['--continue', 'go on with a rotation that has stopped, in its direction'],
     ['--back', 'give tasks the old value again after a rotation has stopped'],
   ],
   'secret update': [

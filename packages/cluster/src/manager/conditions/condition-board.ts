@@ -55,7 +55,8 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
   const list = (): readonly Condition[] => {
     const state = store.state()
     // Without the log, a worker may be connected to another manager unseen.
-    const isKnown = (zone: Condition): boolean => unreachable === null || standing.has(keyOf(zone))
+    const isKnown = (zone: Condition): boolean =>
+      (unreachable === null && presence.isCurrent()) || standing.has(keyOf(zone))
     const found = [
       ...(unreachable === null ? [] : [unreachable]),
       ...zonesNotReady(parts, startedAt).filter(isKnown),

@@ -1,14 +1,21 @@
 import { listNodes, listOperators } from '@leastwise/identity'
-import { grantOf, inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
+import { inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
 import type { SecretReader } from '../../operator/answers.ts'
 import type { ClusterState } from '../cluster-state.ts'
+import { usesOf } from '../receipts/secret-uses.ts'
 import type { SourcedSecret } from '../sources/sourced-secrets.ts'
+import { findTask } from '../task-list.ts'
 
 /** The tasks that have a secret. @param what - The secret in words. */
-function tasksWith({ secrets }: ClusterState, id: string, what: string): readonly SecretReader[] {
+function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): readonly SecretReader[] {
   return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
-    const files = grantOf(secrets, taskId)?.references.flatMap((one) => (one.secretId === id ? one.target : []))
-    return { kind: 'task', id: taskId, nodeId, why: `it has ${what} as file ${files?.join(', ') ?? '-'}` }
+    const { files, templates, variables } = usesOf(findTask(tasks, taskId), id)
+    const uses = [
+      `as file ${files.join(', ') || '-'}`,
+      ...templates.map((name) => `in the template ${name}`),
+      ...variables.map((name) => `in the variable ${name}`),
+    ]
+    return { kind: 'task', id: taskId, nodeId, why: `it has ${what} ${uses.join(', ')}` }
   })
 }
 
