@@ -21,8 +21,11 @@ const DOORS = [
   { module: '@peculiar/webcrypto', from: '^packages/identity/src/x509/' },
   { module: 'tweetnacl', from: '^packages/(raftlog|raftlog-etcd|secrets)/src/' },
   { module: 'lru-cache', from: '^packages/[^/]+/src/' },
-  { module: '@connectrpc', from: '^packages/((swarm|raftlog-etcd)/src|base/src/node/connect)/' },
-  { module: '@bufbuild', from: '^packages/(swarm|raftlog-etcd)/src/' },
+  {
+    module: '@connectrpc',
+    from: '^packages/((swarm|raftlog-etcd)/src|base/src/node/connect|raftlog/src/node/keepers)/',
+  },
+  { module: '@bufbuild', from: '^packages/((swarm|raftlog-etcd)/src|raftlog/src/gen)/' },
   { module: '@sigstore', from: '^packages/trust/src/node/images/' },
   { module: 'yaml', from: '^packages/secrets/src/template/' },
   { module: 'age-encryption', from: '^packages/raftlog/src/node/' },

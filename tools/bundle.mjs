@@ -8,11 +8,11 @@ import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { rolldown } from 'rolldown'
 
-/** What is started by its file name and not imported by a package's name: commands and the files of threads. */
+/** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
   cluster: ['main', 'start'],
   identity: ['node/batch/issue-worker'],
-  raftlog: ['node/tools/log-command'],
+  raftlog: ['node/tools/log-command', 'node/keepers/kms-client'],
   tokens: ['node/leak-command'],
 }
 

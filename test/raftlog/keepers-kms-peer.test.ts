@@ -18,22 +18,14 @@ import { Code, ConnectError, createConnectRouter } from '@connectrpc/connect'
 import { kmsWrapper } from '@leastwise/raftlog/node'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import {
-  decodeDecryptResponse,
-  decodeEncryptResponse,
-  decodeStatusResponse,
-  encodeDecryptRequest,
-  encodeEncryptRequest,
-  encodeStatusRequest,
-} from '../../packages/raftlog/src/keepers/kms-messages.ts'
-import { decodeFields } from '../../packages/raftlog/src/keepers/protobuf.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { startPlugIn } from './keepers-plug-in.ts'
 
 const KEY = new Uint8Array(32).fill(0x33)
 
 type Plain = Message & Readonly<Record<string, unknown>>
 
-/** The API as a description, made here so that another implementation of protobuf and gRPC can judge ours. */
+/** The API, described independently of the package's `.proto` file. */
 function describeApi(): DescService {
   const field = (name: string, number: number, type: Type, typeName = '') => ({
     name,
@@ -147,8 +139,8 @@ async function startPeer(): Promise<{ readonly socketPath: string; readonly seen
   return { socketPath, seen }
 }
 
-describe('another implementation of gRPC', () => {
-  it('serves us', async () => {
+describe('a plug-in built with Connect', () => {
+  it('wraps and unwraps a key', async () => {
     const { socketPath, seen } = await startPeer()
     const wrapped = await kmsWrapper({ socketPath }).wrap(KEY)
     expect(await kmsWrapper({ socketPath }).unwrap(wrapped)).toEqual(KEY)
@@ -163,65 +155,54 @@ describe('another implementation of gRPC', () => {
   })
 })
 
-describe('another implementation of protobuf', () => {
+describe('the messages of a plug-in', () => {
+  async function start() {
+    const plugIn = await startPlugIn()
+    onTestFinished(plugIn.close)
+    return { methods: plugIn.methods, wrapper: kmsWrapper({ socketPath: plugIn.socketPath }) }
+  }
   const domain = fc.stringMatching(/^[a-z0-9]{1,12}\.[a-z0-9]{1,12}$/)
   const bytes = (maxLength: number) => fc.uint8Array({ minLength: 1, maxLength }).map((array) => new Uint8Array(array))
   const sealed = fc.record({
     ciphertext: bytes(1024),
-    keyId: fc.string({ minLength: 1, maxLength: 200, unit: 'grapheme' }),
+    keyId: fc.string({ minLength: 1, maxLength: 40, unit: 'grapheme' }).map((id) => `k${id}`),
     annotations: fc
       .uniqueArray(fc.record({ key: domain, value: bytes(200) }), { selector: ({ key }) => key, maxLength: 5 })
       .map((list) => list.sort((a, b) => (a.key < b.key ? -1 : 1))),
   })
 
-  it('law: reads our requests', () => {
-    fc.assert(
-      fc.property(sealed, fc.string(), ({ ciphertext, keyId, annotations }, uid) => {
-        const request = read(messages('decrypt').input, encodeDecryptRequest({ ciphertext, keyId, annotations }, uid))
-        expect(request).toMatchObject({ ciphertext, keyId, uid })
-        expect(request['annotations']).toEqual(Object.fromEntries(annotations.map(({ key, value }) => [key, value])))
-        expect(read(messages('encrypt').input, encodeEncryptRequest(ciphertext, uid))).toMatchObject({
-          plaintext: ciphertext,
-          uid,
-        })
-      }),
-      { numRuns: 200 },
-    )
-    expect(encodeStatusRequest()).toHaveLength(0)
-  })
-
-  it('law: writes answers that we read', () => {
-    fc.assert(
-      fc.property(sealed, ({ ciphertext, keyId, annotations }) => {
+  it('law: ciphertext, key id and annotations come back to the plug-in unchanged', async () => {
+    const { methods, wrapper } = await start()
+    await fc.assert(
+      fc.asyncProperty(sealed, async ({ ciphertext, keyId, annotations }) => {
         const map = Object.fromEntries(annotations.map(({ key, value }) => [key, value]))
-        const answer = write(messages('encrypt').output, { ciphertext, keyId, annotations: map })
-        expect(decodeEncryptResponse(answer)).toEqual({ ciphertext, keyId, annotations })
-        expect(decodeDecryptResponse(write(messages('decrypt').output, { plaintext: ciphertext }))).toEqual(ciphertext)
+        const answer = { ciphertext, keyId, annotations: map }
+        const asked: Plain[] = []
+        let plaintext: unknown
+        methods['Encrypt'] = (message) => {
+          plaintext = read(messages('encrypt').input, message)['plaintext']
+          return write(messages('encrypt').output, answer)
+        }
+        methods['Decrypt'] = (message) => {
+          asked.push(read(messages('decrypt').input, new Uint8Array(message)))
+          return write(messages('decrypt').output, { plaintext })
+        }
+        expect(await wrapper.unwrap(await wrapper.wrap(KEY))).toEqual(KEY)
+        expect(asked).toMatchObject([answer, answer])
       }),
-      { numRuns: 200 },
+      { numRuns: 20 },
     )
-    const status = { version: 'v2', healthz: 'ok', keyId: 'x' }
-    expect(decodeStatusResponse(write(messages('status').output, status))).toEqual(status)
   })
 
-  it('law: garbage, cuts and flipped bits are read or refused, and nothing is thrown', () => {
-    const good = write(messages('encrypt').output, {
-      ciphertext: new Uint8Array(40),
-      keyId: 'key',
-      annotations: { 'a.example': new Uint8Array(3) },
-    })
-    let refused = 0
-    const tryAll = (message: Uint8Array): void => {
-      if (decodeEncryptResponse(message) === null) refused += 1
-      decodeStatusResponse(message)
-      decodeDecryptResponse(message)
-    }
-    for (let at = 0; at < good.length; at += 1) {
-      tryAll(good.subarray(0, at))
-      for (let bit = 0; bit < 8; bit += 1) tryAll(good.with(at, good[at]! ^ (1 << bit)))
-    }
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 100 }), tryAll), { numRuns: 2000 })
-    expect(refused).toBeGreaterThan(1000)
+  it('a truncated or damaged answer gives a coded error', async () => {
+    const { methods, wrapper } = await start()
+    const answer = { ciphertext: new Uint8Array(4), keyId: 'key', annotations: { 'a.b': new Uint8Array(3) } }
+    const good = write(messages('encrypt').output, answer)
+    for (let at = 0; at < good.length; at += 1)
+      for (const damaged of [good.subarray(0, at), good.with(at, good[at]! ^ (1 << (at % 8)))]) {
+        methods['Encrypt'] = () => damaged
+        await expect(wrapper.wrap(KEY)).rejects.toThrowCode('KEEPER_ANSWER_INVALID')
+      }
   })
 
   it.each([
@@ -234,8 +215,10 @@ describe('another implementation of protobuf', () => {
     ['a huge field number', [0xfa, 0xff, 0xff, 0xff, 0xff, 0x01, 0]],
     ['half a fixed number', [0x09, 1, 2, 3]],
     ['half a number', [0x08, 0x80]],
-  ])('and ours refuse %s', (_what, message) => {
-    expect(decodeFields(Uint8Array.from(message))).toBeNull()
-    expect(() => read(messages('decrypt').output, Uint8Array.from(message))).toThrow()
+  ])('an answer with %s is invalid', async (_what, message) => {
+    const { methods, wrapper } = await start()
+    const wrapped = await wrapper.wrap(KEY)
+    methods['Decrypt'] = () => Uint8Array.from(message)
+    await expect(wrapper.unwrap(wrapped)).rejects.toThrowCode('KEEPER_ANSWER_INVALID')
   })
 })

@@ -1,9 +1,8 @@
 import { concatBytes, readFields, shortText, u8, u16, u32 } from '@leastwise/base'
 import { MAX_WRAPPED_BYTES } from '../keys/keyring.ts'
 import { BOX_NONCE_BYTES, BOX_OVERHEAD_BYTES, openBox, sealBox } from '../keys/secretbox.ts'
-import { isKmsCiphertext, type KmsCiphertext } from './kms-messages.ts'
+import { isKmsCiphertext, type KmsCiphertext } from './kms-ciphertext.ts'
 import { labelledHash } from './labelled-hash.ts'
-import { decodeText } from './protobuf.ts'
 
 // What the plug-in encrypts is a seed of one use; the key itself is sealed here, under a key of the seed and of all that
 // is stored beside it. So the service never sees a data key, and a changed byte is noticed whatever the service uses.
@@ -82,4 +81,13 @@ export function decodeKmsWrapping(wrapped: Uint8Array): KmsWrapping | null {
     const sealed = { ciphertext, keyId, annotations }
     return isKmsCiphertext(sealed) ? { sealed, head, nonce, box } : null
   })
+}
+
+/** UTF-8, strictly; null for anything else. */
+function decodeText(bytes: Uint8Array): string | null {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+  } catch {
+    return null
+  }
 }

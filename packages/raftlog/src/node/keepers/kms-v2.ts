@@ -1,20 +1,11 @@
 import { equalBytes, formatHex } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
+import { isKmsCiphertext, type KmsCiphertext } from '../../keepers/kms-ciphertext.ts'
 import { decodeKmsWrapping, fitsWrapping, KMS_SEED_BYTES, openWithSeed, sealWithSeed } from '../../keepers/kms-form.ts'
-import {
-  decodeDecryptResponse,
-  decodeEncryptResponse,
-  decodeStatusResponse,
-  encodeDecryptRequest,
-  encodeEncryptRequest,
-  encodeStatusRequest,
-  type KmsCiphertext,
-  type KmsStatus,
-} from '../../keepers/kms-messages.ts'
 import { BOX_NONCE_BYTES } from '../../keys/secretbox.ts'
 import type { Clock, KeyWrapper, RandomSource } from '../../ports.ts'
-import { type UnaryAnswer, type UnaryCall, withUnaryCalls } from './grpc-unary.ts'
+import type { KmsAnswer, KmsCall } from './kms-client.ts'
 
 /** Options of {@link kmsWrapper}. */
 export interface KmsWrapperOptions {
@@ -40,7 +31,6 @@ export interface KmsWrapperOptions {
   readonly random?: RandomSource
 }
 
-const SERVICE = '/v2.KeyManagementService'
 const DEFAULT_TIMEOUT_MS = 3000
 const MAX_TIMEOUT_MS = 60_000
 // The shortest of what systems allow for the address of a unix socket; longer ones are cut silently by some.
@@ -67,21 +57,17 @@ function failure(method: string, status: number): RaftLogError {
   return new RaftLogError('KEEPER_REFUSED', `${said}; its own log says why`)
 }
 
-function messageOf(method: string, answer: UnaryAnswer): Uint8Array<ArrayBuffer> {
-  if (answer.message === null) throw failure(method, answer.status)
-  return answer.message
+function messageOf<Message>(method: string, answer: KmsAnswer<Message>): Message {
+  if (typeof answer === 'number') throw failure(method, answer)
+  return answer
 }
 
 const invalid = (what: string): RaftLogError =>
   new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; see that it is a plug-in for version 2 of the API`)
 
-async function statusOf(call: UnaryCall): Promise<KmsStatus> {
-  const status = decodeStatusResponse(messageOf('Status', await call(`${SERVICE}/Status`, encodeStatusRequest())))
-  if (status === null) throw invalid('answered Status with something else')
-  return status
-}
+const statusOf = async (call: KmsCall) => messageOf('Status', await call(async (kms) => await kms.status({})))
 
-async function proveHealthy(call: UnaryCall): Promise<void> {
+async function proveHealthy(call: KmsCall): Promise<void> {
   const status = await statusOf(call)
   if (!VERSIONS.includes(status.version)) throw invalid('names another version')
   if (status.healthz !== 'ok') {
@@ -114,24 +100,30 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
     throw new RangeError(`timeoutMs must be 1 to ${MAX_TIMEOUT_MS}`)
   }
-  const calls = { socketPath, timeoutMs, clock, signal: options.signal ?? new AbortController().signal }
+  const signal = options.signal ?? new AbortController().signal
+  const withCalls = async <T>(use: (call: KmsCall) => Promise<T>): Promise<T> => {
+    const { withKmsClient } = await import('./kms-client.ts')
+    return await withKmsClient({ socketPath, timeoutMs, clock, signal }, use)
+  }
   const uid = (): string => formatHex(random.bytes(UID_BYTES))
 
-  const decrypt = async (call: UnaryCall, sealed: KmsCiphertext): Promise<Uint8Array<ArrayBuffer> | null> => {
-    const answer = await call(`${SERVICE}/Decrypt`, encodeDecryptRequest(sealed, uid()))
-    if (answer.status === INVALID_ARGUMENT || answer.status === NOT_FOUND) return null
-    const message = messageOf('Decrypt', answer)
-    const seed = decodeDecryptResponse(message)
-    message.fill(0)
-    if (seed === null) throw invalid('answered Decrypt with something else')
+  const decrypt = async (call: KmsCall, sealed: KmsCiphertext): Promise<Uint8Array<ArrayBuffer> | null> => {
+    const annotations = Object.fromEntries(sealed.annotations.map(({ key, value }) => [key, value]))
+    const answer = await call(async (kms) => await kms.decrypt({ ...sealed, annotations, uid: uid() }))
+    if (answer === INVALID_ARGUMENT || answer === NOT_FOUND) return null
+    const { plaintext } = messageOf('Decrypt', answer)
+    const seed = new Uint8Array(plaintext)
+    plaintext.fill(0)
     return seed
   }
 
-  const encrypt = async (call: UnaryCall, seed: Uint8Array): Promise<KmsCiphertext> => {
-    const request = encodeEncryptRequest(seed, uid())
-    const answer = await call(`${SERVICE}/Encrypt`, request).finally(() => request.fill(0))
-    const sealed = decodeEncryptResponse(messageOf('Encrypt', answer))
-    if (sealed === null) throw invalid('answered Encrypt with something else')
+  const encrypt = async (call: KmsCall, seed: Uint8Array): Promise<KmsCiphertext> => {
+    const answer = messageOf('Encrypt', await call(async (kms) => await kms.encrypt({ plaintext: seed, uid: uid() })))
+    const annotations = Object.entries(answer.annotations)
+      .map(([key, value]) => ({ key, value: new Uint8Array(value) }))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    const sealed = { ciphertext: new Uint8Array(answer.ciphertext), keyId: answer.keyId, annotations }
+    if (!isKmsCiphertext(sealed)) throw invalid('answered Encrypt with something else')
     const again = await decrypt(call, sealed)
     const same = again !== null && equalBytes(again, seed)
     again?.fill(0)
@@ -144,7 +136,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
     wrap: async (key) => {
       const seed = random.bytes(KMS_SEED_BYTES)
       try {
-        const sealed = await withUnaryCalls(calls, async (call) => {
+        const sealed = await withCalls(async (call) => {
           await proveHealthy(call)
           return await encrypt(call, seed)
         })
@@ -162,12 +154,12 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
     unwrap: async (wrapped) => {
       const wrapping = decodeKmsWrapping(wrapped)
       if (wrapping === null) {
-        calls.signal.throwIfAborted()
+        signal.throwIfAborted()
         return null
       }
       const { keyId: from } = wrapping.sealed
       let to = from
-      const seed = await withUnaryCalls(calls, async (call) => {
+      const seed = await withCalls(async (call) => {
         const opened = await decrypt(call, wrapping.sealed)
         // What is opened counts also when the service does not say which key it has now.
         if (opened !== null && onKeyChange !== undefined) {
