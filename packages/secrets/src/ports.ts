@@ -1,22 +1,7 @@
 import type { Secret } from './secret.ts'
 import type { FileOwner, SecretFile } from './secret-file.ts'
 
-/** Time as the host sees it. Instants are epoch milliseconds. */
-export interface Clock {
-  readonly now: () => number
-  readonly sleep: (ms: number, options: { readonly signal: AbortSignal }) => Promise<void>
-}
-
-/**
- * Three values that make a durable state machine: no I/O, no clock, no randomness.
- *
- * `decide` throws the package's coded error and changes nothing; replaying all events through `evolve` gives the state back.
- */
-export interface Decider<State, Command, Event> {
-  readonly initial: State
-  readonly decide: (state: State, command: Command) => readonly Event[]
-  readonly evolve: (state: State, event: Event) => State
-}
+export type { Clock, Decider } from '@leastwise/base'
 
 /** Where secret values come from: a worker's hold, or a provider outside the cluster. */
 export interface SecretReader {

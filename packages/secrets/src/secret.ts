@@ -1,3 +1,4 @@
+import { equalBytes } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 
 const REDACTED = '[secret]'
@@ -75,9 +76,7 @@ export class Secret implements Disposable {
    */
   equals(other: Secret): boolean {
     if (other === this) return true
-    return this.expose((mine) =>
-      other.expose((theirs) => mine.length === theirs.length && mine.every((byte, at) => byte === theirs[at])),
-    )
+    return this.expose((mine) => other.expose((theirs) => equalBytes(mine, theirs)))
   }
 
   toString(): string {
