@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import type { PeerIdentity, Role } from '@leastwise/identity'
 import { type DialOptions, type HotTls, hotTls, type TlsIdentity } from '@leastwise/identity/node'
-import { asError } from './errors.ts'
+import { asError, codeOf } from './errors.ts'
 
 /** The node at the other end of a connection. */
 export interface Peer {
@@ -58,12 +58,19 @@ export interface ServiceConnections {
   readonly ended: () => Error | null
 }
 
+/**
+ * An evicted node leaves its peers this long to cut their connections with it, in milliseconds. They hear of the eviction
+ * at about the same time, and a connection that was closed before gives them no event.
+ */
+const PEERS_FIRST_MS = 2000
+
 export function createServiceConnections(first: TlsIdentity, door: Door): ServiceConnections {
   let identity = first
   let ended: Error | null = null
   const all = new Set<HotTls>()
   /** The connections of nodes. Each function judges its connection again, and returns true when it has cut it. */
   const open = new Map<TLSSocket, () => boolean>()
+  const anonymous = new Set<TLSSocket>()
   // On the socket itself, which the proxy of HTTP/2 shows. Each identity knows only the peers that it has admitted.
   const place = Symbol('peer')
 
@@ -100,7 +107,9 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
         throw error
       }
       Object.defineProperty(socket, place, { value: viewOf(peer) })
-      if (peer !== null && !socket.destroyed) watch(socket, peer, rules)
+      if (socket.destroyed) return
+      if (peer === null) anonymous.add(socket.once('close', () => anonymous.delete(socket)))
+      else watch(socket, peer, rules)
     }
     const hot = hotTls(identity, { admit, drains: true })
     all.add(hot)
@@ -133,7 +142,12 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
     recheck: () => [...open.values()].filter((judgeAgain) => judgeAgain()).length,
     end: (reason) => {
       ended = reason
-      for (const hot of all) hot.cut(reason)
+      const cutAll = (): void => {
+        for (const hot of all) hot.cut(reason)
+      }
+      for (const socket of anonymous) socket.destroy()
+      if (codeOf(reason) === 'NODE_EVICTED') setTimeout(cutAll, PEERS_FIRST_MS).unref()
+      else cutAll()
     },
     ended: () => ended,
   }

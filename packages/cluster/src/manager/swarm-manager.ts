@@ -47,6 +47,7 @@ import { wireKeys } from './network-keys/network-ring.ts'
 import type { Needs } from './parts.ts'
 import type { PresenceBoard } from './presence-board.ts'
 import { reportOrders, singleReports } from './receipts/take-reports.ts'
+import { formerRootsDrain } from './root/exposed-root.ts'
 import { findTask, hasEnded } from './task-list.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -97,10 +98,11 @@ function createCommonNews(managers: () => ManagerList): (state: ClusterState) =>
     const news = {
       managers: managers(),
       trustBundle: bundleOf(state),
+      formerRootsDrain: formerRootsDrain(foundedCluster(state)),
       ...(state.networkKeys === null ? {} : { networkKeys: wireKeys(state.networkKeys) }),
     }
     const times = news.networkKeys?.map(({ lamportTime }) => String(lamportTime))
-    const said = JSON.stringify([news.managers, times])
+    const said = JSON.stringify([news.managers, times, news.formerRootsDrain])
     if (last?.said !== said || Buffer.compare(last.news.trustBundle, news.trustBundle) !== 0) last = { said, news }
     return last.news
   }

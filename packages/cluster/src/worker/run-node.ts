@@ -169,6 +169,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         saveCredentials: home.saveCredentials,
         saveManagers: home.saveManagers,
         ...(settings.onNetworkKeys === undefined ? {} : { onNetworkKeys: settings.onNetworkKeys }),
+        onFormerRoots: own.onFormerRoots,
         ...linksToManagers(policy, openLink),
         clock,
         random: systemRandom,
