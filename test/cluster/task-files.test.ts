@@ -52,6 +52,20 @@ describe.skipIf(missing !== null)(`what a command finds${missing === null ? '' :
     expect(await read('note')).toBe(`<${PASSWORD}\n>`)
   })
 
+  it('has a .env file for all its readers, or for a shell if the command sources it', async () => {
+    await manager.secrets.create({ name: 'plain', value: "it's" })
+    const templates = { '.env.production': 'A=1\nV="{{ p }}"' }
+    const file = '"$LEASTWISE_SECRETS_DIR/.env.production"'
+    expect(await run(`base64 ${file}`, { templates, secrets: { p: 'plain' } })).toBe('A=1\nV="it\'s"')
+    const awkward = { templates, secrets: { p: 'password' } }
+    expect(await run(`. ${file}; printf %s "$V" | base64`, awkward)).toBe(`${PASSWORD}\n`)
+    const { id } = await manager.tasks.create({ nodeId: node.id, command: ['true'], ...awkward })
+    expect(await manager.tasks.ended(id)).toMatchObject({
+      state: 'rejected',
+      message: expect.stringMatching(/\.env\.production: in line 2, .*format shell/) as unknown,
+    })
+  })
+
   it('has a new value in these files, too, while it runs', async () => {
     await manager.secrets.create({ name: 'changing', value: 'heron' })
     const file = '"$LEASTWISE_SECRETS_DIR/app.json"'
@@ -118,6 +132,7 @@ describe.skipIf(missing !== null)(`what a command finds${missing === null ? '' :
     ['a name of ours', { env: { LEASTWISE_NODE_ID: 'x' } }, /LEASTWISE_/],
     ['variables for a function', { command: [], spec: {}, env: { A: 'b' } }, /into the spec/],
     ['a template for a secret that is not there', { templates: { 'a.json': '[{{ password }}]' } }, /a\.json wants/],
+    ['a secret in a comment', { templates: { 'a.env': '\n# {{ mysql-root-password }}' } }, /a\.env: .* line 2/],
     ['a template of an unknown format', { templates: { 'a.conf': 'x' } }, /a\.conf needs a format/],
     [
       'a template with the name of a secret',

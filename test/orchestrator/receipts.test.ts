@@ -13,7 +13,7 @@ import { eventsIn } from '../../packages/cluster/src/manager/event-kinds.ts'
 import { newCluster } from '../../packages/cluster/src/manager/founding/genesis.ts'
 import { MAX_RECEIPTS, receiptBook, receiptsIn } from '../../packages/cluster/src/manager/receipts/receipt-book.ts'
 import { checkReceipts, signedReceipts } from '../../packages/cluster/src/manager/receipts/receipts-file.ts'
-import { reportOrders } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
+import { reportOrders, singleReports } from '../../packages/cluster/src/manager/receipts/take-reports.ts'
 import { encodePlain } from '../../packages/cluster/src/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from './cluster-support.ts'
 
@@ -67,6 +67,15 @@ describe('the record of who got what', () => {
       command: { type: 'forget-node', nodeId: NODE, now: 9 },
     })
     expect([gone.receipts.tasks.size, gone.receipts.gone.places.size]).toEqual([0, 0])
+  })
+
+  it('notes every version of a task as wiped when the next worker says so, also after its removal', () => {
+    const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
+    for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
+      const reports = singleReports(state, [reportOf('wiped', { secretId: 'all' })])
+      expect(linesOf(told(state, reports)).slice(3)).toEqual(['wiped t1 1', 'wiped t1 1'])
+      expect(linesOf(told(state, reports, nodeId(2)))).toHaveLength(3)
+    }
   })
 
   it('follows each new version through the tasks that have the secret', () => {

@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { openTaskDirectories, WITHOUT_ISOLATION } from '../../packages/cluster/src/worker/disk-mount.ts'
 import { type DeliveryPlace, openDeliveryPlace } from '../../packages/cluster/src/worker/mount.ts'
 import type { HandledTask, TaskHandler } from '../../packages/cluster/src/worker/task-handler.ts'
+import { openTaskHistory } from '../../packages/cluster/src/worker/task-history.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { secret, startExecutor, task } from './executor-support.ts'
@@ -207,6 +208,19 @@ describe('a task that runs', () => {
     const { state, error } = await worker.endOf('t1')
     expect([state, error]).toEqual(['rejected', expect.stringMatching(/^TASK_INVALID/)])
   })
+})
+
+it('the next worker reports that the tasks of a killed one have no values, also those that were removed', async () => {
+  const data = tempDir()
+  const history = await openTaskHistory(data)
+  await Promise.all([history.begin('removed'), history.begin('t1')])
+  await history.end('t1', { state: 'complete', exitCode: 0, error: '' })
+  await history.close()
+  const { apply, worker } = await startExecutor(data)
+  const wiped = async (): Promise<unknown> => await worker.secretReports?.take({ signal })
+  expect(await wiped()).toMatchObject([{ taskId: 'removed', secretId: 'all', state: 'wiped' }])
+  await apply(value('one', 1), task('t1', ['true'], 'running'))
+  expect(await wiped()).toMatchObject([{ taskId: 't1', secretId: 'all', state: 'wiped' }])
 })
 
 describe('a handler', () => {

@@ -24,7 +24,7 @@ export interface NewTask {
   readonly stopGraceMs?: number
   /**
    * Configuration files by their names, in which the secrets stand as `{{ FILE }}`. Each value is escaped for the format, which the end of the name tells, or `format`:
-   * `json`, `yaml`, `ini`, `shell`, `url`, or `none`.
+   * `json`, `yaml`, `env`, `shell`, `ini`, `cnf`, `configparser`, `url`, or `none`.
    */
   readonly templates?: Readonly<Record<string, string | { readonly text: string; readonly format: string }>>
   /**

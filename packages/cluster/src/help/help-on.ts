@@ -86,7 +86,7 @@ const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
     ['--secret-signal SIGNAL', 'tells the program of new values of its secrets, once it handles this signal'],
     [
       '--template source=FILE,...',
-      'a file for the task, in which {{ FILE }} stands for a secret; with target=FILE, and format=json, yaml, ini, shell or none, as needed',
+      'a file for the task, in which {{ FILE }} stands for a secret; with target=FILE, and format=json, yaml, env, shell, ini, cnf, configparser or none, as needed',
     ],
     [
       '--env NAME=VALUE',

@@ -68,7 +68,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
     const stopGraceMs = wholeNumberOrNull(body, 'stopGraceMs')
     const grace = stopGraceMs === null ? {} : { stopGraceMs }
     const files = references.map(({ target }) => target)
-    const templates = await templatesOf(body['templates'], files)
+    const templates = await templatesOf(body['templates'], files, command)
     const env = await environmentOf(body['env'], { secrets: files, templates: Object.keys(templates.templates ?? {}) })
     const id = createId(systemRandom)
     const place = placeOf(body, presence)

@@ -58,7 +58,7 @@ function checkSecrets(template: Template, what: string, secretFiles: readonly st
 export async function templatesOf(
   given: unknown,
   secretFiles: readonly string[],
-  command: readonly string[] = [],
+  command: readonly string[],
 ): Promise<{ readonly templates?: Readonly<Record<string, Template>> }> {
   const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
   if (entries.length === 0) return {}

@@ -13,6 +13,7 @@ export interface HandledTask<Spec = unknown> {
   readonly spec: Spec
   /**
    * The present value of one of the task's secrets, by the name of its file. The bytes are overwritten when the task has ended.
+   * A value that was read counts as taken up.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED`, with the names of its secrets, if the task does not have this one.
    */
