@@ -113,7 +113,8 @@ module.exports = {
       comment: 'what a published package imports stands in its package.json',
       severity: 'error',
       from: { path: '^packages/' },
-      to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown', 'npm-dev'] },
+      // The tool also calls an optional peer dependency `npm-no-pkg`.
+      to: { dependencyTypes: ['npm-no-pkg', 'npm-unknown', 'npm-dev'], dependencyTypesNot: ['npm-peer'] },
     },
   ],
   options: {
