@@ -1,0 +1,44 @@
+import fc from 'fast-check'
+import { describe, it } from 'vitest'
+import { clusterCommands } from './commands/cluster.ts'
+import { ownStateCommands } from './commands/own-state.ts'
+import { secretCommands } from './commands/secrets.ts'
+import { taskCommands } from './commands/tasks.ts'
+import { checkAlways, settle } from './laws.ts'
+import { type Command, command, emptyModel } from './model.ts'
+import { System } from './system.ts'
+
+const SEED = Number(process.env['MODEL_SEED'] ?? 1)
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 40)
+
+const withLaws = (step: Command): Command =>
+  command(step.toString(), async (model, system) => {
+    await step.run(model, system)
+    checkAlways(model, system)
+  })
+
+describe('the host API under random calls, restarts, lost connections and clock steps', () => {
+  it(
+    'loses and doubles nothing, runs a task at most once, delivers the present values and shows none',
+    async () => {
+      const all = [...ownStateCommands, ...secretCommands, ...taskCommands, ...clusterCommands]
+      const steps = all.map((arbitrary) => arbitrary.map(withLaws))
+      await fc.assert(
+        fc.asyncProperty(fc.commands(steps, { maxCommands: 60, size: 'max' }), async (commands) => {
+          await using system = new System()
+          const model = emptyModel()
+          await settle(model, system)
+          await fc.asyncModelRun(() => ({ model, real: system }), commands)
+          await settle(model, system)
+        }),
+        {
+          seed: SEED,
+          numRuns: RUNS,
+          endOnFailure: process.env['MODEL_SHRINK'] === undefined,
+          includeErrorInReport: true,
+        },
+      )
+    },
+    Math.max(120_000, RUNS * 3000),
+  )
+})

@@ -1,0 +1,74 @@
+import type fc from 'fast-check'
+import type { System } from './system.ts'
+
+/** Every value of a secret contains this string, so one search finds any of them. */
+export const MARK = 's3cr3t'
+
+export const SECRETS = ['db', 'api'] as const
+export type SecretName = (typeof SECRETS)[number]
+
+export const MACHINES = ['a', 'b'] as const
+export type Machine = (typeof MACHINES)[number]
+
+export interface ModelSecret {
+  /** The value that tasks get. */
+  current: string
+  /** The value that a rollback gives; null if it has to be refused. */
+  former: string | null
+  /** An unfinished rotation, with the value from before it. */
+  rotation: { readonly from: string; isBack: boolean } | null
+}
+
+export interface TaskEnd {
+  readonly state: string
+  readonly exitCode: number | null
+  readonly message: string
+}
+
+export interface ModelTask {
+  readonly id: string
+  readonly nodeId: string
+  readonly secrets: readonly SecretName[]
+  isRemoved: boolean
+  /** Its node was closed or evicted before the manager showed an end. */
+  fate: 'evicted' | 'node-closed' | null
+  /** It was removed while its node was closed, and had not begun. */
+  mustNotBegin: boolean
+  /** The first end that the manager has shown. */
+  end: TaskEnd | null
+}
+
+/** What the host was told. The system has to agree with it. */
+export interface Model {
+  readonly entries: string[]
+  readonly secrets: Map<SecretName, ModelSecret>
+  readonly tasks: ModelTask[]
+  /** By id, whether the token is revoked. */
+  readonly tokens: Map<string, boolean>
+  readonly evicted: string[]
+  /** Numbers values and entries, so that no two are equal. */
+  counter: number
+}
+
+export const emptyModel = (): Model => ({
+  entries: [],
+  secrets: new Map(),
+  tasks: [],
+  tokens: new Map(),
+  evicted: [],
+  counter: 0,
+})
+
+export function newValue(model: Model): string {
+  model.counter += 1
+  return `${model.counter}/${MARK}=`
+}
+
+export type Command = fc.AsyncCommand<Model, System>
+
+/** A command that can always run. Its title is what a failure prints. */
+export const command = (title: string, run: (model: Model, system: System) => Promise<void>): Command => ({
+  check: () => true,
+  run,
+  toString: () => title,
+})
