@@ -7,6 +7,7 @@ import { openSharedStore } from '../../packages/cluster/src/manager/etcd/shared-
 import type { ManagerKeys } from '../../packages/cluster/src/manager/manager-keys.ts'
 import type { OperationContext } from '../../packages/cluster/src/manager/operations.ts'
 import { secretOperations } from '../../packages/cluster/src/manager/secret-operations.ts'
+import { createOutside } from '../../packages/cluster/src/manager/sources/outside.ts'
 import { openStore } from '../../packages/cluster/src/manager/store.ts'
 import { requestOf } from '../../packages/cluster/src/request-here.ts'
 import { testCluster } from '../raftlog-etcd/etcd-support.ts'
@@ -44,7 +45,8 @@ async function start(log: SealedLog = memoryLog()) {
   }
   const eraser = createEraser({ store, engine, ...clock, now, announce: ({ event }) => void seen.events.push(event) })
   eraser.run(stopping()).catch(() => undefined)
-  const operations = secretOperations({ store, eraser, now: clock.now } as unknown as OperationContext)
+  const outside = createOutside({}, { store, ...clock, announce: () => undefined }, stopping())
+  const operations = secretOperations({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
   const write = async (path: string, value: string, query: Record<string, string>) =>
     await operations[path]!(requestOf({}, Buffer.from(value), query))
   const remove = async (secret: string) => await operations['secret/rm']!(requestOf({ secret }))
