@@ -7,7 +7,7 @@ import { kubeletVolume } from '../support/kubelet-volume.ts'
 import { leasingSource } from '../support/leasing-source.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
-import { ROUND_MS, storingSource } from './source-bench.ts'
+import { ROUND_MS, secretOf, storingSource } from './source-bench.ts'
 
 /** A manager with several sources, and a node in each of the zones `api` and `web` whose tasks never end. */
 async function cluster() {
@@ -23,7 +23,18 @@ async function cluster() {
   const kept = storingSource({ db: 'heron', './db': 'heron' })
   const leased = leasingSource(bed.now)
   leased.values.set('app', 'app-%')
-  const sources = { k8s: directorySource(volume.directory), above: directorySource(above), kept, twin: kept, leased }
+  /** One group in memory whose paths all have one value. `afterRead` runs once, before the next read answers. */
+  const pair = { value: 'old', afterRead: null as (() => Promise<unknown>) | null }
+  const readGroup = async (paths: readonly string[]) => {
+    const { value, afterRead } = pair
+    pair.afterRead = null
+    await afterRead?.()
+    return paths.map(() => secretOf(value))
+  }
+  const sources = {
+    ...{ k8s: directorySource(volume.directory), above: directorySource(above), kept, twin: kept, leased },
+    pair: { read: kept.read, groupOf: () => '', readGroup },
+  }
   const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0', sources })
   /** By the id of a task, each set of values that it had. */
   const seen = new Map<string, Set<string>>()
@@ -44,7 +55,7 @@ async function cluster() {
     await manager.tasks.create({ zone, secrets, spec: Object.keys(secrets), ...more }, { readyWithinMs: 30_000 })
   const setsOf = async ({ id }: { readonly id: string }, last: string) =>
     await until(last, () => seen.get(id)?.has(last) === true && [...(seen.get(id) ?? [])])
-  return { bed, manager, volume, kept, leased, run, setsOf }
+  return { bed, manager, volume, kept, leased, pair, run, setsOf }
 }
 
 describe('the limits of a secret', () => {
@@ -121,5 +132,34 @@ describe('files of one volume', () => {
     expect(manager.secrets.inspect('cert').valueVersion).toBe(3)
     expect(await setsOf(named, 'new new')).toEqual(['old old', 'two two', 'new new'])
     for (const task of [mixed, own]) expect(await setsOf(task, 'new new')).toEqual(['two two', 'new new'])
+  })
+})
+
+describe('a task with one value of a group by name and one by source', () => {
+  it('starts with the new pair if the named secret changes while its own value is read', async () => {
+    const { manager, pair, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
+    pair.afterRead = async () => {
+      pair.value = 'new'
+      await manager.secrets.create({ name: 'ca', from: 'pair:ca' })
+    }
+    expect(await setsOf(await run('api', { cert: 'cert', key: 'pair:key' }), 'new new')).toEqual(['new new'])
+  })
+
+  it('gets the new pair in one step if it starts while a round reads the group', async () => {
+    const { bed, manager, pair, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
+    const started = new Promise<{ readonly id: string }>((resolve) => {
+      pair.value = 'new'
+      pair.afterRead = async () => {
+        pair.value = 'old'
+        const task = await run('api', { cert: 'cert', key: 'pair:key' })
+        await setsOf(task, 'old old')
+        pair.value = 'new'
+        resolve(task)
+      }
+    })
+    await bed.advance(ROUND_MS)
+    expect(await setsOf(await started, 'new new')).toEqual(['old old', 'new new'])
   })
 })

@@ -7,7 +7,7 @@ import type { AwaitedTask, TaskAnswer, TaskDetails } from '../operator/answers.t
 import { valuesOf } from '../shared-map.ts'
 import { parseSignal } from '../worker/secret-signal.ts'
 import { chooseNode } from './choose-node.ts'
-import type { ClusterState } from './cluster-state.ts'
+import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { text, texts, wholeNumberOrNull } from './fields.ts'
 import { taskMeant } from './find-task.ts'
 import { answerList, placeInTime } from './lists.ts'
@@ -17,6 +17,7 @@ import type { OperationContext } from './operations.ts'
 import type { Operation, Parts } from './operator-server.ts'
 import { findSecret } from './secret-operations.ts'
 import { parseSourcedReference } from './sources/sourced-reference.ts'
+import type { TaskValues } from './sources/take-values.ts'
 import { taskLines } from './task-lines.ts'
 import { findTask, hasEnded, TASK_STATES, type TaskRecord, type TaskSecret } from './task-list.ts'
 import { environmentOf, templatesOf } from './task-templates.ts'
@@ -72,8 +73,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
     const env = await environmentOf(body['env'], { secrets: files, templates: Object.keys(templates.templates ?? {}) })
     const id = createId(systemRandom)
     const place = placeOf(body, presence)
-    const own = await outside.takeForTask(references, { id, place, ...service })
-    const made = store.commit((state) => {
+    const plan = (state: ClusterState, own: TaskValues): readonly ClusterCommand[] => {
       const nodeId = place(state)
       const secrets: readonly TaskSecret[] = references.map((asked) => {
         const { source, from: _, ...reference } = asked
@@ -93,8 +93,10 @@ export function taskOperations(context: OperationContext): Record<string, Operat
           },
         },
       ]
+    }
+    await outside.takeForTask(references, { id, place, ...service }, async (own) => {
+      await store.commit((state) => plan(state, own))
     })
-    await own.settle(made)
     const task = findTask(store.state().tasks, id)
     if (task === null) throw new ClusterError('NOT_FOUND', 'the task was removed at once')
     return awaited(task)

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets'
+import { grantOf, inspectSecret, type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets'
 import { asError, codeOf } from '../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import type { Needs } from '../parts.ts'
@@ -13,6 +13,8 @@ export interface GroupReading {
   /** The secrets that follow these paths, as they were before the read. */
   readonly secrets: readonly SourcedSecret[]
   readonly readings: Readings
+  /** Whether a `SOURCE:PATH` is of this group. */
+  readonly includes: (from: string) => boolean
 }
 
 export interface CommitOptions extends Needs<'now' | 'store'> {
@@ -54,12 +56,43 @@ function halvesOf(changes: readonly Change[]): readonly (readonly Change[])[] {
   return []
 }
 
-/** Makes the function that commits the changed values of readings in one step. It never rejects, and wipes nothing. */
-export function createReadingsCommit(options: CommitOptions): (groups: readonly GroupReading[]) => Promise<void> {
+/** The secrets of the group that a task got beside this one while the group was read. */
+function newcomersBeside(state: ClusterState, { group, secret }: Change, known: ReadonlySet<string>) {
+  if (secret.taskId !== null) return []
+  return (inspectSecret(state.secrets, secret.id)?.users ?? [])
+    .flatMap(({ taskId }) => grantOf(state.secrets, taskId)?.references ?? [])
+    .flatMap(({ secretId }) => (known.has(secretId) ? [] : (sourcedById(state, secretId) ?? [])))
+    .filter(({ from }) => group.includes(from))
+}
+
+/**
+ * The groups whose reading must not be committed. Another read has changed one of their secrets meanwhile, and may be
+ * the newer one. Or a task has got a further secret of the group, which would stay behind.
+ */
+function overtakenIn(state: ClusterState, changes: readonly Change[]): ReadonlySet<GroupReading> {
+  const groups = new Set(changes.map(({ group }) => group))
+  const known = new Set([...groups].flatMap(({ secrets }) => secrets.map(({ id }) => id)))
+  const isOvertaken = (change: Change): boolean => {
+    const { group, secret, value } = change
+    if (hasValue(state, secret.id, value)) return false
+    if (sourcedById(state, secret.id)?.valueVersion !== secret.valueVersion) return true
+    return newcomersBeside(state, change, known).some(({ id, from }) => {
+      const read = group.readings.get(from)
+      return read === undefined || (!(read instanceof Error) && !hasValue(state, id, read))
+    })
+  }
+  return new Set(changes.filter(isOvertaken).map(({ group }) => group))
+}
+
+/** Commits the changed values of readings in one step, and gives the groups to read again. It never rejects. */
+export type ReadingsCommit = (groups: readonly GroupReading[]) => Promise<ReadonlySet<GroupReading>>
+
+export function createReadingsCommit(options: CommitOptions): ReadingsCommit {
   const { store, now, limits, staleness } = options
   /** By the id of a secret, the last reading of this manager that the secret had as its value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
   const digests = new WeakMap<Secret, string>()
+  const again = new WeakSet<GroupReading>()
 
   const digestOf = (value: Secret): string => {
     const digest = digests.get(value) ?? value.expose((bytes) => createHash('sha256').update(bytes).digest('base64'))
@@ -80,10 +113,8 @@ export function createReadingsCommit(options: CommitOptions): (groups: readonly 
   const plan = (state: ClusterState, changes: readonly Change[], results: Map<Change, Error | null>) => {
     results.clear()
     const present = changes.filter(({ secret }) => sourcedById(state, secret.id) !== null)
-    // Another read has changed the secret meanwhile, and may be the newer one.
-    const isOvertaken = ({ secret: { id, valueVersion }, value }: Change): boolean =>
-      sourcedById(state, id)?.valueVersion !== valueVersion && !hasValue(state, id, value)
-    const overtaken = new Set(present.filter(isOvertaken).map(({ group }) => group))
+    const overtaken = overtakenIn(state, present)
+    for (const group of overtaken) again.add(group)
     return present.flatMap((change): readonly ClusterCommand[] => {
       const { group, secret, value } = change
       if (overtaken.has(group)) return []
@@ -131,5 +162,6 @@ export function createReadingsCommit(options: CommitOptions): (groups: readonly 
       return changed.some(isLagging) ? [] : changed
     })
     await Promise.all([commit(changes).then(staleness.record), staleness.record(outcomes)])
+    return new Set(groups.filter((group) => again.has(group)))
   }
 }

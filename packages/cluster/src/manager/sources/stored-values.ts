@@ -3,11 +3,20 @@ import type { Clock } from '@leastwise/secrets'
 import { deadlineOf } from '../../deadline.ts'
 import { wipeAll } from '../../sources/grouped-source.ts'
 import { sourceFailed } from '../../sources/source-failed.ts'
+import type { ClusterState } from '../cluster-state.ts'
 import type { Needs } from '../parts.ts'
 import { type CommitOptions, createReadingsCommit, type GroupReading, hasValue } from './commit-readings.ts'
 import type { OutsideValue, ReadingClient, Readings, SourceClient } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { isForNobody, type SourcedSecret } from './sourced-secrets.ts'
+import { isForNobody, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+
+/** Values that were read at one instant. */
+export interface TakenGroup {
+  /** In the order of the paths. */
+  readonly values: readonly OutsideValue[]
+  /** Whether the secrets that were read beside them still have the values of that instant. */
+  readonly fits: (state: ClusterState) => boolean
+}
 
 /** Values that sources store, as opposed to leases. */
 export interface StoredValues {
@@ -23,7 +32,7 @@ export interface StoredValues {
     client: ReadingClient,
     froms: readonly string[],
     options: { readonly beside: readonly SourcedSecret[]; readonly mayReuse: boolean },
-  ) => Promise<readonly OutsideValue[]>
+  ) => Promise<TakenGroup>
 }
 
 export interface StoredValuesOptions extends CommitOptions, Needs<'sleep'> {
@@ -35,6 +44,8 @@ export interface StoredValuesOptions extends CommitOptions, Needs<'sleep'> {
 const GATHER_MS = 1_000
 /** Many tasks may begin at once. */
 const REUSE_MS = 1_000
+/** So often a round reads a group whose readings are overtaken by other changes. */
+const MAX_READS = 3
 
 const hasError = (readings: Readings): boolean => [...readings.values()].some((result) => result instanceof Error)
 
@@ -70,11 +81,13 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
 
   const readGroup = async (client: ReadingClient, secrets: readonly SourcedSecret[], more: readonly string[] = []) => {
     const froms = [...more, ...secrets.map(({ from }) => from)]
-    return { secrets, readings: await client.read(froms, { isUrgent: more.length > 0 }) }
+    const includes = (from: string): boolean =>
+      clientOf(from) === client && client.groupOf(from) === client.groupOf(froms[0] ?? '')
+    return { secrets, includes, readings: await client.read(froms, { isUrgent: more.length > 0 }) }
   }
 
-  const follow = async (client: ReadingClient): Promise<void> => {
-    const groups = [...groupsOf(client)].filter(([name]) => !underWay.has(name))
+  const followGroups = async (client: ReadingClient, isDue: (name: string) => boolean, read: number): Promise<void> => {
+    const groups = [...groupsOf(client)].filter(([name]) => isDue(name) && !underWay.has(name))
     const answered = new Map<string, GroupReading>()
     let open = groups.length
     const allAnswered = new AbortController()
@@ -83,11 +96,13 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
       if (!gathering.signal.aborted) await once(gathering.signal, 'abort')
       const batch = new Map(answered)
       answered.clear()
-      if (!signal.aborted) await commitReadings([...batch.values()])
-      for (const [name, { readings }] of batch) {
-        wipeAll(readings.values())
+      const overtaken = await commitReadings(signal.aborted ? [] : [...batch.values()])
+      for (const [name, group] of batch) {
+        wipeAll(group.readings.values())
         underWay.delete(name)
+        if (!overtaken.has(group)) batch.delete(name)
       }
+      if (batch.size > 0 && read < MAX_READS) await followGroups(client, (name) => batch.has(name), read + 1)
     }
     await Promise.all(
       groups.map(async ([name, secrets]) => {
@@ -121,27 +136,39 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
     return readings
   }
 
+  /** Notes now which of the secrets have the value that was read, since the readings are wiped later. */
+  const fitOf = (readings: Readings, beside: readonly SourcedSecret[]): TakenGroup['fits'] => {
+    const versions = beside.flatMap(({ id, from }) => {
+      const value = readings.get(from)
+      if (value === undefined || value instanceof Error) return []
+      return { id, version: hasValue(store.state(), id, value) ? sourcedById(store.state(), id)?.valueVersion : null }
+    })
+    return (state) => versions.every(({ id, version }) => sourcedById(state, id)?.valueVersion === version)
+  }
+
   const take: StoredValues['take'] = async (client, froms, { beside, mayReuse }) => {
     const all = [...froms, ...beside.map(({ from }) => from)]
     const first = mayReuse ? await readRecent(client, all) : await client.read(all, { isUrgent: true })
-    signal.throwIfAborted()
     try {
-      const isCurrent = beside.every(({ id, from }) => {
-        const value = first.get(from)
-        return value === undefined || value instanceof Error || hasValue(store.state(), id, value)
-      })
-      if (isCurrent) return valuesOf(first, froms)
+      signal.throwIfAborted()
+      const fits = fitOf(first, beside)
+      if (fits(store.state())) return { values: valuesOf(first, froms), fits }
     } finally {
       if (!mayReuse) wipeAll(first.values())
     }
     const group = await readGroup(client, groupsOf(client).get(client.groupOf(froms[0] ?? '')) ?? [], froms)
     try {
       await commitReadings([group])
-      return valuesOf(group.readings, froms)
+      return { values: valuesOf(group.readings, froms), fits: fitOf(group.readings, beside) }
     } finally {
       wipeAll(group.readings.values())
     }
   }
 
-  return { follow, take }
+  return {
+    take,
+    follow: async (client) => {
+      await followGroups(client, () => true, 1)
+    },
+  }
 }

@@ -2,6 +2,7 @@ import { inspectSecret, secretByName } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { asError, ClusterError } from '../../errors.ts'
+import { sourceFailed } from '../../sources/source-failed.ts'
 import type { ClusterCommand, ClusterState } from '../cluster-state.ts'
 import type { Needs } from '../parts.ts'
 import type { OutsideValue, SourceClient } from './source-client.ts'
@@ -9,7 +10,7 @@ import type { Receiver, SourceLimits } from './source-limits.ts'
 import type { SourcedIndex } from './sourced-index.ts'
 import type { SourcedReference } from './sourced-reference.ts'
 import { labelsFrom, type SourcedSecret, sourcedSecret } from './sourced-secrets.ts'
-import type { StoredValues } from './stored-values.ts'
+import type { StoredValues, TakenGroup } from './stored-values.ts'
 
 type Labels = Readonly<Record<string, string>>
 
@@ -29,7 +30,7 @@ export interface TakenValues {
 }
 
 /** The secrets that are made for one task. */
-export interface TaskValues extends Pick<TakenValues, 'settle'> {
+export interface TaskValues {
   /** The commands that create them for the task on this node. Throws if a limit refuses the task. */
   readonly creations: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]
   /** Null for a reference to a secret of the cluster. */
@@ -44,11 +45,22 @@ export interface TaskValues extends Pick<TakenValues, 'settle'> {
 export interface Taking {
   /** Takes nothing if `from` is null. */
   readonly takeForSecret: (from: string | null, labels: Labels) => Promise<TakenValues>
-  /** Asks no source for a task that has no node, or that a limit refuses. */
+  /**
+   * Asks no source for a task that has no node, or that a limit refuses.
+   *
+   * @param commit - Commits the task. It is called again if a secret of the task has changed since the values were read.
+   */
   readonly takeForTask: (
     references: readonly SourcedReference[],
-    task: Pick<Receiver, 'service'> & { readonly id: string; readonly place: (state: ClusterState) => string },
-  ) => Promise<TaskValues>
+    task: NewTask,
+    commit: (own: TaskValues) => Promise<unknown>,
+  ) => Promise<void>
+}
+
+interface NewTask extends Pick<Receiver, 'service'> {
+  readonly id: string
+  /** Chooses its node. */
+  readonly place: (state: ClusterState) => string
 }
 
 export interface TakingOptions extends Needs<'now' | 'store'> {
@@ -60,6 +72,8 @@ export interface TakingOptions extends Needs<'now' | 'store'> {
 
 /** A new secret is read together with so many secrets of its group, the newest ones. All of them would cost too much. */
 const MAX_BESIDE = 8
+/** So often the values of a task are read while its other secrets keep changing. */
+const MAX_ATTEMPTS = 8
 
 export function createTaking({ store, now, clientOf, index, limits, stored }: TakingOptions): Taking {
   const clientFor = (from: string): SourceClient => {
@@ -92,19 +106,21 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
 
   const takeValues = async (
     froms: readonly string[],
-    facts: { readonly labels: Labels; readonly taskId: string | null; readonly beside: readonly SourcedSecret[] },
-  ): Promise<TakenValues> => {
-    const { labels, taskId } = facts
+    facts: Pick<SourcedSecret, 'labels' | 'taskId'> & Parameters<StoredValues['take']>[2],
+  ): Promise<TakenValues & Pick<TakenGroup, 'fits'>> => {
+    const { labels, taskId, mayReuse } = facts
+    const checks: TakenGroup['fits'][] = []
     const wanted = froms.map((from, at) => ({ from, at, client: clientFor(from), group: groupOf(from) ?? at }))
     const taken: (TakenValue & Pick<OutsideValue, 'lease'> & { readonly at: number })[] = []
     const takeGroup = async ({ from, client, group }: (typeof wanted)[number]): Promise<void> => {
       const members = wanted.filter((one) => one.group === group)
       const paths = members.map((one) => one.from)
       const beside = facts.beside.filter((secret) => groupOf(secret.from) === group)
-      const values =
+      const { values, fits } =
         client.kind === 'leasing'
-          ? [await client.lease(from)]
-          : await stored.take(client, paths, { beside, mayReuse: taskId !== null })
+          ? { values: [await client.lease(from)], fits: () => true }
+          : await stored.take(client, paths, { beside, mayReuse })
+      checks.push(fits)
       for (const [place, { value, lease }] of values.entries()) {
         const member = members[place] ?? { from, at: place }
         taken.push({
@@ -130,55 +146,64 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
     )
     const failure = results.find((result) => result.status === 'rejected')
     if (failure !== undefined) await settle(Promise.reject(asError(failure.reason)))
-    return { values: taken.sort((a, b) => a.at - b.at), settle }
+    return { values: taken.sort((a, b) => a.at - b.at), settle, fits: (state) => checks.every((fits) => fits(state)) }
+  }
+
+  /** The secrets that a task names and that follow a source. A fixed version does not follow. */
+  const namedIn = (references: readonly SourcedReference[]): readonly SourcedSecret[] => {
+    const { secrets } = store.state()
+    return references.flatMap(({ source, from, version }) =>
+      from !== null || version !== undefined
+        ? []
+        : (sourcedSecret(inspectSecret(secrets, source) ?? secretByName(secrets, source)) ?? []),
+    )
+  }
+
+  const takeForTask: Taking['takeForTask'] = async (references, { id: taskId, service, place }, commit) => {
+    const own = references.filter(({ from }) => from !== null)
+    const froms = own.flatMap(({ from }) => from ?? [])
+    if (froms.length === 0) {
+      await commit({ creations: () => [], secretOf: () => null })
+      return
+    }
+    const chosen = place(store.state())
+    await limits.locate(froms, { withLimited: true })
+    for (const from of froms) limits.reachFor(store.state(), from, { nodeId: chosen, service })
+    const unfit = sourceFailed('the source differs from the secrets of the task that follow it; try again later')
+    for (let attempt = 1; ; attempt += 1) {
+      const facts = { labels: {}, taskId, beside: namedIn(references), mayReuse: attempt === 1 }
+      const { values, settle, fits } = await takeValues(froms, facts)
+      const secrets = values.map((each, at) => ({ ...each, id: createId(systemRandom), name: `${taskId}.${at + 1}` }))
+      const creations: TaskValues['creations'] = (state, nodeId) => {
+        if (!fits(state)) throw unfit
+        return secrets.map(({ id, name, value, labels, from }) => {
+          // The copy keeps the limits, since another task could name it.
+          const reach = limits.reachFor(state, from, { nodeId, service })
+          return { part: 'secrets', command: { type: 'create', id, name, value, labels, ...reach, now: now() } }
+        })
+      }
+      const secretOf: TaskValues['secretOf'] = (reference) => {
+        const secret = secrets[own.indexOf(reference)]
+        return secret === undefined ? null : { id: secret.id, name: secret.from }
+      }
+      try {
+        await settle(commit({ creations, secretOf }))
+        return
+      } catch (error) {
+        if (error !== unfit || attempt === MAX_ATTEMPTS) throw error
+      }
+    }
   }
 
   return {
+    takeForTask,
     takeForSecret: async (from, labels) => {
-      if (from === null) return await takeValues([], { labels, taskId: null, beside: [] })
+      const facts = { labels, taskId: null, mayReuse: false }
+      if (from === null) return await takeValues([], { ...facts, beside: [] })
       const group = groupOf(from)
       const beside = [...index(store.state()).named.values()].filter((secret) => groupOf(secret.from) === group)
       await limits.locate([from], { withLimited: false })
-      return await takeValues([from], { labels, taskId: null, beside: beside.slice(-MAX_BESIDE) })
-    },
-    takeForTask: async (references, { id: taskId, service, place }) => {
-      const own = references.filter(({ from }) => from !== null)
-      const froms = own.flatMap(({ from }) => from ?? [])
-      const beside: SourcedSecret[] = []
-      if (froms.length > 0) {
-        const nodeId = place(store.state())
-        await limits.locate(froms, { withLimited: true })
-        const state = store.state()
-        for (const from of froms) limits.reachFor(state, from, { nodeId, service })
-        for (const { source, from, version } of references) {
-          if (from !== null || version !== undefined) continue
-          const secret = sourcedSecret(inspectSecret(state.secrets, source) ?? secretByName(state.secrets, source))
-          if (secret !== null) beside.push(secret)
-        }
-      }
-      const { values, settle } = await takeValues(froms, { labels: {}, taskId, beside })
-      const secrets = values.map((each, at) => ({ ...each, id: createId(systemRandom), name: `${taskId}.${at + 1}` }))
-      return {
-        settle,
-        creations: (state, nodeId) =>
-          secrets.map(({ id, name, value, labels, from }) => ({
-            part: 'secrets',
-            // The copy keeps the limits, since another task could name it.
-            command: {
-              type: 'create',
-              id,
-              name,
-              value,
-              labels,
-              ...limits.reachFor(state, from, { nodeId, service }),
-              now: now(),
-            },
-          })),
-        secretOf: (reference) => {
-          const secret = secrets[own.indexOf(reference)]
-          return secret === undefined ? null : { id: secret.id, name: secret.from }
-        },
-      }
+      return await takeValues([from], { ...facts, beside: beside.slice(-MAX_BESIDE) })
     },
   }
 }
