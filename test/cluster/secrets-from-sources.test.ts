@@ -118,7 +118,9 @@ describe('a secret of a source', () => {
     await until('the change', async () => (await valueFor()) === 'crane')
     kept.isDown = true
     await bed.advance(3 * LOOK_MS)
-    await until('the event', () => events.length > 0)
+    await until('the label', () => 'leastwise.stale' in manager.secrets.inspect('db').labels)
+    // A program that starts during the outage finds its secret as it wants it.
+    expect((await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })).valueVersion).toBe(2)
     kept.isDown = false
     kept.values = {}
     await bed.advance(LOOK_MS)
