@@ -87,7 +87,11 @@ export async function play({ bytes, cuts, deaf, roomBytes, handlers }: Input): P
   })
   for (let at = 0; at < pieces.length && !held.hasEnded; at += 1) {
     held.isDeaf = at >= deaf[0] && at < deaf[1]
-    if (at === deaf[1]) held.resume()
+    if (at === deaf[1]) {
+      held.resume()
+      // The server hears in the next tick that its writes are done.
+      await nextTick()
+    }
     held.arrived = cuts[at]!
     socket.emit('data', Buffer.from(pieces[at]!.buffer))
     await nextTick()
