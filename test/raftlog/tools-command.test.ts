@@ -11,8 +11,10 @@ import {
 } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from '@leastwise/raftlog/node'
 import { beforeEach, describe, expect, it } from 'vitest'
+import { nodeCipherSuite } from '../../packages/raftlog/src/node/cipher-suite.ts'
 import { nodeFiles } from '../../packages/raftlog/src/node/node-files.ts'
 import { type LogExitCode, runLogCommand } from '../../packages/raftlog/src/node/tools/log-command.ts'
+import { inspectLog } from '../../packages/raftlog/src/tools/inspect-log.ts'
 import { lockForReading } from '../../packages/raftlog/src/tools/tool-parts.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { utf8 } from './log-support.ts'
@@ -91,6 +93,28 @@ describe('leastwise-log inspect', () => {
     const shown = await run([...args, '--show-content'])
     expect(shown.out).toContain(`: "${MARK}-1\\u001b[2J"\n`)
     expect(shown.out).not.toContain('\u001b')
+  })
+
+  it('says 2 for a key ring that is not there, as verify does', async () => {
+    await make(clearWrapper)
+    const { err } = await run(['verify', at('log'), '--keys', at('other')])
+    expect(err).toContain('LOG_MISSING')
+    expect(await run(['inspect', at('log'), '--keys', at('other')])).toEqual({ code: 2, out: '', err })
+  })
+
+  it('lists a missing key ring as damage for a program that gives no keys', async () => {
+    await make(clearWrapper)
+    const seen = inspectLog({ files: nodeFiles(at('log')), suite: nodeCipherSuite, ring: fileKeyStore(at('other')) })
+    expect((await seen.next()).value).toMatchObject({ type: 'damage', file: null, code: 'LOG_MISSING' })
+    expect((await seen.next()).value).toMatchObject({ type: 'file', file: FIRST })
+    await seen.return()
+  })
+
+  it('says why it shows no content without the key ring or its secret', async () => {
+    await make(unlockKeyWrapper(KEY, systemRandom))
+    expect((await run(['inspect', at('log'), '--show-content'])).err).toContain('--keys')
+    expect((await run(['inspect', at('log'), '--unlock-key-file', secret('key', KEY_TEXT)])).err).toContain('--keys')
+    expect((await run(['inspect', at('log'), '--keys', at('keys'), '--show-content'])).err).toContain('locked')
   })
 
   it('prints one object a line with --json', async () => {

@@ -98,7 +98,7 @@ export interface InspectedHeader {
 export interface InspectParts extends ToolIdentity {
   readonly files: LogFiles
   readonly suite: CipherSuite
-  /** The key ring, to list its ids. */
+  /** The key ring, to list its ids. A ring that is not there is listed as damage. */
   readonly ring?: Pick<KeyStore, 'load'>
   /** Opens everything that can be opened. Without it only claims are seen, and damage to the structure. */
   readonly keys?: ToolKeys
@@ -121,7 +121,7 @@ export async function* inspectLog(parts: InspectParts): AsyncGenerator<Inspected
     throw new RaftLogError('LOG_MISSING', 'directory does not exist; give the right one')
   }
   const ring = parts.ring ?? parts.keys?.store
-  if (ring !== undefined) yield* inspectRing(ring)
+  if (ring !== undefined) yield* inspectRing(ring, parts.keys === undefined)
   const log = parts.keys === undefined ? null : await openForReading(parts, parts.keys, parts)
   try {
     const names = [...(await files.list())].sort()
@@ -135,10 +135,14 @@ export async function* inspectLog(parts: InspectParts): AsyncGenerator<Inspected
   }
 }
 
-async function* inspectRing({ load }: Pick<KeyStore, 'load'>): AsyncGenerator<Inspected, void, void> {
+/** @param isBlind - With keys a missing ring is an error, which follows. Without them it is damage. */
+async function* inspectRing({ load }: Pick<KeyStore, 'load'>, isBlind: boolean): AsyncGenerator<Inspected, void, void> {
   try {
     const bytes = await load()
-    if (bytes === null) return
+    if (bytes === null) {
+      if (isBlind) yield { type: 'damage', file: null, offset: 0, sizeBytes: 0, code: 'LOG_MISSING' }
+      return
+    }
     const { wrapperId, current, pending } = decodeKeyring(bytes)
     const keys = [
       { role: 'current' as const, key: current },

@@ -177,11 +177,11 @@ async function toolKeys(asked: Asked): Promise<ToolKeys> {
   }
 }
 
-/** Whether the ring opens without a secret; one that does not read opens with none. */
+/** Whether the ring needs a secret or is damaged. A missing ring is neither: opening it says that it is not there. */
 async function isLocked({ load }: Pick<KeyStore, 'load'>): Promise<boolean> {
   try {
     const bytes = await load()
-    return bytes === null || !isClear(decodeKeyring(bytes).wrapperId)
+    return bytes !== null && !isClear(decodeKeyring(bytes).wrapperId)
   } catch (error) {
     if (error instanceof RaftLogError) return true
     throw error
@@ -203,6 +203,10 @@ async function inspect(asked: Asked): Promise<LogExitCode> {
     await world.out(`${asked.json ? formatJson(seen) : formatInspected(seen)}\n`)
   }
   if (!isLog) throw noLogHere()
+  if (isBlind && (content === 'shown' || asked.secret.kind !== 'none')) {
+    const cause = ring === null ? 'give the key ring with --keys' : 'the key ring is locked or damaged; see --help'
+    world.err(`${NAME}: no entry was opened; ${cause}\n`)
+  }
   return code
 }
 
