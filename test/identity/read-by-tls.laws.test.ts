@@ -1,10 +1,18 @@
-import { X509Certificate } from 'node:crypto'
-import { type Certificate, createCsr, IdentityError, parseCertificate, parseCsr, verifyCsr } from '@leastwise/identity'
+import { generateKeyPairSync, X509Certificate } from 'node:crypto'
+import {
+  type Certificate,
+  createCsr,
+  IdentityError,
+  parseCertificate,
+  parseCsr,
+  verifyCsr,
+  verifyPathSync,
+} from '@leastwise/identity'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { encodeElement, encodeSequence } from '../../packages/identity/src/der/writer.ts'
-import { CA, CN, type ForgedExtension, forge, forgeName, subjectKeyId } from './forge.ts'
+import { authorityKeyId, CA, CN, type ForgedExtension, forge, forgeName, LEAF, SERVER, subjectKeyId } from './forge.ts'
 
 const key = createNodeKey()
 const NAME = forgeName([CN, 'root'])
@@ -76,3 +84,34 @@ it('a key that is no point of its curve gets no certificate', async () => {
   changed[at] = (changed[at] ?? 0) ^ 1
   await expect(verifyCsr(parseCsr(changed), systemVerifier)).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
 })
+
+it.each(['P-256', 'P-384', 'P-521'])(
+  'a leaf with a key of %s is verified exactly if OpenSSL reads the key',
+  async (namedCurve) => {
+    const root = await rootWith({ type: CRL_POINTS, value: point(fullName) })
+    const verified = async (publicKey: Uint8Array): Promise<{ ours: () => unknown; openssl: () => unknown }> => {
+      const der = await forge({
+        ...{ issuer: NAME, subject: forgeName([CN, 'leaf']), publicKey, signer: key },
+        ...{ notBefore: 0, notAfter: Date.UTC(2040, 0) },
+        extensions: [...LEAF, authorityKeyId(new Uint8Array(20).fill(1))],
+      })
+      const options = { roots: [root], now: Date.UTC(2030, 0), purposes: [SERVER], verifier: systemVerifier }
+      return {
+        ours: () => verifyPathSync([parseCertificate(der)], options),
+        openssl: () => new X509Certificate(der).publicKey,
+      }
+    }
+    const publicKey = generateKeyPairSync('ec', { namedCurve }).publicKey.export({ type: 'spki', format: 'der' })
+    const good = await verified(publicKey)
+    expect(good.openssl).not.toThrow()
+    expect(good.ours).not.toThrow()
+    // Each of both coordinates has at least 32 bytes.
+    for (const back of [1, 20, 40, 60]) {
+      const changed = Uint8Array.from(publicKey)
+      changed[changed.length - back]! ^= 1
+      const bad = await verified(changed)
+      expect(bad.openssl).toThrow()
+      expect(bad.ours).toThrowCode('PEER_PROFILE_INVALID')
+    }
+  },
+)

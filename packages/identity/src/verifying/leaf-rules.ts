@@ -2,6 +2,7 @@ import { equalBytes } from '@leastwise/base'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { isWellFormed } from '../certificate/certified-names.ts'
+import { isOffCurve } from '../certificate/curve-point.ts'
 import { ANY_USE, EXT_KEY_USAGE, SUBJECT_ALT_NAME } from '../certificate/extensions.ts'
 import { isWronglyCritical, type PathRules } from '../certificate/issuer-rules.ts'
 import { COMMON_NAME } from '../certificate/name.ts'
@@ -9,6 +10,7 @@ import { IdentityError } from '../errors.ts'
 
 function profileProblem(leaf: Certificate, { purposes = [], keyIdentifiers }: PathRules): string | null {
   if (leaf.isCa) return 'is of a CA'
+  if (isOffCurve(leaf)) return 'has a key that is not a point of its curve'
   if (leaf.unknownCritical.length > 0 || leaf.nameConstraints !== null)
     return 'has a critical extension that is not understood'
   const { critical, keyUsage, extKeyUsage } = leaf
@@ -26,7 +28,7 @@ function profileProblem(leaf: Certificate, { purposes = [], keyIdentifiers }: Pa
 }
 
 // Table (rules for leaves):
-// - leaf: form | no CA; digital signature and no certificate signing; extended usages not critical, without "any", with every purpose that is asked
+// - leaf: form | no CA; a key on its curve; digital signature and no certificate signing; extended usages not critical, without "any", with every purpose that is asked
 //   for; no name constraints | `PEER_PROFILE_INVALID`
 // - leaf: names | well-formed, no patterns; critical if the subject is empty, and only then | `PEER_NAMES_INVALID`
 /**
