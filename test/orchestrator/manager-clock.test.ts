@@ -56,6 +56,14 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBe(world.said)
   })
 
+  it('believes the machine at once when it is told to, but no time before the program was made', () => {
+    const { clock, world } = scene(Date.UTC(2000, 0, 1))
+    clock.believe()
+    expect(clock.now()).toBeGreaterThan(ISSUED_AT)
+    world.said = MEMBER_SINCE - 30 * DAY_MS
+    expect(clock.now()).toBe(world.said)
+  })
+
   it('believes at once a machine that is behind a certificate from a moment in which its clock was ahead', () => {
     const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
     expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)

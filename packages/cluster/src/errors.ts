@@ -2,7 +2,7 @@
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Cause: The manager was started twice, or another service has the port. Remedy: Stop it, or choose another port.
   'ADDRESS_IN_USE',
-  // The text is not an address. Cause: The port is missing, it is a URL, or IPv6 has no brackets. Remedy: Write `HOST:PORT` or `[IPV6]:PORT`.
+  // The text is not an address. Cause: The port is missing, it is a URL, or IPv6 has no brackets. An advertised address has port 0, or a host such as `0.0.0.0`. Remedy: Write `HOST:PORT` or `[IPV6]:PORT`.
   'ADDRESS_INVALID',
   // This machine cannot listen on this address. Cause: The address is of another machine, or the port is below 1024. Remedy: Choose another address or port.
   'ADDRESS_REFUSED',
@@ -112,6 +112,8 @@ export const CLUSTER_ERROR_CODES = [
   'TASK_UNTRUSTED',
   // The node has not joined yet, and has no join token. Cause: It is its first start. Remedy: Give it one with `--token-file FILE`.
   'TOKEN_NEEDED',
+  // The join token is of another cluster than the identity in the data directory. Cause: The cluster was founded anew, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
+  'TOKEN_OF_ANOTHER_CLUSTER',
   // The manager has 64 intermediates that have not expired. Cause: Its unlock key was changed many times within a week. Remedy: Wait until one has expired.
   'TOO_MANY_INTERMEDIATES',
   // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.

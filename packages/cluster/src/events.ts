@@ -5,6 +5,8 @@ import type { Condition } from './manager/conditions/condition.ts'
  * What managers and nodes tell, kind by kind. `docs/events.md` is made from this file, and from what agents tell. A host gets each with its instant.
  */
 type SharedAnnouncement =
+  /** The join token is not used, because the data directory has an identity of the cluster `clusterId`. The token names another root, or the manager is not trusted. */
+  | { readonly event: 'token-unused'; readonly clusterId: string }
   /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
   | { readonly event: 'missed'; readonly count: number }
   /** A connection between services was refused here, or cut because its peer was evicted. `nodeId`, `role` and `zone` are known if the peer has proven them. */

@@ -5,6 +5,7 @@ import { parseAddress } from './address.ts'
 import { ClusterError, codeOf } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
 import type { ManagerAnnouncement, ManagerEvent } from './events.ts'
+import { parseAdvertised } from './manager/advertised.ts'
 import { connectionLimits } from './manager/connection-limits.ts'
 import type { JoinAsManager } from './manager/founding/first-start.ts'
 import type { IssueFrom } from './manager/issuing/issue-from.ts'
@@ -47,7 +48,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly sources?: Readonly<Record<string, SecretSource>>
   /** Deciders of your own, by name. Their state is kept in the manager's log. Commands, events and states are plain data. */
   readonly state?: States
-  /** Where other nodes reach it, if that is not the address on which it listens. */
+  /** Where other nodes reach it, if that is not the address on which it listens. Not port 0 or `0.0.0.0`. */
   readonly advertise?: string
   /** `HOST:PORT` for operators on other machines. Each needs an identity of their own. */
   readonly operatorListen?: string
@@ -187,7 +188,7 @@ export function settingsOf(options: ManagerOptions<Readonly<Record<string, AnyDe
     directory: given.directory,
     listen: { ...parseAddress(given.listen), ...reach },
     operatorListen: operatorListen === undefined ? null : { ...parseAddress(operatorListen), ...reach },
-    advertise: advertise === undefined ? null : parseAddress(advertise),
+    advertise: advertise === undefined ? null : parseAdvertised(advertise),
     ...(log !== null && 'anchor' in log ? { anchoring: log, shared: null } : { anchoring: null, shared: log }),
     root,
     ownCa:

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { ClusterError } from './errors.ts'
 import { unreadable } from './named-file.ts'
 import { type Given, textOf } from './operator/command.ts'
@@ -7,8 +7,12 @@ import { decodeText, typedCredential } from './typed-text.ts'
 /** A token takes 86 letters; there may be words around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
-/** The join token that the command line gives, itself or in a file. */
-export function tokenFrom(given: Given): string {
+/**
+ * The join token that the command line gives, itself or in a file.
+ *
+ * @param need - `optional` reads only an ordinary file: a pipe or a terminal could block a node that needs no token.
+ */
+export function tokenFrom(given: Given, need?: 'optional'): string {
   const token = textOf(given, 'token')
   const file = textOf(given, 'token-file')
   if (token !== undefined && file !== undefined)
@@ -22,7 +26,8 @@ export function tokenFrom(given: Given): string {
   }
   let content: Uint8Array
   try {
-    content = readFileSync(file).subarray(0, MAX_TOKEN_FILE_BYTES)
+    const isSkipped = need === 'optional' && !statSync(file).isFile()
+    content = isSkipped ? new Uint8Array() : readFileSync(file).subarray(0, MAX_TOKEN_FILE_BYTES)
   } catch (cause) {
     throw new ClusterError(
       'TOKEN_NEEDED',

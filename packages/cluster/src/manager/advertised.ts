@@ -1,6 +1,7 @@
 import { networkInterfaces } from 'node:os'
 import { classifyAddress } from '@leastwise/identity'
-import { type Address, formatAddress } from '../address.ts'
+import { type Address, formatAddress, parseAddress } from '../address.ts'
+import { ClusterError } from '../errors.ts'
 
 /** Where nodes find a manager. */
 export interface Advertised {
@@ -11,6 +12,16 @@ export interface Advertised {
 }
 
 const isEverywhere = (host: string): boolean => classifyAddress(host) === 'unspecified'
+
+/** Reads the address that a manager is told to advertise. Nodes keep it, so it has to be one that they can dial. */
+export function parseAdvertised(text: string): Address {
+  const address = parseAddress(text)
+  if (address.port !== 0 && !isEverywhere(address.host) && classifyAddress(address.host) !== 'multicast') return address
+  throw new ClusterError(
+    'ADDRESS_INVALID',
+    `no node can dial the advertised address ${formatAddress(address)}; give the host and port by which nodes reach this manager, or leave the option out`,
+  )
+}
 
 /** The first address of this machine that others can dial; loopback on one without a network. */
 function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {

@@ -8,6 +8,11 @@ export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
 /** Machines without a clock of their own start in the past, and are corrected within seconds when they reach the network. */
 export const CORRECTION_MS = 60_000
 
+export interface ManagerClock extends Clock {
+  /** Ends the wait for a correction of the system's clock. A time before {@link EARLIEST_TIME} stays doubted. */
+  readonly believe: () => void
+}
+
 export interface ManagerClockOptions {
   /** When this manager became a member of the cluster: it was never earlier than that. */
   readonly memberSince: number
@@ -25,15 +30,19 @@ export interface ManagerClockOptions {
  *
  * A clock that is merely behind the certificate is believed: that one may come from a moment in which the clock was ahead, and to go by it would forget evictions.
  */
-export function managerClock(options: ManagerClockOptions): Clock {
+export function managerClock(options: ManagerClockOptions): ManagerClock {
   const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options
   const startedAt = elapsed()
   let isDoubted = false
+  let isConfirmed = false
   return {
+    believe: () => {
+      isConfirmed = true
+    },
     sleep: system.sleep,
     now: () => {
       const [said, passed] = [system.now(), elapsed() - startedAt]
-      const isBelieved = said >= EARLIEST_TIME && passed > CORRECTION_MS
+      const isBelieved = said >= EARLIEST_TIME && (isConfirmed || passed > CORRECTION_MS)
       if (isDoubted !== (said < memberSince - SKEW_TOLERANCE_MS && !isBelieved)) {
         isDoubted = !isDoubted
         announce({

@@ -40,6 +40,8 @@ export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clust
   readonly outside: Outside
   /** Reads what tasks print. */
   readonly logs: Pick<LogBroker, 'read'>
+  /** Ends the wait of the manager's clock for a correction of the system's time. */
+  readonly believeClock: () => void
   /** True once a write failed. */
   readonly isReadOnly: () => boolean
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>

@@ -6,6 +6,7 @@ import { afterFounding, whileLocked } from '../help/next-steps.ts'
 import { type CommandName, countOf, type Given, misfit, textOf } from '../operator/command.ts'
 import { ownCaOf, ownCaOptions } from '../own-ca.ts'
 import { tokenFrom } from '../token-given.ts'
+import { parseAdvertised } from './advertised.ts'
 import { anchorOptions, anchorSettings } from './anchor-settings.ts'
 import { connectionLimits } from './connection-limits.ts'
 import { etcdLog } from './etcd/etcd-log.ts'
@@ -124,12 +125,15 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
   const isNew = !isFounded(directory)
   const manager = await startManager({
     ...{ directory, listen, operatorListen, anchoring, root, ownCa, issueFrom, trustDomain, limits },
-    advertise: advertise === undefined ? null : parseAddress(advertise),
+    advertise: advertise === undefined ? null : parseAdvertised(advertise),
     trustPublic: textOf(given, 'trust-public') ?? null,
     networkKeys: given.options['network-keys'] === true,
     sources,
     shared: etcd === null ? null : usingEtcd(() => etcdLog(etcd)),
-    join: join === undefined ? null : { managers: join.split(',').map(parseAddress), token: () => tokenFrom(given) },
+    join:
+      join === undefined
+        ? null
+        : { managers: join.split(',').map(parseAddress), token: (need) => tokenFrom(given, need) },
     tokensFor: command === 'leastwise' ? [] : ['worker', 'manager'],
     onToken: ({ role, token }) => {
       print({ event: 'join-token', role, token })

@@ -283,6 +283,7 @@ export async function serveCluster(
     ...{ nodeId, issuing, externalCa, rootSigner: outside, own, engine },
     ...{ keys, presence, now, identity, recheck, events, eraser, conditions, sleep },
     store: judging(store),
+    believeClock: clock.believe,
     isReadOnly: () => isReadOnly,
     outside: sourced,
     logs: logsAnywhere({ nodeId, here: logs, presence, store, identity: keys.identity }),

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import type { TrustDomain } from '@leastwise/identity'
 import type { Anchoring } from '@leastwise/raftlog'
 import type { Role } from '@leastwise/tokens'
-import type { Address } from '../address.ts'
+import { type Address, formatAddress } from '../address.ts'
 import { describeSystemError, prepareDataDirectory } from '../data-directory.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
 import { createEventStream } from '../event-stream.ts'
@@ -13,6 +13,7 @@ import type { NewTokenAnswer } from '../operator/answers.ts'
 import type { CommandName } from '../operator/command.ts'
 import { operatorSocket } from '../operator/socket.ts'
 import type { OwnCa } from '../own-ca.ts'
+import { checkUnusedToken } from '../unused-token.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import { firstStart, type JoinAsManager } from './founding/first-start.ts'
 import { isFounded } from './founding/found.ts'
@@ -97,11 +98,18 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   const externalCa = root?.kind === 'external-ca' ? root.settings : null
 
   const condition = (): 'locked' | 'starting' => (isStarting ? 'starting' : 'locked')
+  let hadIdentity = true
   const open = async (unlockKey: Uint8Array | null): Promise<void> => {
     const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
     const { shared, anchoring, advertise, issueFrom, networkKeys, sources, trustDomain, limits } = settings
     const opened = await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal })
     let opening: Serving
+    const fail = (error: unknown): void => {
+      failure ??= asError(error)
+      announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+      // What cannot keep its state, or was thrown out, lets nobody in.
+      close().catch(() => undefined)
+    }
     try {
       opening = await serveCluster(opened, {
         ...{
@@ -117,12 +125,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
           events,
           ...metadata,
         },
-        fail: (error) => {
-          failure ??= asError(error)
-          announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
-          // What cannot keep its state, or was thrown out, lets nobody in.
-          close().catch(() => undefined)
-        },
+        fail,
       })
     } catch (error) {
       await opened.engine.close()
@@ -130,6 +133,14 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     }
     let operatorAddress: string | null = null
     try {
+      if (settings.join !== null && hadIdentity) {
+        const { managers, token } = settings.join
+        await checkUnusedToken({
+          ...{ announce, signal, refuse: fail, clock: opening.clock, clusterId: opening.clusterId },
+          ...{ token: () => token('optional'), addresses: managers.map(formatAddress) },
+          trustBundle: Buffer.from(opened.keys.identity().trustBundle),
+        })
+      }
       if (operatorListen !== null) operatorAddress = await opening.serveOperators(operatorListen, find)
       signal.throwIfAborted()
     } catch (error) {
@@ -211,7 +222,8 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   try {
     settings.signal.throwIfAborted()
     if (root?.kind === 'signer') rootSigner = await root.open()
-    if (!isFounded(directory)) {
+    hadIdentity = isFounded(directory)
+    if (!hadIdentity) {
       // A key that is refused is so before there is a cluster.
       settings.unlockKey(false)
       await proveAddresses(operatorListen === null ? [listen] : [listen, operatorListen])

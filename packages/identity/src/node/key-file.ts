@@ -63,16 +63,21 @@ const unsafe = (problem: string): IdentityError =>
 function checkDirectory(facts: FileFacts, user: number | null): void {
   if (user === null) return
   if (facts.owner !== user && facts.owner !== ROOT)
-    throw unsafe('its directory belongs to another user; use a directory of your own')
+    throw unsafe(
+      `its directory belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown)`,
+    )
   if ((facts.mode & WRITABLE_BY_OTHERS) !== 0 && (facts.mode & STICKY) === 0) {
     throw unsafe('others may write in its directory; take that right away (chmod go-w)')
   }
 }
 
 function checkFile(facts: FileFacts, user: number | null): void {
-  if (facts.kind !== 'file') throw unsafe('it is no ordinary file; move it away')
+  if (facts.kind !== 'file') throw unsafe('it is no ordinary file; put the key file itself there')
   if (user === null) return
-  if (facts.owner !== user) throw unsafe('it belongs to another user; do not trust it, let the node join again')
+  if (facts.owner !== user)
+    throw unsafe(
+      `it belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown) and renew the key if the other user is not trusted`,
+    )
   if ((facts.mode & GROUP_AND_OTHERS) !== 0)
     throw unsafe('others may read it; take that right away (chmod 600) and let the node renew its key')
 }
@@ -109,7 +114,7 @@ async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileCo
   if (clear)
     throw new IdentityError(
       'KEY_FILE_MALFORMED',
-      'the key file was changed after it was saved; restore it from a backup or let the node join again',
+      'the key file was changed after it was saved; restore it from a backup; a worker can also get a new identity with a join token',
     )
   throw new IdentityError(
     'KEY_FILE_WRONG_KEY',

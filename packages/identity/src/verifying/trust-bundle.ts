@@ -82,7 +82,9 @@ export async function verifyTrustBundleRoots(
     if (!isWithin(root, options.now))
       throw refused(
         `is valid from ${atTime(root.notBefore)} to ${atTime(root.notAfter)}, and it is ${atTime(options.now)}`,
-        'check the clock of this machine first, and then whether the root has ended',
+        options.now < root.notBefore
+          ? 'check the clock of this machine first; if it is right, the root was made while a clock was ahead, so rotate the root and use a new join token'
+          : 'check the clock of this machine first, and then whether the root has ended',
       )
     const selfIssued = equalBytes(root.subject.der, root.issuer.der) && couldSign(root, root)
     if (!selfIssued || !(await options.verifier.verify(root, root.signatureAlgorithm, root.tbs, root.signature))) {

@@ -13,7 +13,7 @@ import { type FoundingAuthority, foundOn } from './genesis.ts'
 /** The managers of a cluster that is there, and what lets another one in. */
 export interface JoinAsManager {
   readonly managers: readonly Address[]
-  readonly token: () => string
+  readonly token: (need?: 'optional') => string
 }
 
 /** Where the cluster's state and its key are to be. */

@@ -45,6 +45,8 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         tokenOverlapMs: wholeNumberOrNull(body, 'tokenOverlapMs') ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
         drains: body['exposed'] !== true,
       }
+      // The cluster may have been founded while the clock was ahead. Its new root must not be from the future, too.
+      context.believeClock()
       await startRotation(ownCaIn(body), policy, { store, rootSigner, now, signal })
       return status()
     },
