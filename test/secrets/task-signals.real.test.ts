@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { planDelivery } from '@leastwise/secrets'
@@ -24,6 +24,10 @@ const SERVER = `$| = 1;
   $SIG{TERM} = sub { select undef, undef, undef, 0.1; print "bye\\n"; exit 7 };
   print "up\\n"; sleep 1 while 1`
 const PROGRAM = ['perl', '-e', SERVER]
+
+/** Whether this process has CAP_SYS_PTRACE, which root in a container often lacks. */
+const mayTrace = (): boolean =>
+  (BigInt(`0x${/^CapEff:\s+(\w+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0'}`) & (1n << 19n)) !== 0n
 
 const WRAPPERS: Readonly<Record<string, readonly string[]>> = {
   'no wrapper': [],
@@ -82,7 +86,10 @@ describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signal
     expect(task.tell('SIGHUP')).toBe(true)
     await task.prints('up\nreload\n')
     task.signal('SIGTERM')
-    expect(await task.exited).toEqual({ code: 7, signal: null })
+    const { code, signal: name } = await task.exited
+    const isCodeHidden = isRoot && level !== 'directory' && words.length > PROGRAM.length && !mayTrace()
+    if (isCodeHidden) expect([143, 'SIGTERM']).toContain(code ?? name)
+    else expect({ code, name }).toEqual({ code: 7, name: null })
     await task.prints('up\nreload\nbye\n')
   }
 

@@ -59,10 +59,7 @@ export function createRenewal(options: RenewalOptions): Renewal {
     const unfit = new Map(secrets.unfit().map((one) => [`${one.secretId} ${one.version}`, one]))
     const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))
     reported = new Set(unfit.keys())
-    for (const { secretId, version, error } of fresh) {
-      const { code, message } = publicFace(error)
-      news.refused(taskId, secretId, version, `${code}: ${message}`)
-    }
+    for (const { secretId, version, error } of fresh) news.refused(taskId, secretId, version, publicFace(error).message)
     return fresh.map(({ error }) => error)
   }
   const announceUnfit = (): void => {

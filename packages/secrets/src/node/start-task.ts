@@ -37,7 +37,8 @@ export interface RunningTask {
    * Sends a signal to the task and its children; nothing happens once it ended.
    *
    * SIGTERM lets a program stop gracefully, also behind a shell or `npm start`. Such a wrapper gets the signal only
-   * after the program has ended, and `exited` then has the exit code of the program.
+   * after the program has ended, and `exited` then has the exit code of the program. Root needs `CAP_SYS_PTRACE`
+   * to read that code, and gets the end of the wrapper without it.
    */
   readonly signal: (name: NodeJS.Signals) => void
   /**

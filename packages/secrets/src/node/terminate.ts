@@ -19,10 +19,10 @@ const isWrapper = ({ kind, handles, children }: TaskProcess): boolean =>
   (kind !== 'program' || !handles('SIGTERM')) && hasHandler(children)
 
 /** Signals a process only while its number has not passed to another one. */
-function handleOf(processes: Processes, pid: number, isOver: () => boolean) {
+function handleOf(processes: Processes, pid: number) {
   const startedAt = startOf(processes, pid)
   const stat = (): string => processes.read(pid, 'stat') ?? ''
-  const lives = (): boolean => !isOver() && startedAt !== null && startOf(processes, pid) === startedAt
+  const lives = (): boolean => startedAt !== null && startOf(processes, pid) === startedAt
   const isReadable = showsExitCode(stat())
   return {
     lives,
@@ -39,20 +39,19 @@ function handleOf(processes: Processes, pid: number, isOver: () => boolean) {
  * neither ends the task early nor starts its next command, and the exit codes of its children can still be read.
  */
 async function terminateTree(processes: Processes, tree: TaskProcess, options: TerminateOptions): Promise<void> {
-  const own = handleOf(processes, tree.pid, options.isOver)
+  if (options.isOver()) return
+  const own = handleOf(processes, tree.pid)
   if (!isWrapper(tree)) {
-    for (const { pid } of flatten([tree])) handleOf(processes, pid, options.isOver).send('SIGTERM')
+    for (const { pid } of flatten([tree])) handleOf(processes, pid).send('SIGTERM')
     return
   }
   own.send('SIGSTOP')
   try {
     let looks = 0
     await until(processes, () => (looks += 1) > MAX_LOOKS || !own.runs())
-    const awaited = tree.children
-      .filter((child) => hasHandler([child]))
-      .map(({ pid }) => handleOf(processes, pid, options.isOver))
+    const awaited = tree.children.filter((child) => hasHandler([child])).map(({ pid }) => handleOf(processes, pid))
     await terminateTrees(processes, tree.children, options)
-    await until(processes, () => !awaited.some(({ lives }) => lives()))
+    await until(processes, () => options.isOver() || !awaited.some(({ lives }) => lives()))
     const codes = awaited.flatMap(({ exitCode }) => exitCode() ?? [])
     const code = Math.max(...codes)
     // A helper that ends well says nothing about a program beside it that the signal has ended.

@@ -69,7 +69,7 @@ const SPECIAL_IN_INI = new Set(encoder.encode('"\'\\;#'))
 const UNRESERVED = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~'))
 
 const IN_QUOTES_ONLY =
-  'a character that INI files can have in double quotes only; put the place into double quotes if the program knows them, or give the format configparser for Python'
+  'a character that needs double quotes; add them if the program knows them, or give the format configparser'
 
 const NEVER_IN_INI =
   'a line break or another control character, which INI files cannot have; make it without, for example with printf in place of echo'
