@@ -17,6 +17,20 @@ function job() {
 }
 
 describe('a task runs once', () => {
+  it('when release 0.2 has stored an exit code for it that the protocol cannot carry', async () => {
+    const { command, runs } = job()
+    const data = tempDir()
+    const lines = [
+      { format: 'leastwise-task-history', version: 1 },
+      ['t1', { state: 'failed', exitCode: 2 ** 31, error: 'exit code 2147483648' }],
+    ]
+    appendFileSync(join(data, 'tasks.jsonl'), lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
+    const worker = await startExecutor(data)
+    await worker.apply(secret(value()), task('t1', command, 'running'))
+    expect(await worker.endOf('t1')).toMatchObject({ state: 'failed', exitCode: null, error: 'exit code 2147483648' })
+    expect(runs()).toBe(0)
+  })
+
   it('when it ended while no manager listened and its worker is started again, which then says how it ended', async () => {
     const { command, runs } = job()
     const first = await startExecutor()

@@ -26,7 +26,7 @@ import {
   MAX_PRESENCE_BYTES,
   type PresenceStatement,
 } from '../../packages/cluster/src/manager/etcd/presence-statement.ts'
-import { hearPresence, tellPresence } from '../../packages/cluster/src/manager/etcd/shared-presence.ts'
+import { hearPresence, PRESENCE_TTL_MS, tellPresence } from '../../packages/cluster/src/manager/etcd/shared-presence.ts'
 import { openSharedStore } from '../../packages/cluster/src/manager/etcd/shared-store.ts'
 import { newCluster } from '../../packages/cluster/src/manager/founding/genesis.ts'
 import { foundedCluster } from '../../packages/cluster/src/manager/issuing/issuing.ts'
@@ -214,4 +214,24 @@ it('a statement comes back as it was, and anything else is null', () => {
     expect(decodePresence(new TextEncoder().encode(text))).toBeNull()
   expect(decodePresence(encodePresence({ ...statement, nodes: [7 as never] }))).toBeNull()
   expect(decodePresence(encodePresence({ ...statement, at: 0.5 }))).toBeNull()
+})
+
+it('a manager that has not heard etcd does not trust its view of nodes until the others could tell again', async () => {
+  const { first, etcd, store, clock, stop } = await setting()
+  let aheadMs = 0
+  const presence = createPresenceBoard(() => clock.now() + aheadMs)
+  const hearing = {
+    ...{ nodeId: first.nodeId, identity: () => first.identity, store, presence, clock, signal: stop.signal },
+    ...{ holder: '1', onRival: () => undefined },
+  }
+  const away = { ...etcd, range: async () => await Promise.reject(new Error('etcd is away')) }
+  expect(presence.isCurrent()).toBe(true)
+  await expect(hearPresence({ ...hearing, etcd: away })).rejects.toThrow('etcd is away')
+  aheadMs = PRESENCE_TTL_MS
+  expect(presence.isCurrent()).toBe(false)
+  void hearPresence({ ...hearing, etcd }).catch(() => undefined)
+  await expect.poll(presence.isCurrent, { timeout: 30_000 }).toBe(true)
+  aheadMs = PRESENCE_TTL_MS - 1
+  expect(presence.isCurrent()).toBe(false)
+  stop.abort()
 })

@@ -14,7 +14,7 @@ task=$!
 exec 4<&- </dev/null
 while :; do
   status=0
-  wait "$task" || status=$?
+  wait "$task" 2>/dev/null || status=$?
   kill -0 "$task" 2>/dev/null || exit "$status"
 done`
 
