@@ -50,7 +50,9 @@ function receiversOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): rea
   return trees.flatMap((process) => {
     if (process.kind === 'program' && process.handles(signal)) return [process]
     const below = receiversOf(process.children, signal)
-    return below.length === 0 && process.kind === 'shell' && reloads(process, signal) ? [process] : below
+    // A subshell that was just forked still shows the traps of its parent, and does not run them.
+    const isFork = ({ words }: TaskProcess): boolean => words.join('\0') === process.words.join('\0')
+    return below.every(isFork) && process.kind === 'shell' && reloads(process, signal) ? [process] : below
   })
 }
 
