@@ -96,6 +96,22 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
+  it('has the half minute, too, when it was opened to renew after a change of role', async () => {
+    const { clock, now, standing, open, commit, join, renew } = await start()
+    const renewing = { ...(await join()) }
+    await commit({ type: 'set-role', nodeId: renewing.nodeId, role: 'manager', now })
+    expect(standing.arrived(renewing)).toBe(true)
+    open.add(renewing)
+    await renew(renewing)
+    const tooLate = { ...renewing }
+    expect(standing.arrived(tooLate)).toBe(false)
+    open.add(tooLate)
+    await commit({ type: 'evict', nodeId: (await join()).nodeId, reason: 'test', now })
+    expect([...open]).toEqual([renewing])
+    await clock.advance(30_000)
+    expect([...open]).toEqual([])
+  })
+
   it('drains at a service only if it began before that certificate was used', async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()

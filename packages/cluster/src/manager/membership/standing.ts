@@ -56,26 +56,35 @@ export function createStanding(
       return false
     }
   }
-  /** The role epoch in which each peer was in good standing. */
+  /** The role epoch in which each peer was accepted. */
   const epochs = new WeakMap<PeerIdentity, number>()
   const noteEpoch = (peer: PeerIdentity, state: Membership): void => {
     const node = nodeOf(state, peer.nodeId)
     if (node !== null) epochs.set(peer, node.roleEpoch)
   }
-  const judgeOpen: Standing['judgeOpen'] = (peer) => {
+  /** A certificate leaves this list when its key is withdrawn, and when the role of its node changes. */
+  const isListed = ({ nodeId, serial }: PeerIdentity): boolean =>
+    nodeOf(members(), nodeId)?.certificates.some((each) => each.serial === serial) === true
+  /** The peers that came to renew a certificate of an earlier role. */
+  const ofFormerRole = new WeakSet<PeerIdentity>()
+  const judgeBy = (judge: Authorizer, peer: PeerIdentity): 'current' | 'superseded' => {
     try {
-      authorize(peer)
+      judge(peer)
       if (!epochs.has(peer)) noteEpoch(peer, members())
       return 'current'
     } catch (error) {
-      const node = nodeOf(members(), peer.nodeId)
-      // A certificate whose key was withdrawn leaves this list.
-      const isLive = node?.certificates.some(({ serial }) => serial === peer.serial) === true
-      if (!isLive || epochs.get(peer) !== node.roleEpoch || codeOf(error) !== 'PEER_UNKNOWN') throw error
-      issuerCounts(peer)
-      return 'superseded'
+      const isSameRole = epochs.has(peer) && epochs.get(peer) === nodeOf(members(), peer.nodeId)?.roleEpoch
+      if (codeOf(error) === 'PEER_UNKNOWN' && isSameRole && (isListed(peer) || ofFormerRole.has(peer)))
+        return 'superseded'
+      throw error
     }
   }
+  const judgeOpen: Standing['judgeOpen'] = (peer) => {
+    const standing = judgeBy(authorize, peer)
+    if (standing === 'superseded') issuerCounts(peer)
+    return standing
+  }
+  const judgeRenewing: Standing['judgeOpen'] = (peer) => judgeBy(authorizeRenewal, peer)
   const graces = new WeakMap<PeerIdentity, { readonly isOver: boolean }>()
   let nextGrace = { isOver: false }
   return {
@@ -83,13 +92,8 @@ export function createStanding(
     authorizeRenewal,
     judgeOpen,
     noteMember: (peer, state) => {
-      if (
-        passes(
-          member(() => state, known),
-          peer,
-        )
-      )
-        noteEpoch(peer, state)
+      const wasMember = member(() => state, known)
+      if (passes(wasMember, peer)) noteEpoch(peer, state)
     },
     beginGrace: () => {
       const grace = nextGrace
@@ -101,12 +105,13 @@ export function createStanding(
     arrived: (peer) => {
       if (passes(judgeOpen, peer)) return true
       renewing.add(peer)
-      return passes(authorizeRenewal, peer)
+      if (!isListed(peer)) ofFormerRole.add(peer)
+      return passes(judgeRenewing, peer)
     },
     authorizeConnection: (peer) => {
-      if (renewing.has(peer)) authorizeRenewal(peer)
-      else if (graces.get(peer)?.isOver === true) authorize(peer)
-      else if (judgeOpen(peer) === 'superseded' && !graces.has(peer)) graces.set(peer, nextGrace)
+      const [strictly, judge] = renewing.has(peer) ? [authorizeRenewal, judgeRenewing] : [authorize, judgeOpen]
+      if (graces.get(peer)?.isOver === true) strictly(peer)
+      else if (judge(peer) === 'superseded' && !graces.has(peer)) graces.set(peer, nextGrace)
     },
   }
 }
