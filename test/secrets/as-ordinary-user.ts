@@ -5,17 +5,14 @@ import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 import { tempDir } from '../support/temp-dir.ts'
 
-const SOURCES = fileURLToPath(new URL('../../packages/secrets/src', import.meta.url))
 const NOBODY = 65534
 
-/** The package's sources as plain JavaScript that any user may read. */
-export function compiled(): string {
-  const out = tempDir()
-  chmodSync(out, 0o755)
-  writeFileSync(join(out, 'package.json'), '{"type":"module"}')
-  for (const name of readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })) {
+/** Writes the sources of a package as plain JavaScript. */
+function compile(packageName: string, out: string): void {
+  const sources = fileURLToPath(new URL(`../../packages/${packageName}/src`, import.meta.url))
+  for (const name of readdirSync(sources, { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.ts')) continue
-    const { outputText } = ts.transpileModule(readFileSync(join(SOURCES, name), 'utf8'), {
+    const { outputText } = ts.transpileModule(readFileSync(join(sources, name), 'utf8'), {
       compilerOptions: {
         target: ts.ScriptTarget.ES2022,
         module: ts.ModuleKind.ESNext,
@@ -26,7 +23,17 @@ export function compiled(): string {
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, outputText)
   }
-  // The one dependency, for the entry point's sake.
+  const exports = { '.': './index.js', './node': './node/index.js' }
+  writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module', exports }))
+}
+
+/** The package's sources as plain JavaScript that any user may read. */
+export function compiled(): string {
+  const out = tempDir()
+  chmodSync(out, 0o755)
+  compile('secrets', out)
+  // Its dependencies, for the entry point's sake.
+  compile('base', join(out, 'node_modules/@leastwise/base'))
   cpSync(fileURLToPath(new URL('../../node_modules/lru-cache', import.meta.url)), join(out, 'node_modules/lru-cache'), {
     recursive: true,
     dereference: true,
