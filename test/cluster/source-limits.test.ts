@@ -3,11 +3,12 @@ import { join } from 'node:path'
 import { directorySource } from '@leastwise/cluster/sources'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { parseSourcedReference } from '../../packages/cluster/src/manager/sources/sourced-reference.ts'
 import { kubeletVolume } from '../support/kubelet-volume.ts'
 import { leasingSource } from '../support/leasing-source.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
-import { ROUND_MS, secretOf, storingSource } from './source-bench.ts'
+import { ROUND_MS, secretOf, sourceBench, storingSource } from './source-bench.ts'
 
 /** A manager with several sources, and a node in each of the zones `api` and `web` whose tasks never end. */
 async function cluster() {
@@ -85,6 +86,26 @@ describe('the limits of a secret', () => {
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
     const { id } = await run('api', { db: 'kept:db' })
     await expect(run('web', { db: `${id}.1` })).rejects.toThrowCode('SECRET_WRONG_ZONE')
+  })
+
+  it('refuse a task while its source cannot locate the path, and no task of another source', async () => {
+    const { clock, store, start } = await sourceBench()
+    const [first, second] = [storingSource({ db: 'heron' }), storingSource({ db: 'stork' })]
+    const limited = { id: 'db', name: 'db', value: Uint8Array.of(1), zones: ['api'], now: clock.now() }
+    const labels = { 'leastwise.from': 'first:db' }
+    await store.commit(() => [{ part: 'secrets', command: { type: 'create', ...limited, labels } }])
+    const manager = start({ first: { ...first, locate: async () => await Promise.reject(new Error('down')) }, second })
+    const take = async (from: string) => {
+      const references = [parseSourcedReference(`source=${from},target=db`)]
+      await manager.takeForTask(
+        references,
+        { id: 'task', place: () => 'node' },
+        async () => await Promise.resolve(null),
+      )
+    }
+    await take('second:db')
+    await expect(take('first:other')).rejects.toThrowCode('SOURCE_FAILED')
+    expect(second.asked).toEqual(['db'])
   })
 
   it('are widened by another limited secret of the path and not by an open one, and explain shows both', async () => {

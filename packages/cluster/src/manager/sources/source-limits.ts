@@ -48,7 +48,13 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
   const locateOne = async (from: string): Promise<void> => {
     const [client, known, at] = [clientOf(from), locations.get(from), now()]
     if (client === null || (known !== undefined && Math.abs(at - known.at) < LOCATION_MS)) return
-    locations.set(from, { location: await client.locate(from), at })
+    try {
+      locations.set(from, { location: await client.locate(from), at })
+    } catch (error) {
+      // Tasks of other sources do not wait for this path again.
+      if (!locations.has(from)) locations.set(from, { location: client.normalize(from), at: -Infinity })
+      throw error
+    }
   }
 
   const spellingsOf = (from: string): readonly string[] => [
@@ -82,11 +88,11 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     reachFor,
     locate: async (froms, { withLimited }) => {
       const clients = new Set(froms.map(clientOf))
-      // Another source is not waited for once its location is known.
-      const limited = [...(withLimited ? index(store.state()).limited.values() : [])]
-        .map(({ from }) => from)
-        .filter((from) => clients.has(clientOf(from)) || !locations.has(from))
-      await Promise.all([...new Set([...froms, ...limited])].map(locateOne))
+      const limited = [...(withLimited ? index(store.state()).limited.values() : [])].map(({ from }) => from)
+      const own = new Set([...froms, ...limited.filter((from) => clients.has(clientOf(from)))])
+      // The failure of another source refuses no task.
+      const others = new Set(limited.filter((from) => !own.has(from) && !locations.has(from)))
+      await Promise.all([...[...own].map(locateOne), Promise.allSettled([...others].map(locateOne))])
     },
     locateAll: async () => {
       const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
