@@ -1,9 +1,12 @@
+import { execFileSync } from 'node:child_process'
 import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openManager, openNode } from '@leastwise/cluster'
+import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
 import { callManager } from '@leastwise/cluster/operator'
+import { createRoot } from '@leastwise/identity/x509'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { tokenFrom } from '../../packages/cluster/src/token-given.ts'
 import { until } from '../support/until.ts'
 
 let directory: string
@@ -75,6 +78,70 @@ describe('the only manager is not told to give up its key file', () => {
 })
 
 describe('a join token beside an identity', () => {
+  const workerToken = async (manager: Manager): Promise<string> =>
+    (await manager.tokens.create({ role: 'worker' })).token
+  const start = async (address: string, token: string, events: string[] = []): Promise<Node> =>
+    await openNode({ directory: at('node'), managers: [address], token, onEvent: ({ event }) => events.push(event) })
+
+  it('refuses a node of another cluster, keeps its identity, and joins with an empty directory', async () => {
+    await using former = await open('former')
+    await using other = await open('other')
+    const [used, token] = [await workerToken(former), await workerToken(other)]
+    const first = await start(former.address, used)
+    await first.close()
+    // The node still reaches its former manager by the address that it has kept.
+    const ended = start(other.address, token).then(async ({ closed }) => await closed)
+    await expect(ended).rejects.toThrowCode('TOKEN_OF_ANOTHER_CLUSTER')
+    const again = await start(former.address, used)
+    await again.close()
+    expect(again.id).toBe(first.id)
+    rmSync(at('node'), { recursive: true })
+    await using joined = await start(other.address, token)
+    expect(joined.clusterId).toBe(other.clusterId)
+  })
+
+  it('starts a node with its used token, with no valid token, and with a token from before a rotation', async () => {
+    await using manager = await open('manager')
+    const used = await workerToken(manager)
+    const reported = async (token: string, meanwhile?: (events: string[]) => Promise<void>): Promise<boolean> => {
+      const events: string[] = []
+      const node = await start(manager.address, token, events)
+      await until('a session', () => events.includes('session'))
+      await meanwhile?.(events)
+      await node.close()
+      expect(await node.closed).toBe('closed')
+      return events.includes('token-unused')
+    }
+    expect([await reported(used), await reported('no token')]).toEqual([false, false])
+    const rotate = async (events: string[]): Promise<void> => {
+      await rotateRoot('manager')
+      await until(
+        'the bundle without the former root',
+        () => events.filter((event) => event === 'trust-bundle').length > 1,
+      )
+    }
+    expect(await reported(used, rotate)).toBe(false)
+    expect(await reported(used)).toBe(true)
+  })
+
+  it('is reported when the manager is of another cluster on the same CA', async () => {
+    const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
+    const ownCa = { certificates: certificate.pem, privateKey }
+    const former = await open('former', { ownCa })
+    await (await start(former.address, await workerToken(former))).close()
+    await former.close()
+    await using other = await open('other', { ownCa, listen: former.address })
+    const events: string[] = []
+    await using _node = await start(other.address, await workerToken(other), events)
+    await expect.poll(() => events, { timeout: 60_000 }).toContain('token-unused')
+  })
+
+  it('is not read from a pipe, which would block a node that needs no token', () => {
+    execFileSync('mkfifo', [at('pipe')])
+    const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
+    expect(() => tokenFrom(given, 'optional')).toThrowCode('TOKEN_NEEDED')
+  })
+
   it('refuses a manager whose directory is of another cluster than the manager that it is to join', async () => {
     await (await open('former')).close()
     await using other = await open('other')

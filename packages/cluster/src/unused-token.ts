@@ -7,7 +7,7 @@ import {
   type LinkTrust,
   openManagerLink,
 } from '@leastwise/swarm/node'
-import { parseJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens'
 import { ClusterError, codeOf } from './errors.ts'
 
 /** A node or manager that has an identity, and was started with a join token. */
@@ -31,16 +31,18 @@ const START_WAIT_MS = 2000
 const FIRST_PAUSE_MS = 1000
 const LAST_PAUSE_MS = 60_000
 
-/** Gives the token if it names a root that is not in the bundle. A token that cannot be read stops nothing. */
-function tokenOfOtherRoot({ token, trustBundle }: UnusedToken): string | null {
+/** A token that is missing or cannot be read stops nothing, because none is needed. */
+function readToken({ token }: UnusedToken): ParsedJoinToken | null {
   try {
-    const text = token()
-    const wanted = Buffer.from(parseJoinToken(text).trustDigest)
-    const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
-    return bundles.some((bundle) => wanted.equals(trustDigestOf(bundle, systemDigest))) ? null : text
+    return parseJoinToken(token())
   } catch {
     return null
   }
+}
+
+function namesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedToken): boolean {
+  const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
+  return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
 }
 
 /** Whether the server at an address proves to be a manager under this trust; null if it does not answer. */
@@ -89,12 +91,20 @@ async function askManagers(token: string, given: UnusedToken): Promise<boolean> 
 /**
  * Reports a join token that names another root than the identity in the data directory. The token may be from before
  * or after a rotation of the root, so only a manager that proves to be of another cluster causes a refusal.
+ *
+ * @returns A function that reports a token which was not reported yet. Two clusters on one CA have the same root.
  */
-export async function checkUnusedToken(given: UnusedToken): Promise<void> {
+export async function checkUnusedToken(given: UnusedToken): Promise<() => void> {
   const { clusterId, announce, clock, signal } = given
-  const token = tokenOfOtherRoot(given)
-  if (token === null) return
-  announce({ event: 'token-unused', clusterId })
+  const parsed = readToken(given)
+  let isDue = parsed !== null
+  const report = (): void => {
+    if (isDue) announce({ event: 'token-unused', clusterId })
+    isDue = false
+  }
+  if (parsed === null || namesKnownRoot(parsed, given)) return report
+  report()
+  const { token } = parsed
   const first = askManagers(token, given)
   const keepAsking = async (): Promise<void> => {
     let pauseMs = FIRST_PAUSE_MS
@@ -109,4 +119,5 @@ export async function checkUnusedToken(given: UnusedToken): Promise<void> {
   const late = clock.sleep(START_WAIT_MS, { signal: AbortSignal.any([signal, done.signal]) })
   await Promise.race([first, late.catch(() => undefined)])
   done.abort()
+  return report
 }

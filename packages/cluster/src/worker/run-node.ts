@@ -4,7 +4,7 @@ import type { Clock, HeldEvictions } from '@leastwise/identity'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
 import { type AgentOptions, type NodeCredentials, type NodeDescription, SwarmError } from '@leastwise/swarm'
 import { type LinkOptions, type PendingKey, type RunAgentOptions, runAgent } from '@leastwise/swarm/node'
-import type { Address } from '../address.ts'
+import { type Address, formatAddress } from '../address.ts'
 import type { AnnounceNode } from '../announce.ts'
 import { describeSystemError } from '../data-directory.ts'
 import { ClusterError } from '../errors.ts'
@@ -15,6 +15,7 @@ import type { AskManagers } from '../trust/manager-source.ts'
 import { beginTrust, type NodeTrust, type SignedPolicy } from '../trust/node-trust.ts'
 import { linksToManagers } from '../trust/signed-managers.ts'
 import type { TrustMark } from '../trust/trust-mark.ts'
+import { checkUnusedToken } from '../unused-token.ts'
 import { announcementOf } from './agent-announcement.ts'
 import { createExecutor } from './executor.ts'
 import type { DeliveryPlace } from './mount.ts'
@@ -39,8 +40,8 @@ export interface NodeSettings extends LinkOptions {
   readonly managers: readonly [Address, ...Address[]]
   /** Asked for others before each new try. */
   readonly findManagers?: () => readonly string[]
-  /** Asked for only when the node has no identity yet. */
-  readonly token: () => string
+  /** Needed when the node has no identity yet. Otherwise it is `optional`, and only compared with the identity. */
+  readonly token: (need?: 'optional') => string
   /** What it calls itself; the name of this machine unless given. */
   readonly name?: string
   /** A directory in memory for secrets; null for one of the node's own choice. */
@@ -112,13 +113,20 @@ const description = (name = hostname()): NodeDescription => ({
  * @returns how it ended.
  */
 export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
-  const { directory, serveAt, share, handler, echo = null, announce, joined, signal } = settings
+  const { directory, serveAt, share, handler, echo = null, announce, joined } = settings
   const { openHome = openNodeDirectory, openLink, clock = systemClock } = settings
   const over = new AbortController()
+  const refused = new AbortController()
+  const signal = AbortSignal.any([settings.signal, refused.signal])
+  const token = { isUsed: false }
+  const useToken = (): string => {
+    token.isUsed = true
+    return settings.token()
+  }
   try {
     const life = AbortSignal.any([signal, over.signal])
     const home = await openHome(
-      settings,
+      { ...settings, token: useToken },
       async (path, mark, managers) => await beginTrust(settings.trust?.(path), mark, life, managers),
     )
     const { credentials, evictions, history, recoveryKey, policy } = home
@@ -155,6 +163,23 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const own = createNodeTls(credentials, { evictions, announce, policy })
     let endService = (): void => undefined
     try {
+      const reportToken = token.isUsed
+        ? null
+        : await checkUnusedToken({
+            ...{
+              announce,
+              clock,
+              signal: life,
+              clusterId: credentials.clusterId,
+              trustBundle: credentials.trustBundle,
+            },
+            ...{ token: () => settings.token('optional'), addresses: settings.managers.map(formatAddress) },
+            ...(openLink === undefined ? {} : { openLink }),
+            refuse: (error) => {
+              refused.abort(error)
+            },
+          })
+      refused.signal.throwIfAborted()
       if (serveAt !== null) endService = await serveNodes(serveAt, { tls: own.tls, announce })
       joined?.({ credentials, evictions, tls: own.tls })
       const agent = runAgent({
@@ -179,6 +204,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         if (event.type === 'renewed' || event.type === 'trust-bundle') own.adopt(event.credentials)
         const announcement = announcementOf(event)
         if (announcement !== null) announce(announcement)
+        if (event.type === 'disconnected' && event.code === 'MANAGER_UNTRUSTED') reportToken?.()
         evicted ||= event.type === 'evicted'
       }
     } catch (error) {
@@ -192,9 +218,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       await home.leave(evicted ? 'evicted' : 'stopped')
       announce({ event: 'wiped', ...left })
     }
+    if (!evicted) refused.signal.throwIfAborted()
     return evicted ? 'evicted' : 'stopped'
   } catch (error) {
-    if (signal.aborted && error === signal.reason) return 'stopped'
+    if (settings.signal.aborted && error === settings.signal.reason) return 'stopped'
     throw describeSystemError(error, directory)
   } finally {
     over.abort()

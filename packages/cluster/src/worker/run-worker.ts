@@ -49,7 +49,7 @@ export async function runWorker(given: Given, command: CommandName): Promise<num
   const end = await runNode({
     directory: data,
     managers: [parseAddress(address)],
-    token: () => tokenFrom(given),
+    token: (need) => tokenFrom(given, need),
     secrets: textOf(given, 'secrets') ?? null,
     serveAt,
     share,
