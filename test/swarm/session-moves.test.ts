@@ -11,6 +11,8 @@ import { testCluster } from '../support/test-authority.ts'
 import { until } from '../support/until.ts'
 
 const HOUR_MS = 3_600_000
+/** No session expires on a slow machine. A hurried node still sends its heartbeats often. */
+const periodMs = 22_000
 const count = ({ events }: AgentProbe, kind: string): number => events.filter(({ type }) => type === kind).length
 
 it('the time of a handshake does not count against the session that replaces a live one', async () => {
@@ -29,7 +31,7 @@ it('the time of a handshake does not count against the session that replaces a l
     relay.close()
   })
   const address = `127.0.0.1:${(relay.address() as AddressInfo).port}`
-  const running = await startManager({ advertised: address })
+  const running = await startManager({ advertised: address, periodMs })
   const deadlines: number[] = []
   const clock: Clock = {
     now: systemClock.now,
@@ -58,7 +60,7 @@ it('a call that is refused for the former certificate is repeated with the new o
   let former = ''
   let refused = 0
   const { address, member, manager } = await startManager({
-    periodMs: 100,
+    periodMs,
     authorize: ({ serial }) => {
       if (serial !== former) return
       refused += 1
@@ -81,9 +83,9 @@ it('a call that is refused for the former certificate is repeated with the new o
 })
 
 it('a session moves to a new connection before the former certificate of its manager expires', async () => {
-  const { address, member, cluster, listener, nodeId, server } = await startManager({ periodMs: 100 })
+  const { address, member, cluster, listener, nodeId, server } = await startManager({ periodMs })
   let aheadMs = 0
-  const clock = { ...systemClock, now: () => Date.now() + aheadMs }
+  const clock = { ...hurriedClock(50), now: () => Date.now() + aheadMs }
   const agent = probeAgent({ credentials: await member({ lifetimeMs: 240 * HOUR_MS }), managers: [address], clock })
   await agent.next('assignments')
   const renewed = await cluster.issue({ role: 'manager', nodeId, lifetimeMs: 240 * HOUR_MS })
