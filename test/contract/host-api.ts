@@ -88,6 +88,20 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(states.map(({ count }) => count)).toEqual(range(1500))
     })
 
+    it('gives each of several concurrent commits its own length of a list that grows in place', async () => {
+      const jobs = {
+        initial: ['x'.repeat(10_000)],
+        decide: (_jobs: unknown, job: string) => [job],
+        evolve: (list: string[], job: string) => {
+          list.push(job)
+          return list
+        },
+      }
+      const manager = await (await clusterOn(create)).open('manager', { state: { jobs } })
+      const lists = await Promise.all(range(20).map(() => manager.commit('jobs', 'dump')))
+      expect(lists.map(({ length }) => length - 1)).toEqual(range(20))
+    })
+
     it('takes concurrent commits that are too large for one write, and refuses only one that is too large alone', async () => {
       const manager = await (await clusterOn(create)).open('manager', { state: { tickets: counter() } })
       const sizes = [400_000, 400_000, 400_000, 17_000_000, 400_000]

@@ -4,6 +4,7 @@ import { codeOf } from './errors.ts'
 import { type HostStates, historyIn } from './manager/host-state.ts'
 import type { Serving } from './manager/serve.ts'
 import { checkArgument } from './options.ts'
+import { createTopCopier } from './own-state/copy-top.ts'
 import type { History, OwnRecord } from './own-state/history.ts'
 import { MAX_STATE_BYTES, OwnState } from './own-state/own-state.ts'
 import { isPromise, type Rules, rulesOf } from './own-state/rules.ts'
@@ -41,9 +42,6 @@ interface StateParts extends Pick<Serving, 'events' | 'store'> {
 }
 
 type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
-
-/** A record with more fields is a table, and a copy of it would cost as much as it is large. */
-const MAX_COPIED_FIELDS = 64
 
 /** Gives the command as it is now, also if the caller changes it before it is decided. */
 function keep(command: unknown): () => unknown {
@@ -84,7 +82,8 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
   }
 
   const inTurn = createSerialQueue()
-  let [isTable, isInUse] = [false, false]
+  const copyTop = createTopCopier()
+  let isInUse = false
   /** A large state is shared by all commits. Each caller reads it before the events of the next one are applied. */
   const resultAt = async (after: History): Promise<unknown> =>
     await inTurn(async () => {
@@ -95,10 +94,7 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
       setImmediate(() => {
         isInUse = false
       })
-      isTable ||=
-        Object.getPrototypeOf(value ?? []) !== Object.prototype ||
-        Object.keys(Object(value) as object).length > MAX_COPIED_FIELDS
-      return { value: isTable ? value : { ...(value as object) } }
+      return { value: copyTop(value) }
     }).then(({ value }) => value)
 
   /** Events of other managers are applied as they come, so that a snapshot made here holds the state in their place. */

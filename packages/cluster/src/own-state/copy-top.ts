@@ -1,0 +1,28 @@
+/** A record with more fields is a table, and listing them costs as much as it is large. */
+const MAX_FIELDS = 64
+/** A copy of this many entries takes a few hundredths of a millisecond. */
+const MAX_ENTRIES = 2048
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
+
+/**
+ * Makes a function that copies the top of a large state at a bounded cost: the fields of a record, and short arrays,
+ * maps and sets. Counters and sizes in the copy then stay as they are when `evolve` goes on in place.
+ */
+export function createTopCopier(): (state: unknown) => unknown {
+  let isTable = false
+  return (state) => {
+    let left = MAX_ENTRIES
+    const fits = (size: number): boolean => size <= left && (left -= size) >= 0
+    const copy = (value: unknown): unknown => {
+      if (Array.isArray(value)) return fits(value.length) ? value.slice() : value
+      if (value instanceof Map) return fits(value.size) ? new Map(value) : value
+      return value instanceof Set && fits(value.size) ? new Set(value) : value
+    }
+    if (isTable || !isRecord(state)) return copy(state)
+    const fields = Object.entries(state)
+    isTable = fields.length > MAX_FIELDS
+    return isTable ? state : Object.fromEntries(fields.map(([name, value]) => [name, copy(value)]))
+  }
+}
