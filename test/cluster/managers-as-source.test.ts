@@ -162,6 +162,11 @@ it('goes the same way in a testbed, and begins once a manager has all of it', as
     return (await better.tasks.ended(id)).state
   })
   expect(await Promise.all(outcomes)).toEqual(['complete', 'rejected'])
+  // The node looks for new signatures by the clock of the testbed.
+  const seen = readFileSync(join(home, 'seen'))
+  await publisher.sign({ leave: { command: ['/bin/echo', 'bye'] } })
+  await testbed.advance(6 * 60_000)
+  await until('the next look', () => !seen.equals(readFileSync(join(home, 'seen'))))
   await testbed.close()
   rmSync(home, { recursive: true })
 })

@@ -84,6 +84,19 @@ describe('advance of a testbed ends', () => {
     expect(created()).toMatchObject({ code: 'SOURCE_FAILED' })
   })
 
+  it('the wait for a handler', async () => {
+    await using bed = createTestbed()
+    const { manager, node } = await cluster(bed)
+    const isMissed = async (): Promise<boolean> => {
+      for await (const { event } of node.events()) if (event === 'handler-missing') return true
+      return false
+    }
+    const missed = watch(isMissed())
+    await manager.tasks.create({ nodeId: node.id, spec: {} })
+    await bed.advance(5000)
+    expect(missed()).toBe(true)
+  })
+
   it('the life of an intermediate, and its manager and node go on working', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed, { issueFrom: 'intermediate' })

@@ -289,7 +289,7 @@ describe('a testbed', () => {
   it('keeps no process alive that has forgotten to close it, and lets one wait for its tasks', () => {
     const program = `
       import { createTestbed } from '@leastwise/cluster/testing'
-      const { openManager, openNode } = createTestbed()
+      const { openManager, openNode, advance } = createTestbed()
       const options = { directory: 'manager', listen: '127.0.0.1:4242' }
       const first = await openManager(options)
       const { token } = await first.tokens.create({ role: 'worker' })
@@ -298,11 +298,17 @@ describe('a testbed', () => {
       const manager = await openManager(options)
       node.run(() => ({ message: 'done' }))
       const { id } = await manager.tasks.create({ nodeId: node.id, spec: {} })
-      console.log((await manager.tasks.ended(id)).message)`
+      console.log((await manager.tasks.ended(id)).message)
+      await node.close()
+      const lost = await manager.tasks.create({ nodeId: node.id, spec: {} })
+      const refusal = manager.tasks.ended(lost.id, { lostAfterMs: 3_600_000 }).catch(({ code }) => code)
+      await advance(3_599_000)
+      console.log(await refusal)
+      await openNode({ directory: 'node', managers: [manager.address] })`
     const { stdout, stderr, signal } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
       ...{ cwd: import.meta.dirname, encoding: 'utf8', timeout: 60_000 },
     })
-    expect({ stdout, stderr, signal }).toEqual({ stdout: 'done\n', stderr: '', signal: null })
+    expect({ stdout, stderr, signal }).toEqual({ stdout: 'done\nNODE_LOST\n', stderr: '', signal: null })
   })
 
   it('closes all that it opened, also what is still being opened, and opens no more', async () => {

@@ -48,6 +48,16 @@ const comesLast = ({ kind, ms }: Sleeper): number =>
   Number(kind === 'program' || ms > HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
 const inOrder = (a: Sleeper, b: Sleeper): number => comesLast(a) - comesLast(b) || a.dueAt - b.dueAt
 
+/** Keeps the process alive while the test waits for this work, which may wait on the test clock. */
+export async function keepAlive<Result>(work: Promise<Result>): Promise<Result> {
+  const timer = setInterval(() => undefined, LONGEST_TIMER_MS)
+  try {
+    return await work
+  } finally {
+    clearInterval(timer)
+  }
+}
+
 export function createTestClock(): TestClock {
   let aheadMs = 0
   const sleepers = new Set<Sleeper>()

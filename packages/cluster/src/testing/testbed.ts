@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/base'
 import { ClusterError, codeOf } from '../errors.ts'
 import { createEventStream } from '../event-stream.ts'
 import type { ManagerAnnouncement } from '../events.ts'
@@ -24,7 +25,7 @@ import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
 import { createSourceCalls } from './source-calls.ts'
-import { createTestClock } from './test-clock.ts'
+import { createTestClock, keepAlive } from './test-clock.ts'
 
 /**
  * Managers and nodes for the tests of a program, in this process. Pass {@link Testbed.openManager} and {@link Testbed.openNode} where the program takes the ones of
@@ -153,7 +154,13 @@ export function createTestbed(): Testbed {
       signal.addEventListener('abort', stop)
       const { clusterId, nodeId, address } = serving
       events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
-      return managerOf(serving, { deciders, signal: stopped.signal, close })
+      const sleep: Clock['sleep'] = async (...given) => {
+        await keepAlive(clock.sleep(...given))
+      }
+      return managerOf(
+        { ...serving, clock: { now: serving.clock.now, sleep } },
+        { deciders, signal: stopped.signal, close },
+      )
     } catch (error) {
       await close()
       throw asKeysError(error)
@@ -210,7 +217,10 @@ export function createTestbed(): Testbed {
     openings.nodes.add(opening)
     const node = await opening
     connectionsOf.set(node.id, connections)
-    return node
+    const closeNode = async (): Promise<void> => {
+      await keepAlive(node.close())
+    }
+    return { ...node, close: closeNode, [Symbol.asyncDispose]: closeNode }
   }
 
   const close = async (): Promise<void> => {

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/base'
 import { SwarmError } from '@leastwise/swarm'
 import { createTrust, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
 import { ClusterError, publicFace } from '../errors.ts'
@@ -27,6 +28,14 @@ export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
   readonly follow: (look: () => void) => void
 }
 
+/** With the wait between two looks at the source. */
+type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
+
+/** This wait keeps no process alive. */
+const rest: Clock['sleep'] = async (ms, { signal }) => {
+  await pause(ms, undefined, { signal, ref: false })
+}
+
 /** How long everybody waits for a source that does not answer. What was verified last decides then. */
 const PATIENCE_MS = 5_000
 
@@ -42,7 +51,7 @@ const LOOK_MS = 5 * 60_000
  * @throws ClusterError `USAGE` when it is missing for a node that had one.
  */
 export async function beginTrust(
-  trust: NodeTrust | undefined,
+  trust: PolledTrust | undefined,
   mark: TrustMark,
   signal: AbortSignal,
   managers?: AskManagers,
@@ -63,7 +72,7 @@ export async function beginTrust(
  */
 async function openPolicyFrom(
   managers: AskManagers,
-  trust: NodeTrust,
+  trust: PolledTrust,
   mark: TrustMark,
   signal: AbortSignal,
 ): Promise<SignedPolicy> {
@@ -80,7 +89,7 @@ async function openPolicyFrom(
 }
 
 async function openPolicy(
-  { root, zone, ...given }: NodeTrust & Pick<TrustParts, 'source'>,
+  { root, zone, sleep = rest, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
   mark: TrustMark,
   signal: AbortSignal,
   /** Called after each refresh. */
@@ -131,7 +140,7 @@ async function openPolicy(
   }
   const look = async (): Promise<void> => {
     for (;;) {
-      await pause(LOOK_MS, undefined, { signal, ref: false })
+      await sleep(LOOK_MS, { signal })
       await refresh()
     }
   }

@@ -196,7 +196,7 @@ export async function launchTask(
       renewed()
     })
     const { running, exited, renewed } = runHandler(options.handler, {
-      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer, announce },
+      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer, announce, clock },
       planOf: async (program, args, where) => {
         await placeOnce()
         return planOf(program, args, where)

@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
+import type { Clock } from '@leastwise/base'
 import type { Secret } from '@leastwise/secrets'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../announce.ts'
@@ -33,6 +34,7 @@ export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'> {
   readonly planOf: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
   readonly announce: AnnounceNode
+  readonly clock: Clock
 }
 
 /** Keeps the first bytes that somebody prints, and reads on, so that nobody waits for a reader. */
@@ -81,7 +83,7 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
-  { id, spec, secrets, attended, planOf, printer, announce }: HandlerWork,
+  { id, spec, secrets, attended, planOf, printer, announce, clock }: HandlerWork,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
@@ -181,9 +183,13 @@ export function runHandler(
       programs.delete(starting)
     }
   }
-  const waiting = setTimeout(() => {
-    announce({ event: 'handler-missing', taskId: id })
-  }, PATIENCE_MS).unref()
+  const waiting = new AbortController()
+  clock.sleep(PATIENCE_MS, waiting).then(
+    () => {
+      announce({ event: 'handler-missing', taskId: id })
+    },
+    () => undefined,
+  )
   const task: HandledTask = {
     id,
     spec,
@@ -203,7 +209,7 @@ export function runHandler(
   let hasBegun = false
   const act = async (): Promise<HandledExit> => {
     const work = await handler
-    clearTimeout(waiting)
+    waiting.abort()
     if (isStopping()) return endedBy('SIGTERM')
     hasBegun = true
     const options = {
@@ -230,7 +236,7 @@ export function runHandler(
     over.abort(new ClusterError('TASK_INVALID', 'the task has ended'))
   }
   const exited = Promise.race([act(), givenUp]).finally(async () => {
-    clearTimeout(waiting)
+    waiting.abort()
     end()
     wipe()
     await Promise.allSettled([...programs].map(async (program) => await (await program).exited))

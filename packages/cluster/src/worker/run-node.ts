@@ -125,10 +125,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
   }
   try {
     const life = AbortSignal.any([signal, over.signal])
-    const home = await openHome(
-      { ...settings, token: useToken },
-      async (path, mark, managers) => await beginTrust(settings.trust?.(path), mark, life, managers),
-    )
+    const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
+      const trust = settings.trust?.(path)
+      return await beginTrust(trust && { ...trust, sleep: clock.sleep }, mark, life, managers)
+    })
     const { credentials, evictions, history, recoveryKey, policy } = home
     const executor = createExecutor({
       ...home.place,
