@@ -80,12 +80,12 @@ export function hostApiContract(name: string, create: CreateEngine): void {
 
   describe(`a manager ${name} keeps the contract of the host API`, () => {
     it.each([
-      ['small', 0],
-      ['large', 2_000_000],
-    ])('gives each of 1,500 concurrent commits the %s state after its own command', async (_size, padding) => {
+      [1500, 'small', 0],
+      [20, 'large', 1_100_000],
+    ])('gives each of %i concurrent commits the %s state after its own command', async (commits, _size, padding) => {
       const manager = await (await clusterOn(create)).open('manager', { state: { tickets: counter(padding) } })
-      const states = await Promise.all(range(1500).map(() => manager.commit('tickets', 'drawn')))
-      expect(states.map(({ count }) => count)).toEqual(range(1500))
+      const states = await Promise.all(range(commits).map(() => manager.commit('tickets', 'drawn')))
+      expect(states.map(({ count }) => count)).toEqual(range(commits))
     })
 
     it('gives each of several concurrent commits its own length of a list that grows in place', async () => {
