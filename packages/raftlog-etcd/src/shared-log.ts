@@ -123,6 +123,20 @@ export interface Membership {
  * `state` is null. What was appended is committed and stays.
  *
  * The properties (`lastIndex` and so on) say what this handle knew last; `refresh` asks etcd. Reading asks by itself.
+ *
+ * - **Append.** Decide on a state, and append the events with `at`, the index after the last one that you have applied.
+ *   After `LOG_CONFLICT` or `APPEND_UNKNOWN`, wait until `follow` has applied what came, and decide again. With `at`,
+ *   nothing is applied twice.
+ * - **Lead.** `campaign` gives work to one manager at a time. A paused process can learn too late that its lease has
+ *   ended: pass the leadership as `fence`, which etcd checks together with the append. Let the leader call
+ *   `saveSnapshot` and `compact` from time to time. Meanwhile there are two snapshots in etcd: stay well below its
+ *   quota.
+ * - **Remove a manager** with `membership.remove`. Revoke its certificate for etcd, too, because a client that can
+ *   write to etcd can also delete. etcd's own files keep old bytes for a while: make new snapshots of etcd, and run
+ *   `defrag` on each member.
+ * - **After a restart,** open the log with the last `head` and `membership.pin` (`remembered`, `pin`). Keep both where
+ *   etcd's operator cannot reach them. An etcd that was set back is then refused with `LOG_ROLLED_BACK`. If the data
+ *   key was changed since, a running manager has to confirm the new one (`LOG_UNCONFIRMED`).
  */
 export interface SharedLog extends Omit<SealedLog, 'append'> {
   /**

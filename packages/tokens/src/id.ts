@@ -3,6 +3,11 @@ import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
 
+// Table (ids):
+// - form | 25 characters `0-9a-z`. They come from 17 random bytes whose top bit is set: in base 36 these have 27
+//   digits, of which the first and the last are left out. The id above has the bytes `00 01 … 10`. A cluster id may
+//   have `FIPS.` before it; it is read and never made. Ids are public.
+
 // Docker Swarm's ids: a 136-bit number whose top bit is set always has 27 digits in base 36; without the first and the last of them
 // 25 remain, about 129 bits.
 const ID_RANDOM_BYTES = 17

@@ -180,6 +180,9 @@ function evolve(book: EvictionBook, event: EvictionEvent): EvictionBook {
  * that has heard of more of them is never wrong.
  *
  * The refusal of `decide` is an {@link IdentityError} `EVICTIONS_FULL` beyond {@link MAX_EVICTIONS}.
+ *
+ * A host keeps the events of `membership` and of this book in one entry of its log. The intermediate of a demoted
+ * manager is not in the membership, so the host evicts it by its serial number.
  */
 export const evictionBook: Decider<EvictionBook, EvictionCommand, EvictionEvent> = { initial: EMPTY, decide, evolve }
 

@@ -73,6 +73,8 @@ interface Made extends SignedPieces {
 /**
  * Signs lists of the evictions in the book, for all nodes.
  *
+ * Call `changed()` after each change of the book, and with each new certificate of the manager.
+ *
  * @throws RangeError if the life is not in whole seconds up to {@link MAX_EVICTION_LIST_LIFETIME_MS}, or the beat is longer than half of it.
  */
 export function createEvictionPublisher(options: EvictionPublisherOptions): EvictionPublisher {

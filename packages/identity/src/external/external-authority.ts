@@ -89,6 +89,9 @@ export interface ExternalAuthority extends SigningAuthority {
  * `CSR_SIGNATURE_INVALID`, `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER` before anything is sent, and for a root that
  * cannot be cross-signed `AUTHORITY_UNFIT` and `AUTHORITY_KEY_MISMATCH`.
  *
+ * The result signs as `localAuthority` does for a key at hand. It takes the addresses from `parseCfsslUrl`, `httpsPost`
+ * to reach them, and `hmacAuthenticator` for `authsign`.
+ *
  * @throws {@link IdentityError} `EXTERNAL_CA_URL_INVALID` if authenticator and addresses do not go together.
  * @throws RangeError without a server or a root, or for a deadline that is not above zero.
  */

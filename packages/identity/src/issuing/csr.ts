@@ -18,6 +18,11 @@ import { formatPem } from '../pem.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
 import { skipAttributes, skipWishedName } from './csr-wishes.ts'
 
+// Table (certificate request):
+// - form | PKCS #10 (RFC 2986), DER or canonical PEM with the label `CERTIFICATE REQUEST`. A node sends version 0, an
+//   empty subject, its public key, an empty set of attributes, and the signature by that key. Names and attributes of
+//   other makers are checked for form and ignored. Keys: P-256, P-384, Ed25519.
+
 declare const csr: unique symbol
 
 /**

@@ -74,6 +74,9 @@ function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): r
  * Makes a self-signed root for a key that exists already and cannot be read, such as one in an HSM, in the profile of Docker Swarm's roots: CA without path
  * length and certificate and CRL signing, both critical, and a key identifier.
  *
+ * For SPIFFE, `spiffeId` in a grant gives a node an ID, and `selfSignedRoot({ trustDomain })` makes a root.
+ * `verifyPeer` and `peerOf` read the ID if you pass `trustDomain`.
+ *
  * @returns The root. Its times are in whole seconds, rounded down.
  * @throws {@link IdentityError} `AUTHORITY_KEY_MISMATCH` if what the key signed does not verify under its public half; whatever the signer rejects with.
  * @throws TypeError if the name is not 1 to 64 printable letters, RangeError if the lifetime is out of range.

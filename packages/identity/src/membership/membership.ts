@@ -183,6 +183,9 @@ function evolve(state: Membership, event: MembershipEvent): Membership {
  * that is asked for by a certificate which counts no more, `RENEWALS_TOO_MANY`, `ISSUED_SERIAL_REPEATED` for a certificate with the number of another one,
  * `CSR_SUPERSEDED` for a certificate that answers another CSR or role epoch than the pending one, `LAST_MANAGER` for a
  * demotion or an eviction that would leave no manager, and `MEMBERSHIP_FULL`.
+ *
+ * For a renewal, the manager names the calling certificate in `by` of `renew`, and gives `record-certificate` a
+ * `fingerprint`. It sends `use-certificate` when a node connects.
  */
 export const membership: Decider<Membership, MembershipCommand, MembershipEvent> = {
   initial: noMembers,

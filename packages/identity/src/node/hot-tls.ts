@@ -136,6 +136,12 @@ export interface HotTls {
 /**
  * Holds `identity` for servers and clients.
  *
+ * A client that changes its identity loses no request. Its idle connections end at once, and busy ones after their
+ * requests. A server keeps its connections until `drain` is called, or with the option `drains` until the next
+ * certificate. Each connection also drains 10 minutes before the certificate of its peer expires.
+ *
+ * Only TCP notices a peer that has vanished, so give each request a timeout.
+ *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` when TLS refuses the parts or the chain is for another key.
  */
 export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotTls {

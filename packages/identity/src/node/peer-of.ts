@@ -110,6 +110,9 @@ const keptOf = (chain: readonly Certificate[], roots: readonly Certificate[]): r
  * work as long as trust is the same and the certificates are valid; a changed trust is seen at the next call. When the certificate ends, so does the connection.
  * Whether the peer may do something is for an {@link Authorizer}.
  *
+ * Node 24.21 shows a server only the client's own certificate. Pass `knownIssuers` to `peerOf`, `svidOf` and
+ * `createPeerGate`; `issuersOf` gives those of an authority.
+ *
  * @param socket - A connection whose handshake is complete, of a server made with {@link serverContextOptions} or of a client.
  * @returns The proven identity, or `null` when the peer has shown no certificate.
  * @throws {@link IdentityError} with the codes of {@link verifyPeer} and {@link parseCertificate}, `PEER_UNTRUSTED` if only TLS refuses the chain,

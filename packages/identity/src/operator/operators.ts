@@ -175,6 +175,10 @@ function evolve(state: Operators, event: OperatorEvent): Operators {
 /**
  * The operators of a cluster, as a decider. The refusals of `decide` are {@link IdentityError}s: `OPERATOR_EXISTS`, `OPERATOR_UNKNOWN`,
  * `OPERATOR_EVICTED` for everything about one who was evicted, `ISSUED_SERIAL_REPEATED`, and `OPERATORS_FULL`.
+ *
+ * Commit `admit`, issue with `issueOperatorCertificate`, and commit `record-certificate` before you hand the
+ * certificate out. A server has `operatorServerOptions`, and for each connection `operatorOf` and `activeOperator`.
+ * `guardedListen` keeps it off public addresses.
  */
 export const operators: Decider<Operators, OperatorCommand, OperatorEvent> = {
   initial: { records: emptyShardedMap() },

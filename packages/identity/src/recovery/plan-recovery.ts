@@ -44,6 +44,9 @@ const asker = ({ accepted = [] }: NodeRecord): { readonly by?: LiveCertificate }
  * operator approved, renews as if its certificate were still good. Others wait for approval, and managers always do. Decide on the very state that the
  * commands will meet.
  *
+ * A manager calls `createRecoveryChallenges` once, and `proveRecovery` for each request. It commits all commands of the
+ * plan in one entry of its log.
+ *
  * @throws {@link IdentityError} `NODE_EVICTED`, `NODE_UNKNOWN` or `RECOVERY_KEY_SUPERSEDED` when that came about since the proof.
  */
 export function planRecovery(proven: ProvenRecovery, options: PlanRecoveryOptions): RecoveryPlan {

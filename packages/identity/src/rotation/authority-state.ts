@@ -145,6 +145,18 @@ function evolve(state: AuthorityState, event: AuthorityEvent): AuthorityState {
  * `LIFETIME_EXCEEDS_ISSUER` over the whole life of the root, `AUTHORITY_UNFIT` for a certificate that is no CA, and those
  * of reading the certificate. Of rotations: `ROTATION_NONE`, `ROTATION_PHASE` for a command that does not fit, `ROTATION_TARGET_UNFIT`, `ROTATION_BRIDGED`,
  * `ROTATION_INCOMPLETE` for an end while members are behind or tokens still good.
+ *
+ * A rotation takes these commands in turn, from any manager that follows the log: `plan-rotation`, `start-rotation`,
+ * `begin-reissue`, then `next-batch` and `observe` until every node has shown a certificate of the new root,
+ * `finish-rotation`, `close-rotation`. `abort-rotation` gives up.
+ *
+ * - `crossSignRoot` signs the new root with the old one. `observePeer` finds the root of a certificate that a node has
+ *   shown. What a node says of itself does not count.
+ * - `trustBundleOf` says what to push to nodes, `joinBundleAt` what to serve to joining ones, and `issuingPartsOf` what
+ *   to issue with.
+ * - Readers of the log ignore a root that the root in force has not signed (`isRootVouchedFor`).
+ * - **After an abort,** somebody with the key of the new root can issue certificates until the cross-signed root ends.
+ *   If the key was copied, rotate to a third root.
  */
 export const clusterAuthority: Decider<AuthorityState, AuthorityCommand, AuthorityEvent> = {
   initial: { phase: 'unfounded' },

@@ -134,6 +134,9 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * The refusals of `decide` are {@link IdentityError}s: `FEDERATION_OWN_DOMAIN`, `FEDERATION_EXISTS`, `FEDERATION_UNKNOWN`, `FEDERATION_FULL` beyond
  * {@link MAX_FEDERATED_DOMAINS}, `SPIFFE_BUNDLE_STALE`, `SPIFFE_BUNDLE_FOREIGN`, and those of {@link parseSpiffeBundle}.
  *
+ * `{ type: 'refresh', trustDomain, document, now }` takes later bundles, and `end` forgets the trust domain. Fetch them
+ * yourself, at `refreshHintMs` or every five minutes. An empty bundle revokes everything.
+ *
  * @param own - The trust domain of the cluster itself.
  */
 export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({

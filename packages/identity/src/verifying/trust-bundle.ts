@@ -8,6 +8,14 @@ import { IdentityError } from '../errors.ts'
 import { parsePem, pemBytes } from '../pem.ts'
 import type { SignatureVerifier } from '../ports.ts'
 
+// Table (trust bundle):
+// - digest | SHA-256 of the whole trust bundle: one to 16 certificates in PEM, and nothing before, between or after
+//   them.
+// - PEM and roots | PEM has base64 lines of 64 characters (the last one can be shorter), LF as line end, a final LF,
+//   and no headers (RFC 7468 section 3). Each certificate has to be another root: signed by its own key, a CA that may
+//   sign certificates, valid now, without critical extensions that are not understood. Otherwise the whole bundle is
+//   refused.
+
 /** The roots that a cluster trusts. */
 export interface TrustBundle {
   /** The very bytes that were read: join tokens carry the digest of these. */

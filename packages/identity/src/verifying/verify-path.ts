@@ -10,6 +10,15 @@ import { MAX_CHAIN_CERTIFICATES } from './chain.ts'
 import { checkLeaf, checkNames } from './leaf-rules.ts'
 import { findPaths, firstSigned, firstSignedSync, type TrustPath } from './path.ts'
 
+// Table (other rules of a path):
+// - always refused | critical extensions that are not understood; resources (RFC 3779), proxies (RFC 3820), and policy
+//   mappings, constraints or inhibitions, also if not critical; critical key identifiers; malformed CRL places and
+//   names.
+// - path length | a cross-signed root does not count (RFC 5280). Other self-issued certificates do.
+// - key identifiers | They may be missing for `verifyPeer`, because Docker's cross-signed roots have none.
+//   `verifyPath` needs `keyIdentifiers: 'optional'` for that.
+// - not read | CRLs, OCSP, and certificate policies.
+
 /** Against what a chain is verified when its leaf need not be a node of a cluster. */
 export interface VerifyPathOptions extends PathRules {
   /** Roots: self-signed, and trusted because the caller says so. */

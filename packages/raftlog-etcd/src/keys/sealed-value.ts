@@ -9,6 +9,12 @@ import {
   sealFrame,
 } from '@leastwise/raftlog'
 
+// Table (encryption in etcd):
+// - key of a value | HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖
+//   sequence(8) ‖ length(1) cluster ‖ length(1) log
+// - associated data of its frame | includes the SHA-256 of the 80 bytes before it and the tag before it; its number is 0
+// - frame type | 1 for entries, 3 and 4 for chunks, 5 for head and roster
+
 /** Which record of the log a value is; part of its key, so that none can stand for another. */
 export const VALUE_KIND: { readonly frame: 1; readonly head: 2; readonly chunk: 3; readonly roster: 4 } = {
   frame: 1,

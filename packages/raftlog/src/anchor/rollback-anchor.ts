@@ -9,6 +9,17 @@ export interface AnchorOptions {
  * Remembers how far a log had come: on another machine, on another disk or in a chip. Somebody who can put back an older copy of the disk must not
  * reach it. One
  * anchor serves one log.
+ *
+ * - **A good log is never refused** after a crash of the machine, the anchor or the network.
+ * - **Strict** is the default: an append succeeds after the anchor was advanced. What was acknowledged cannot be taken
+ *   back unnoticed.
+ * - **Lazy** (`{ kind: 'lazy', frames, everyMs, clock }`) advances every so many commits. The last `frames - 1` can be
+ *   taken back unnoticed.
+ * - **Of two copies that run,** the older process stops with `ANCHOR_CONFLICT`.
+ * - **An anchor that does not answer** stops the log, as a failed write does. Use a quorum to avoid that.
+ *
+ * Never create a log only because there is none. An attacker who deletes the log and its anchor makes the machine look
+ * new. Let the operator decide.
  */
 export interface RollbackAnchor {
   /**

@@ -16,6 +16,11 @@ import type { LogContext } from './log-context.ts'
 import { takeNextFiles } from './next-files.ts'
 import { openSegments, type Segments, type SegmentsStart } from './segments.ts'
 
+// Table (changes of several files):
+// - snapshot | first its base segment is begun, then the snapshot is written. Then older snapshots, and segments before
+//   the base segment whose entries it covers, are removed or become spare files.
+// - installed snapshot | first a restart segment, then the snapshot. Then everything older is removed.
+
 /** A segment is closed once it is this large: small enough to drop often, large enough that its two syncs are not felt. */
 export const SEGMENT_BYTES: number = 64 * 1024 * 1024
 

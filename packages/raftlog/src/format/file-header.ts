@@ -3,6 +3,18 @@ import { RaftLogError, type RecordPlace } from '../errors.ts'
 import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from '../keys/data-key.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
 
+// Table (rules of a file header):
+// - ids | Both ids have 1 to 64 visible ASCII characters.
+// - generation | It tells the frames of a file from those of the older file below. It is 0 in a fresh file, and the
+//   first 3 bytes of the salt in a reused one. A reader refuses the header of a reused file if the file is a snapshot,
+//   if its generation is 0 or that of the older file, or if the older one has more than 24 bits. If a writer draws such
+//   a salt, it begins a fresh file instead.
+// - kind 1 | The segment begins at the next index, or at an earlier one. Then it replaces the entries from that index
+//   on. So an entry is valid if no later segment begins at or before its index. The first index of the log is the
+//   lowest with which any segment begins.
+// - kind 3 | The segment begins just after the index of a snapshot that came from elsewhere. Segments before it do not
+//   count.
+
 /** Newest version of the format that this release writes and reads: that of a file which is written over an older one. */
 export const FORMAT_VERSION = 4
 /** Bytes of an authentication tag. */

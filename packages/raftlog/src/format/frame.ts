@@ -4,6 +4,18 @@ import type { Aead, CipherSuite } from '../ports.ts'
 import { TAG_BYTES } from './file-header.ts'
 import { MAX_STATE_BYTES } from './hard-state.ts'
 
+// Table (rules of a frame):
+// - associated data | SHA-256 of the whole header(32) ‖ number of the frame in the file(8) ‖ its first 40 bytes ‖ tag
+//   of the frame before, or of the header(16).
+// - hard state | The last hard state of the log counts. A later segment repeats it in a frame of its own, so that older
+//   segments can be removed.
+// - unknown type | An authentic frame of an unknown type is refused with `RECORD_UNSUPPORTED_VERSION`, never skipped.
+// - append | One append is always in one frame. It has at most 16 MiB. A frame can hold several appends of one term.
+// - replacing append | An append that replaces entries is the first frame of its segment, after a repeated hard state.
+//   It is in the file before the file has its name.
+// - reused file | In a reused file, at least 40 zeros follow the frame that was written last, as far as the older file
+//   reaches. This release writes them to the end of the block of 4 KiB.
+
 // Table (bodies of frames):
 // - 1 | for each entry length(4) ‖ data
 // - 2 | empty. It is written on closing, and no frame can follow it

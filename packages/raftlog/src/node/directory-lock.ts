@@ -6,6 +6,10 @@ import { RaftLogError } from '../errors.ts'
 import { isListening, listenIn } from './holder-socket.ts'
 import { ifThere, isPresent } from './system-error.ts'
 
+// Table (lock of a directory):
+// - lock | `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
+//   other containers of the machine.
+
 const LOCK_NAME = 'LOCK'
 
 /** A directory that this process alone has. */

@@ -60,6 +60,17 @@ export interface RepairReport {
  * **A repaired log may have forgotten what was acknowledged.** A Raft node that goes on with it can break what it
  * promised to the others: take it out of its cluster and let it join anew, unless it is the only one.
  *
+ * - **Repaired:** a header or frame head with one wrong byte; a frame whose tag alone is damaged, if the next one names
+ *   that tag; files under swapped names.
+ * - **Salvaged:** intact entries after a gap, in files `FIRST-LAST.salvage`, which `inspect` reads. Read them before
+ *   you change the data key.
+ * - **Lost:** a frame whose body and tag are damaged, and what it holds; a segment whose header has more than one wrong
+ *   byte.
+ * - **Never restored:** entries that a later segment replaced. The newest hard state of a Raft node is kept.
+ *
+ * The report names lost entries (`lost`), damaged places (`dropped`), and from where entries may have been replaced
+ * (`possiblyReplacedFrom`). A repair needs memory for the snapshot twice, and for two frames of 16 MiB.
+ *
  * @returns The report, with every place that is damaged.
  * @throws {@link RaftLogError} `LOG_MISSING` if there is nothing that can be proven, `LOG_BUSY` if a process holds the log,
  * `LOG_EXISTS` if the target or the salvage directory is not empty, `RESTORE_UNFINISHED` if the log is half of a restored

@@ -6,6 +6,11 @@ import type { RegistrationPace } from './registration-pace.ts'
 import { drawUpTo, REGISTRATION_SPREAD_MS } from './spread.ts'
 import { sameReport, tlsReportOf } from './tls-report.ts'
 
+// Table (rules of a session):
+// - moves | Our nodes move a session to a new connection after a renewal, after a change of trust, and 5 to 10 minutes
+//   before the certificate that the manager has shown expires. They connect first, and then wait 15 s for the answer.
+//   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
+
 /** After a renewal a session goes on for this time, and up to twice as long; managers give it half a minute. */
 const MOVE_MS = 7000
 

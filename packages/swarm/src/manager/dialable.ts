@@ -1,6 +1,10 @@
 import { classifyAddress } from '@leastwise/identity'
 import type { ManagerList, ManagerPeer } from '../session-update.ts'
 
+// Table (rules of a session):
+// - addresses | In place of `0.0.0.0`, `::` or port 0, a manager names the address that the connection came in by. Our
+//   nodes also keep the addresses that they were started with.
+
 const UNDIALABLE = /^(.*):(\d+)$/
 
 /** Whether nobody can dial an address: that of all interfaces at once, or one whose port the system was to choose. */

@@ -5,6 +5,14 @@ import { safeNumber } from '../wire/fields.ts'
 import type { EvictionsPort } from './port.ts'
 import { ServerStream, SoleStreams } from './server-stream.ts'
 
+// Table (eviction lists):
+// - stream | `Evictions/Follow` is a stream that stays open, one for each node. The node sends the number of its list.
+//   It gets what it lacks, then each newer list at once, and at least every five minutes a list without news.
+// - history | The last 64 lists are kept. A node that missed more, or half a day, gets the whole list.
+// - parts | A list over 256 KiB comes in parts, at most 266. The signed message has the SHA-256 of each part. The node
+//   verifies the signature first, then each part, and acts after the last one.
+// - root rotation | While the root rotates, the chain under a list ends in the cross-signed root.
+
 const said = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
 
 /** Pushes the signed lists of evictions. */

@@ -12,6 +12,16 @@ import { decodePublished, decodeRange, encodeOutput, encodeSubscription } from '
 import type { LogBroker } from './log-broker.ts'
 import { ServerStream, SoleStreams } from './server-stream.ts'
 
+// Table (output of tasks):
+// - subscription | In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one
+//   call of `PublishLogs`. A message for another node, task or subscription is refused with `REQUEST_MALFORMED`.
+// - time | Each piece has a later time than the one before, to the microsecond.
+// - gaps | The attribute `leastwise-missed` says that earlier output is gone (`some`), or that the node does not know
+//   the task (`all`).
+// - other managers | Another manager reads through `leastwise.v1.Logs/Read`.
+// - no broker | A manager without a `LogBroker` keeps the stream open, because Docker's engines end the session with
+//   it.
+
 async function* read(nodeId: string, messages: AsyncIterable<PublishLogsMessage>): AsyncGenerator<PublishedLogs> {
   for await (const message of messages) yield decodePublished(nodeId, message)
 }

@@ -5,6 +5,13 @@ import { idField, malformed } from '../wire/fields.ts'
 import { MAX_CHALLENGE_BYTES, MAX_CSR_BYTES, MAX_SIGNATURE_BYTES } from '../wire/limits.ts'
 import type { RecoveryPort } from './port.ts'
 
+// Table (steps of a recovery):
+// - 1 | `Recovery/Challenge` gives 40 bytes, valid for a minute at this manager.
+// - 2 | With the key of its last certificate the node signs cluster, node id, serial number, challenge and the request
+//   for a new key, and sends that to `Recover`.
+// - 3 | The manager checks the signature by the key in its own record, and issues as for a renewal.
+// - 4 | The node fetches the certificate as after joining.
+
 /** A copy of bytes that must be there, up to a limit. */
 function bytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
   if (bytes.length === 0) throw malformed('caller', what)

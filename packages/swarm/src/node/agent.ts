@@ -48,6 +48,9 @@ async function connectBeside(link: ManagerLink, formerEnd: Promise<void> | null,
  * says that the node is out of the cluster: the host then wipes what it holds. Every other failure is an event, too, and tried again; so are
  * failures of the host's own callbacks.
  *
+ * Give it `saveRecoveryKey` and `recoveryKey`, so that the next key is durable before its request is sent. Without
+ * them, a crash between the answer and its saving can cost the identity.
+ *
  * @throws the reason of `signal` when it aborts.
  */
 export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentEvent, void, void> {

@@ -1,3 +1,13 @@
+// Table (limits of a connection):
+// - timeouts | The time for the TLS handshake runs from the arrival of the connection. Only requests and answers end a
+//   quiet time; pings and settings do not.
+// - header blocks | A header block has at most 16 frames and 64 KiB on the wire. TLS is never renegotiated.
+// - operators | The port for operators has the same times for the handshake and the first call. A caller there that is
+//   no operator is refused at its first request, or after 16 KiB.
+// - streams | A node has one stream each of assignments, evictions and subscriptions. A newer stream ends the older
+//   one.
+// - keep-alive | TCP keep-alive checks a connection that is silent for 30 s. There are no HTTP/2 pings.
+
 /** What one server takes from its callers; every limit can be changed, none can be switched off. */
 export interface ServerLimits {
   /** Open calls on one connection, and of one node over all its connections. It needs four and a few short ones. */

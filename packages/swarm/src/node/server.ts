@@ -88,7 +88,13 @@ const MEMBERS_WINDOW_BYTES = 65_535
 
 const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings' in server
 
-/** Mounts the node protocol into a host's own TLS server. */
+/**
+ * Mounts the node protocol into a host's own TLS server.
+ *
+ * `attach` also takes a server of `node:http2`, which needs more memory and processor time for each node.
+ *
+ * Stock Docker engines need certificates of at least an hour. They renew shorter ones without pause.
+ */
 export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const limits: ServerLimits = { ...DEFAULT_SERVER_LIMITS, ...options.limits }
   const servers = new Set<Server>()

@@ -1,6 +1,11 @@
 import type { AssignmentChange, AssignmentSet } from '../task.ts'
 import { inApplyingOrder } from './assignment-order.ts'
 
+// Table (parts of assignments):
+// - large sets | Sets over 1 MiB are sent in parts, and the node applies all together. Parts of a complete set come as
+//   changes before it. Our nodes ask for parts by the header `leastwise-assignment-parts`: `none`, or the code for
+//   which the last set could not be taken. The manager then reports `assignments-failed`.
+
 /**
  * Request header of `Dispatcher/Assignments` by which a node of ours says that it takes a complete set in parts. Its value is the code for which the node gave up the stream before, or `none`.
  * Stock engines do not send it and are sent each complete set whole, as Docker's manager does.

@@ -12,6 +12,21 @@ import { inApplyingOrder } from './assignment-order.ts'
 import { idField, isId, malformed, textField } from './fields.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 
+// Table (rules of assignments):
+// - order | A node applies new secrets first, then tasks, then removals. Unknown kinds are ignored.
+// - unreadable items | Unreadable tasks and secrets are rejected one by one. So are tasks without a container, and
+//   secrets that are templates.
+// - unsupported fields | Fields that we do not read (`read_only`, `mounts`, `resources` …) are named in
+//   `container.unsupported`. The host decides whether to refuse the task.
+// - `desired_state` | up to `ready` a task waits, from `complete` on it ends.
+// - reports | Reports can have a message and an error. 4096 characters are kept.
+// - versions | A changed secret is sent again under its id. Its label `leastwise.version` counts the versions; a node
+//   takes no lower one.
+// - zones and services | Zones and services of a secret stand in the task's container label `leastwise.reach`, as a
+//   JSON list with an entry for each such secret. A node elsewhere rejects the task.
+// - ids | `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
+//   after the switch `SECRET.previous`.
+
 function encodeChange(change: AssignmentChange): WireChange {
   if (change.action === 'remove') {
     const { kind, id } = change.item

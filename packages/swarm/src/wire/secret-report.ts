@@ -9,6 +9,10 @@ import { secretReportStates } from './codebook.ts'
 import { clipped, idField, malformed, safeNumber } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 
+// Table (reports on secrets):
+// - wiped secrets | A secret report `wiped` with the secret id `all` stands for every version that the task holds. A
+//   worker sends it for a task of an earlier worker process. Managers before 0.3 pass over it.
+
 /** Writes what a node says of one version of a secret. */
 export const encodeSecretReport = ({ taskId, secretId, version, state, at, reason }: SecretReport): WireReport =>
   create(SecretReportSchema, {

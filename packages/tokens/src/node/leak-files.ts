@@ -60,6 +60,9 @@ const kindOf = (entry: Typed): Kind =>
  * memory, whatever their names are made of. Symbolic links are not followed, and pipes, sockets and devices are not opened: met on the way they are passed over, named in
  * `paths` they are told as unread. Trouble with one file is told and does not end the scan.
  *
+ * It reads UTF-8, UTF-16 and UTF-32, in files of up to 16 GiB. The command also reports a missing path, content of Git
+ * LFS and a shallow clone as unread.
+ *
  * @param paths - Files and directories.
  * @returns An iterator driven by the caller. No path or leak in it holds a secret.
  * @throws RangeError if `maxFileBytes` is not a whole number from 0.

@@ -77,6 +77,12 @@ export interface PublisherStatus {
  *
  * What changes something gives `null` once it is published. If more operators have to sign, it gives the draft that waits for them, and until that is
  * finished or dropped there can be no other.
+ *
+ * A role can have the keys of several operators:
+ * `publisher.delegate('build', ['nightly-*'], { keys: [alice, bob, carol], threshold: 2 })`. What one of them signs is
+ * then a draft, until enough others have called `countersign`. The last signature publishes, if the key of snapshot and
+ * timestamp is there. Operators share the directory `draft`, and never `keys`. `createKey` makes a key for an operator;
+ * keys in an HSM are given as `signers`.
  */
 export interface Publisher {
   /** Signs work by name; `null` withdraws it. `role` signs, `targets` unless given. */

@@ -124,6 +124,9 @@ async function upload(
  * Signs tags of an image on a Docker Notary server, in each role that the key signs for, as `docker trust sign` does. Docker's engines with content
  * trust pull them then.
  *
+ * The signer is a P-256 key, such as `openSigner` of `leastwise/identity/node` opens. The owner of the repository adds
+ * its public half once, and lets the server sign snapshots: `docker trust signer add` does both.
+ *
  * @param tags - The SHA-256 (hex) and the length of each tag's manifest; `null` takes a tag back.
  * @returns The roles that signed, verified as a node would.
  * @throws {@link TrustError} `DELEGATION_REFUSED` if the key may not sign a tag; nothing is signed then.

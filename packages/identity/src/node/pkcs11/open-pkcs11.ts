@@ -225,6 +225,17 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
  * opening; later `HSM_KEY_ABSENT` (none, or several), `HSM_KEY_EXISTS`, `HSM_KEY_UNSAFE`, `HSM_FAILED` for a fault of the token, `HSM_CLOSED`, and when
  * a lost session cannot be opened again, those of opening. `retryable` says whether the same may succeed later.
  *
+ * Limits:
+ *
+ * - Signing keys: P-256 and P-384. P-521 and RSA from 2048 bits can be opened, not made. No Ed25519.
+ * - Wrapping keys: AES-256-GCM. Not with an HSM that makes the initialization vector itself, or wants the PIN for each
+ *   use.
+ * - All keys of a token are searched: use a token for Leastwise alone. Give each key and token a label of its own.
+ * - A PIN from a file or a string is never used for the last try that the HSM allows. Only a `pin` that is a function
+ *   is. Log in once with the tool of the HSM to get all tries back.
+ * - Tested with SoftHSM 2, which lists only the tokens that were there when the process first used it. Run
+ *   `npm run test:peers` before you rely on another library.
+ *
  * @throws TypeError if no token is chosen, or PIN or label are out of their bounds.
  * @see PKCS #11 Cryptographic Token Interface, version 2.40
  */

@@ -14,6 +14,11 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
 /**
  * Makes a log out of a backup, in a directory that is absent or empty; see `restoreBackup` for what holds meanwhile.
  *
+ * - **Always give the digest** with age. Recipients are public, so anybody can make a backup for them.
+ * - **A restored Raft node** has forgotten its votes. Let it join as a new member, unless you restore the whole
+ *   cluster.
+ * - **The anchor** of the original refuses the restored log, until you accept it by its epoch.
+ *
  * @param source - Say `readBackupFile`.
  * @throws RaftLogError `LOG_EXISTS`, `LOG_FOREIGN`, `KEYS_WRONG`, `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`,
  * `BACKUP_NOT_AUTHENTIC`, `RECORD_UNSUPPORTED_VERSION`, and what creating a log throws.
