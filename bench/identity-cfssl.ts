@@ -1,3 +1,4 @@
+// `cfssl` is compared by the server's processor time, over the same open connections.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

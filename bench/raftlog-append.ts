@@ -1,3 +1,4 @@
+// The log is compacted after each 100,000 entries, and that time counts.
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// Replays use `batches`, which is twice as fast as `entries`.
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from 'node:fs'

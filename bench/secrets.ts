@@ -1,3 +1,4 @@
+// All files have one mode and one owner. `fs.promises` wipes nothing, so its row leaves wiping out.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'

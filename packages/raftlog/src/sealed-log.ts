@@ -61,6 +61,10 @@ export interface Repair {
  * Every method refuses with `LOG_CLOSED` after {@link SealedLog.close}. A failed write or sync stops the log for good:
  * waiting appends are rejected, and everything that writes is refused with `LOG_FAILED` until the log is opened anew. What
  * fails without having changed anything that counts fails alone: a snapshot before it has its name, a save of the keys.
+ *
+ * - An append is durable before it resolves. After a crash all of its entries are there, or none.
+ * - An unfinished last write is cut off and reported (`repair`). Other damage is refused, and nothing is changed.
+ * - After `rotateDek` and `lock` no file is under the old key. After `rewrap` the old wrapper opens nothing.
  */
 export interface SealedLog extends AsyncDisposable {
   /** Index of the first entry that can be read; `lastIndex + 1` if there is none. */
@@ -151,6 +155,9 @@ export interface SealedLog extends AsyncDisposable {
    *
    * **Have the new key in a safe place before.** One write of the key ring makes `wrapper` what opens the log: also if the
    * process dies or the disk fails behind it, and this rejects. After a rejection either of the two may.
+   *
+   * Store the new key before you call `lock`. It counts as soon as the key file is written, also if `lock` fails after
+   * that. To change the key, lock again. `rewrap(clearWrapper)` switches the lock off.
    *
    * @throws RaftLogError `KEEPER_PUBLIC` as {@link SealedLog.rewrap}.
    */

@@ -4,6 +4,14 @@ import { IdentityError } from '../errors.ts'
 import type { RandomSource } from '../ports.ts'
 import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 
+// Table (rules of a key file):
+// - encoding | It is one line of JSON without spaces, as `JSON.stringify` writes it, and one LF. Text is LF and the
+//   printable characters of ASCII.
+// - associated data | The associated data is the same line without its last two members: the JSON text that ends after
+//   `companion` with `}`, without the LF.
+// - file key | With `"wrapper":"clear"` the file key stands in the file as it is. An unlock key wraps it [as it wraps a
+//   data key](log-format.md#key-wrappers), in 72 bytes.
+
 // One line of JSON in exactly this order of names, no spaces, a final LF. Nothing in it can be changed, or come from another save.
 // Table (key file):
 // - `format` | `"leastwise-key-file"`

@@ -39,6 +39,8 @@ async function* saying<T>(message: T, until: AbortSignal): AsyncGenerator<T, voi
  * A client of etcd. Reads that get no answer go to the next member. A transaction that writes does so only if the
  * connection could not be made; otherwise it is sent once, and the next call goes to another member.
  *
+ * Close the client after the logs that use it.
+ *
  * @throws TypeError if an address is none, or is not protected by TLS with a client certificate.
  */
 export function etcdClient(options: EtcdClientOptions): EtcdClient {

@@ -25,7 +25,11 @@ export interface Rule {
   readonly maxAgeMs?: number
   /** The zones of nodes that may run it. Without them every node may. */
   readonly zones?: readonly string[]
-  /** What the work may have at most. Without it, what its signers say. */
+  /**
+   * What the work may have at most. Without it, what its signers say.
+   *
+   * A signature of an image's digest alone permits nothing, so the rule has to.
+   */
   readonly may?: Permissions
 }
 
