@@ -59,6 +59,6 @@ it('a worker that says the same of its task again and again fills neither the lo
   for (let time = 0; time < 3; time += 1) await link.dispatcher.updateTaskStatus({ sessionId, updates })
   expect(bytesOf(manager.data) - before).toBeLessThan(100_000)
   expect(await manager.call<readonly TaskAnswer[]>('task/ls')).toMatchObject([{ id: task.id, state: 'running' }])
-  await manager.call('node/rm', { node: worker.nodeId, reason: 'malicious' })
+  await manager.call('node/rm', { node: worker.nodeId })
   expect(await manager.call<StatusAnswer>('status')).toMatchObject({ state: 'ready' })
 })
