@@ -21,6 +21,9 @@ const ofCertificates = (certificates: readonly LiveCertificate[], reason: Evicti
  * that ends. A certificate that falls off the list of those a node may use is evicted too: without that, a node could renew until
  * an old certificate is forgotten, and be demoted without it. Commit the result together with the event.
  *
+ * An eviction passes through `evictionBook` and `createEvictionPublisher` on a manager, and then through
+ * `holdEvictions` and `createPeerGate` on each node.
+ *
  * @param before - The membership as it was before `event`.
  * @param now - The present, epoch milliseconds.
  */

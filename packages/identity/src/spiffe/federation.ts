@@ -137,6 +137,14 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * `{ type: 'refresh', trustDomain, document, now }` takes later bundles, and `end` forgets the trust domain. Fetch them
  * yourself, at `refreshHintMs` or every five minutes. An empty bundle revokes everything.
  *
+ * ```ts
+ * const trustDomain = parseTrustDomain('ours.example')
+ * const { initial, decide, evolve } = federationOf(trustDomain)
+ * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document, now: Date.now() }
+ * const events = decide(initial, { type: 'federate', ...theirs }) // keep them in your log
+ * const domains = federatedRoots({ trustDomain, roots }, events.reduce(evolve, initial))
+ * ```
+ *
  * @param own - The trust domain of the cluster itself.
  */
 export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({

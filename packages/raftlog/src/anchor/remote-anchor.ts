@@ -24,7 +24,11 @@ export interface RemoteAnchorParts {
   readonly exchange: (request: Uint8Array<ArrayBuffer>, options: AnchorOptions) => Promise<Uint8Array>
 }
 
-/** An anchor in the memory of another process. */
+/**
+ * An anchor in the memory of another process.
+ *
+ * That process answers with `headStore`. The anchor is safe from an attacker who has only this machine's disk.
+ */
 export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAnchorParts): RollbackAnchor {
   const ask = async (request: AnchorRequest, options: AnchorOptions): Promise<AnchorAnswer> => {
     options.signal?.throwIfAborted()

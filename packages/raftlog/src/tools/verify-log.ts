@@ -62,6 +62,8 @@ export interface VerifyParts extends ToolIdentity {
  *
  * It cannot tell whether the log is the newest: an older copy of a directory is whole as well.
  *
+ * Missing or wrong keys, a held lock and an unfinished restore (`RESTORE_UNFINISHED`) are errors.
+ *
  * @returns The report; damage is a finding, never an error.
  * @throws {@link RaftLogError} `LOG_MISSING`, `LOG_BUSY` if a process holds the log, `KEYS_LOCKED`, `KEYS_WRONG`,
  * `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`.

@@ -68,6 +68,21 @@ function withoutDeathSignal(args: readonly string[]): string[] {
  *
  * What the task has started ends with it, and when the worker is killed; at level `directory` only its process group, and its first process.
  *
+ * A worker runs a task with its secrets in these steps:
+ *
+ * ```ts
+ * const mount = chooseTmpfs({ name: nodeId, reach: 'tasks' }) // `owner` for a worker that root does not run
+ * const capabilities = await probeIsolation(mount, { signal })
+ * await deliver(mount, planDelivery(taskId, references, user), hold.reader(taskId), { signal })
+ * const request = { deliveryRoot: mount.root, taskId, command: '/usr/bin/job', args: [], env: {}, user }
+ * const task = await startTask(planIsolation(capabilities, request))
+ * await task.exited
+ * await withdraw(mount, taskId)
+ * ```
+ *
+ * `completeSet` and `incrementalSet` make what a manager sends to a node, and `createHold` keeps the values there until
+ * the last task that needs them has ended.
+ *
  * @returns The task, once its process exists. A command that cannot be executed shows at level `namespace` as exit code 126 or 127.
  * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` when level `uid` lacks a program of util-linux.
  * @throws Error of `node:child_process` or `node:fs` when the process cannot be made.

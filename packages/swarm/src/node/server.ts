@@ -94,6 +94,24 @@ const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings
  * `attach` also takes a server of `node:http2`, which needs more memory and processor time for each node.
  *
  * Stock Docker engines need certificates of at least an hour. They renew shorter ones without pause.
+ *
+ * A manager implements `SwarmManager` with plain values, and mounts it:
+ *
+ * ```ts
+ * const authorize = allOf(inCluster(clusterId), member(() => state)) // leastwise/identity
+ * const authorizeRenewal = allOf(inCluster(clusterId), mayRenew(() => state))
+ * const sessions = createSessionRegistry({ random: systemRandom })
+ * const swarm = createSwarmServer({
+ *   routes: createSwarmRoutes(manager, { clock: systemClock, sessions, authorize, authorizeRenewal }),
+ *   identify: (socket) => peerOf(socket, { roots, clusterId, now: Date.now() }),
+ *   authorize,
+ * })
+ * const server = createServer({ ...hot.serverOptions(), ...swarm.serverOptions }) // node:tls
+ * hot.serve(server)
+ * swarm.attach(server)
+ * server.listen(4242)
+ * swarm.recheck() // whenever the membership changes: cuts connections that fail
+ * ```
  */
 export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const limits: ServerLimits = { ...DEFAULT_SERVER_LIMITS, ...options.limits }

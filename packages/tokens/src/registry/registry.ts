@@ -20,6 +20,20 @@ import { emptyRegistry, type TokenRegistry } from './registry-state.ts'
  * - `prune`: never refuses; no event means that there is nothing left to prune.
  *
  * The host serializes: it applies the events of one command before it decides the next.
+ *
+ * In this use, `commit` decides, keeps the events in the log of the host, and applies them:
+ *
+ * ```ts
+ * // Show made.token once.
+ * const made = createJoinToken({ trustDigest: trustDigestOf(bundle, systemDigest), random: systemRandom })
+ * const secretHash = hashTokenSecret(made.secret, systemDigest)
+ * commit({ type: 'mint', id: createId(systemRandom), role: 'worker', secretHash, now, ttlMs: 3_600_000, maxUses: 3 })
+ *
+ * // When a machine sends the token with a certificate request. Verify the request first.
+ * const publicKeyHash = hashPublicKey(publicKey, systemDigest)
+ * commit({ type: 'redeem', secretHash, publicKeyHash, nodeId: createId(systemRandom), now })
+ * const { nodeId, role } = redemptionOf(registry, secretHash, publicKeyHash, now)
+ * ```
  */
 export const tokenRegistry: Decider<TokenRegistry, TokenCommand, TokenEvent> = {
   initial: emptyRegistry,

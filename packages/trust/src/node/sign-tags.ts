@@ -127,6 +127,12 @@ async function upload(
  * The signer is a P-256 key, such as `openSigner` of `leastwise/identity/node` opens. The owner of the repository adds
  * its public half once, and lets the server sign snapshots: `docker trust signer add` does both.
  *
+ * ```ts
+ * const url = 'https://notary.example/v2/registry.example/shop/app/_trust/tuf/'
+ * const trust = await createTrust(root, systemTrust({ file: 'app/seen', source: httpSource(url), dialect: 'notary' }))
+ * await signTags({ '1.2': { sha256, length } }, { trust, url, signer }) // of the image's manifest, as `docker push` prints them
+ * ```
+ *
  * @param tags - The SHA-256 (hex) and the length of each tag's manifest; `null` takes a tag back.
  * @returns The roles that signed, verified as a node would.
  * @throws {@link TrustError} `DELEGATION_REFUSED` if the key may not sign a tag; nothing is signed then.

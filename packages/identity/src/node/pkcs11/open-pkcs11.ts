@@ -236,6 +236,13 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
  * - Tested with SoftHSM 2, which lists only the tokens that were there when the process first used it. Run
  *   `npm run test:peers` before you rely on another library.
  *
+ * ```ts
+ * const token = await openPkcs11({ library, token: { label: 'cluster' }, pin }) // a process opens a token once
+ * const signer = await token.createSigner({ label: 'root 2026' }) // later: openSigner
+ * const { subtle, key, facts } = await token.createWrappingKey({ label: 'log' }) // later: openWrappingKey
+ * const wrapper = webCryptoWrapper({ subtle, key, name: facts.id }) // use it in `anyOf` beside an unlock key
+ * ```
+ *
  * @throws TypeError if no token is chosen, or PIN or label are out of their bounds.
  * @see PKCS #11 Cryptographic Token Interface, version 2.40
  */
