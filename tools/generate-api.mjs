@@ -15,7 +15,7 @@ const entryPoints = Object.values(exports).flatMap((target) =>
   typeof target === 'string' ? [] : [join(source, target['@leastwise/source'])],
 )
 
-/** What is behind types that are exported, and in docs/events.md. */
+/** What is behind types that are exported, and in docs/reference/events.md. */
 const INNER = [
   ...[
     'At',

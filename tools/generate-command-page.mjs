@@ -1,4 +1,4 @@
-// Writes docs/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
+// Writes docs/reference/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { root, table, writePage } from './page.mjs'
@@ -16,10 +16,10 @@ ${table(
   [
     ['`--data DIR`', 'the manager of this machine with that directory; `$LEASTWISE_DATA` unless given'],
     ['`--manager HOST:PORT`', 'a manager elsewhere'],
-    ['`--identity FILE`', '[as whom to ask](operators.md) a manager elsewhere'],
+    ['`--identity FILE`', '[as whom to ask](../operations/operators.md) a manager elsewhere'],
     [
       '`--trust-root FILE`, `--trust-source PLACE`',
-      'ask only managers for whom [the operators have signed](content-trust.md#the-managers)',
+      'ask only managers for whom [the operators have signed](../guides/content-trust.md#the-managers)',
     ],
     ['`--json`', 'print exact values, for programs; instants are milliseconds since 1970'],
   ],
@@ -67,4 +67,4 @@ const others = ['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.j
   const help = spawnSync(process.execPath, [join(root, path), '--help'], { encoding: 'utf8' }).stdout
   return `## ${/^usage: (\S+)/.exec(help)[1]}\n\n\`\`\`\n${help}\`\`\``
 })
-writePage('docs/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)
+writePage('docs/reference/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)

@@ -1,4 +1,4 @@
-// Writes docs/errors.md from the comments of the error codes. With --check it writes nothing and fails when the page is not current.
+// Writes docs/reference/errors.md from the comments of the error codes. With --check it writes nothing and fails when the page is not current.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root, table, writePage } from './page.mjs'
@@ -40,4 +40,4 @@ const sections = names.map((name) => {
   return `## ${name}\n\n\`${thrown}\`, all in \`${list}\`:\n\n${table(['code', 'meaning', 'likely cause', 'what to do'], rows)}\n`
 })
 
-writePage('docs/errors.md', [INTRO, ...sections].join('\n'))
+writePage('docs/reference/errors.md', [INTRO, ...sections].join('\n'))

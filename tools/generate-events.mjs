@@ -1,4 +1,4 @@
-// Writes docs/events.md from the types of the events. With --check it writes nothing and fails when the page is not current.
+// Writes docs/reference/events.md from the types of the events. With --check it writes nothing and fails when the page is not current.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
@@ -36,7 +36,7 @@ const METRICS = `## Metrics
 response.setHeader('content-type', 'text/plain; version=0.0.4').end(manager.metrics())
 \`\`\`
 
-\`leastwise metrics\` prints the same, for example for the textfile collector of node_exporter. Events are counted by kind and code, so that an alert can watch \`leastwise_events_total{event="renewal-failed"}\`. An alert on \`leastwise_conditions > 0\` covers every [condition](status.md).
+\`leastwise metrics\` prints the same, for example for the textfile collector of node_exporter. Events are counted by kind and code, so that an alert can watch \`leastwise_events_total{event="renewal-failed"}\`. An alert on \`leastwise_conditions > 0\` covers every [condition](../operations/status.md).
 `
 
 const SECTIONS = {
@@ -81,4 +81,4 @@ const sections = Object.entries(SECTIONS).map(
   ([name, heading]) =>
     `## ${heading}\n\n${table(['event', 'what has happened', 'facts'], rowsOf(unionIn(SOURCE, name)))}\n`,
 )
-writePage('docs/events.md', [INTRO, ...sections, METRICS].join('\n'))
+writePage('docs/reference/events.md', [INTRO, ...sections, METRICS].join('\n'))

@@ -1,4 +1,4 @@
-// Writes docs/exports.md: what each package exports, with the first sentence of its doc comment. With --check it writes nothing and fails when the page is not current.
+// Writes docs/reference/exports.md: what each package exports, with the first sentence of its doc comment. With --check it writes nothing and fails when the page is not current.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
@@ -49,12 +49,12 @@ for (const { title, file } of modules) {
 }
 
 writePage(
-  'docs/exports.md',
+  'docs/reference/exports.md',
   `<!-- npm run generate makes this page from the doc comments. -->
 
 # Exports of the packages
 
-Your editor shows the whole comment and the types. The [API](api/leastwise.md) has what \`leastwise\` itself exports.
+Your editor shows the whole comment and the types. The [API](../api/leastwise.md) has what \`leastwise\` itself exports.
 
 ${sections.join('\n\n')}
 `,

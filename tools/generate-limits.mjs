@@ -1,4 +1,4 @@
-// Writes docs/limits.md from the lines `// Limit (SECTION): WHAT | HOW MUCH | ABOVE IT` before constants, where $ is the constant. With --check it writes nothing and fails when the page is not current.
+// Writes docs/reference/limits.md from the lines `// Limit (SECTION): WHAT | HOW MUCH | ABOVE IT` before constants, where $ is the constant. With --check it writes nothing and fails when the page is not current.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root, show, table, writePage } from './page.mjs'
@@ -59,4 +59,4 @@ What is within these limits can also be stored, sent and restored. What is above
 
 ${tables.join('\n\n')}
 `
-writePage('docs/limits.md', page)
+writePage('docs/reference/limits.md', page)

@@ -76,7 +76,7 @@ const packages = () =>
     .map((name) => {
       const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
       const entry = name === 'cluster' ? 'leastwise' : `leastwise/${name}`
-      return row([`[\`${entry}\`](../packages/${name}/README.md)`, description.replace(/\.$/, '')])
+      return row([`[\`${entry}\`](../../packages/${name}/README.md)`, description.replace(/\.$/, '')])
     })
 
 function rowsOf(name) {
@@ -86,7 +86,7 @@ function rowsOf(name) {
   return name.startsWith('fields of ') ? fields(name.replace('fields of ', '')) : format(name)
 }
 
-for (const name of readdirSync(join(root, 'docs')).filter((each) => each.endsWith('.md'))) {
+for (const name of readdirSync(join(root, 'docs'), { recursive: true }).filter((each) => each.endsWith('.md'))) {
   const page = readFileSync(join(root, 'docs', name), 'utf8')
   const filled = page.replaceAll(
     /(<!-- npm run generate: (.+) -->\n\n\|.*\n\|.*\n)(?:\|.*\n)*/g,

@@ -5,7 +5,11 @@ import { blocks } from './blocks.ts'
 import { EXECUTED } from './executed.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
-const FOLDERS = ['.', 'docs', 'docs/decisions', 'examples/programs']
+// TypeDoc writes `docs/api`, and validates its links.
+const chapters = readdirSync(join(ROOT, 'docs'), { withFileTypes: true })
+  .filter((entry) => entry.isDirectory() && entry.name !== 'api')
+  .map(({ name }) => `docs/${name}`)
+const FOLDERS = ['.', 'docs', ...chapters, 'examples/programs']
 const packages = readdirSync(join(ROOT, 'packages')).map((name) => `packages/${name}`)
 const pages: ReadonlyMap<string, string> = new Map(
   [...FOLDERS, ...packages]

@@ -4,7 +4,7 @@ import areas from './defences.json' with { type: 'json' }
 
 interface Defence {
   readonly defence: string
-  /** The attackers of docs/threat-model.md that it stops. */
+  /** The attackers of docs/reference/threat-model.md that it stops. */
   readonly against: string
   readonly how: string
   /** The titles of the tests that prove it, by their file. */
@@ -12,7 +12,7 @@ interface Defence {
 }
 
 const defences: readonly Defence[] = Object.values(areas).flat() as readonly Defence[]
-const page = readFileSync(new URL('../../docs/threat-model.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../docs/reference/threat-model.md', import.meta.url), 'utf8')
 
 describe('the defences of the threat model', () => {
   it.each(defences)('$defence: its tests exist', ({ tests }) => {

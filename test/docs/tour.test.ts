@@ -22,8 +22,12 @@ const END = 'kill "$(leastwise status --json | sed \'s/.*"pid":\\([0-9]*\\).*/\\
 
 /** What a page takes for granted before each of its blocks and behind the last one, and what it has to show. */
 const TOURS = [
-  { page: 'docs/tutorial.md', around: [], shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
-  { page: 'docs/backup.md', around: [FOUND, LOSE, END], shown: ['locked', 'unlocked', '  db-password  13 '] },
+  { page: 'docs/guides/tutorial.md', around: [], shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
+  {
+    page: 'docs/operations/backup.md',
+    around: [FOUND, LOSE, END],
+    shown: ['locked', 'unlocked', '  db-password  13 '],
+  },
 ] as const
 
 async function freePort(): Promise<number> {

@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const IDENTITY_ERROR_CODES = [
   // The text is not the id of a node. Cause: A host name was given. Remedy: Pass the id as it was issued.
   'NODE_ID_MALFORMED',

@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const ETCD_LOG_ERROR_CODES = [
   // No member of etcd answered, or etcd has no majority. Nothing was changed. Cause: Members or the network are down. Remedy: See whether they run, then try again.
   'ETCD_UNREACHABLE',

@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const RAFT_LOG_ERROR_CODES = [
   // There is no log, or there are no keys for it. Cause: The directory is wrong. Remedy: Give the right directory, or create the log first.
   'LOG_MISSING',

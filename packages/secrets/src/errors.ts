@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const SECRETS_ERROR_CODES = [
   // The text cannot be the name of a secret. Cause: It has more than 64 characters, a space, or a dot or hyphen at one end. Remedy: Choose another name.
   'SECRET_NAME_INVALID',

@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const SWARM_ERROR_CODES = [
   // The text is not the address of a manager. Cause: The port is missing, or it is a URL. Remedy: Write `HOST:PORT`.
   'ADDRESS_MALFORMED',
@@ -22,7 +22,7 @@ export const SWARM_ERROR_CODES = [
   'MANAGER_REFUSED',
   // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. Remedy: Check these. A node goes on trying.
   'MANAGER_UNREACHABLE',
-  // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or somebody has the key of the CA. Remedy: See `leastwise trust managers` and [content trust](content-trust.md#the-managers).
+  // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or somebody has the key of the CA. Remedy: See `leastwise trust managers` and [content trust](../guides/content-trust.md#the-managers).
   'MANAGER_UNSIGNED',
   // The server at this address does not prove to be a manager of the cluster. Cause: The address is wrong, the node was off for a year while the root was rotated, or somebody answers in the manager's place. Remedy: Check the address. Let a node that was off join with a new token. Otherwise suspect the network.
   'MANAGER_UNTRUSTED',

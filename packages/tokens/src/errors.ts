@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const TOKEN_ERROR_CODES = [
   // The text is not a join token. Cause: A part is missing, or it is another text. Remedy: Copy the whole token as it was printed.
   'TOKEN_MALFORMED',

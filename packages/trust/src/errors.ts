@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const TRUST_ERROR_CODES = [
   // The file is not the metadata that is expected. Cause: It is another file, has a member twice, or a number that is no integer. Remedy: Correct the file, and sign it again.
   'METADATA_MALFORMED',

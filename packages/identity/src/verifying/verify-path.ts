@@ -82,7 +82,7 @@ export function preparePath<Identity>(
  * Verifies a certificate chain by the rules of this package: the leaf first, then up to two intermediates in their order. The root may be at the end.
  * {@link verifyPeer} is this with the rules for nodes of a cluster.
  *
- * Closed means that what is not known to be harmless is refused: `docs/path-validation.md` has the list. Revocation is the caller's (`isRevokedIssuer`, and an
+ * Closed means that what is not known to be harmless is refused: `docs/formats/path-validation.md` has the list. Revocation is the caller's (`isRevokedIssuer`, and an
  * authorizer for the leaf); no list of revoked certificates is read.
  *
  * @returns The leaf and the issuers that vouch for it.

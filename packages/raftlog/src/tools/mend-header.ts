@@ -4,7 +4,7 @@ import { type DecodedHeader, decodeHeader, MAX_HEADER_BYTES, TAG_BYTES } from '.
 import type { ReadHandle } from '../ports.ts'
 import { oneByteChanges } from './one-byte.ts'
 
-// Where docs/log-format.md puts them; the ids in version 1 and in version 2.
+// Where docs/formats/log-format.md puts them; the ids in version 1 and in version 2.
 const LENGTH_AT = 6
 const IDS_AT = [96, 100] as const
 const MIN_BYTES: number = IDS_AT[0] + 2 + TAG_BYTES + 4
