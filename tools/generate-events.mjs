@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import ts from 'typescript'
 import { root, table, writePage } from './page.mjs'
 
-const SOURCE = 'packages/cluster/src/events.ts'
+const SOURCE = 'packages/cluster/src/contract/events.ts'
 const AGENT = 'packages/swarm/src/agent/events.ts'
 
 const INTRO = `<!-- npm run generate makes this page from ${SOURCE}. -->

@@ -1,9 +1,5 @@
 import { expect, it } from 'vitest'
-import {
-  type NetworkRing,
-  networkRing,
-  wireKeys,
-} from '../../packages/cluster/src/manager/network-keys/network-ring.ts'
+import { type NetworkRing, networkRing, wireKeys } from '../../packages/cluster/src/manager/state/parts/network-ring.ts'
 import { startDockerd } from './support/dockerd.ts'
 import { swarmJoin } from './support/engine-swarm.ts'
 import { describePeer, needs } from './support/needs.ts'

@@ -7,10 +7,10 @@ import type {
   EvictionsAnswer,
   IssuerAnswer,
   RootAnswer,
-} from '../../packages/cluster/src/operator/answers.ts'
-import { type Manager, Sandbox } from '../orchestrator/cluster-processes.ts'
-import { credentialsIn, managerSays, serviceLetsIn, stealIssuer } from '../orchestrator/issuer-support.ts'
-import { refusalCode } from '../orchestrator/operator-command.ts'
+} from '../../packages/cluster/src/contract/answers.ts'
+import { type Manager, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { credentialsIn, managerSays, serviceLetsIn, stealIssuer } from '../cluster/support/issuer-support.ts'
+import { refusalCode } from '../cluster/support/operator-command.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { lacksSoftHsm, softHsm } from './support/softhsm.ts'

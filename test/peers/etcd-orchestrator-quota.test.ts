@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs'
 import { etcdClient } from '@leastwise/raftlog-etcd/node'
 import { expect, it } from 'vitest'
 import { type EtcdMembers, startEtcd } from '../../examples/demo/etcd-members.ts'
-import type { SecretAnswer, StatusAnswer } from '../../packages/cluster/src/operator/answers.ts'
-import { type Manager, Sandbox } from '../orchestrator/cluster-processes.ts'
-import { operate, refusalCode } from '../orchestrator/operator-command.ts'
+import type { SecretAnswer, StatusAnswer } from '../../packages/cluster/src/contract/answers.ts'
+import { type Manager, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { operate, refusalCode } from '../cluster/support/operator-command.ts'
 import { describePeer, needs, program } from './support/needs.ts'
 
 const MIB = 1024 * 1024

@@ -1,9 +1,9 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import type { AutolockAnswer, NewTokenAnswer, SecretAnswer } from '../../packages/cluster/src/operator/answers.ts'
-import { run, Sandbox } from '../orchestrator/cluster-processes.ts'
-import { answerOf, operate, refusalCode } from '../orchestrator/operator-command.ts'
+import type { AutolockAnswer, NewTokenAnswer, SecretAnswer } from '../../packages/cluster/src/contract/answers.ts'
+import { run, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import type { NodeAnswer, SecretAnswer } from '../../packages/cluster/src/operator/answers.ts'
-import { type Manager, run, Sandbox } from '../orchestrator/cluster-processes.ts'
+import type { NodeAnswer, SecretAnswer } from '../../packages/cluster/src/contract/answers.ts'
+import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 

@@ -7,10 +7,10 @@ import type {
   CrlAnswer,
   OperatorIdentityAnswer,
   RootAnswer,
-} from '../../packages/cluster/src/operator/answers.ts'
-import { createIdentityFile } from '../../packages/cluster/src/operator/remote/identity-file.ts'
-import { type Manager, run, Sandbox } from '../orchestrator/cluster-processes.ts'
-import { refusalCode } from '../orchestrator/operator-command.ts'
+} from '../../packages/cluster/src/contract/answers.ts'
+import { createIdentityFile } from '../../packages/cluster/src/operator/identity-file.ts'
+import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { refusalCode } from '../cluster/support/operator-command.ts'
 import { until } from '../support/until.ts'
 import { describePeer } from './support/needs.ts'
 import { lacksSoftHsm, type SoftHsm, softHsm } from './support/softhsm.ts'

@@ -11,7 +11,7 @@ import {
   Dispatcher,
   HeartbeatResponseSchema,
 } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
-import { createCallTransport } from '../../packages/swarm/src/node/call-transport.ts'
+import { createCallTransport } from '../../packages/swarm/src/node/grpc/call-transport.ts'
 import { answerError } from '../../packages/swarm/src/wire/answer.ts'
 
 const MAX_BYTES = 1000

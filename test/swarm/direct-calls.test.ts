@@ -7,9 +7,9 @@ import { systemClock } from '@leastwise/identity/node'
 import { createSessionRegistry, createSwarmRoutes, SwarmError, type SwarmManager } from '@leastwise/swarm'
 import { createId, type RandomSource } from '@leastwise/tokens'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { createCallHandler } from '../../packages/swarm/src/node/adapter.ts'
 import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
-import { createPeerShares } from '../../packages/swarm/src/node/peer-share.ts'
+import { createCallHandler } from '../../packages/swarm/src/node/server/adapter.ts'
+import { createPeerShares } from '../../packages/swarm/src/node/server/peer-share.ts'
 import { field } from '../support/swarm-raw.ts'
 
 /** Of these each session has the same id, and is to come back after the same time. */

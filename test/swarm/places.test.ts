@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { createPlaces, MAX_STRANGERS, networkOf } from '../../packages/swarm/src/node/places.ts'
+import { createPlaces, MAX_STRANGERS, networkOf } from '../../packages/swarm/src/node/server/places.ts'
 
 let port = 0
 

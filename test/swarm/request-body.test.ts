@@ -4,10 +4,10 @@ import { PassThrough } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Code } from '@connectrpc/connect'
 import { describe, expect, it } from 'vitest'
+import { Held, readQuestion, requestBody, requestMessages } from '../../packages/swarm/src/node/grpc/request-body.ts'
 import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
-import type { PeerShare } from '../../packages/swarm/src/node/peer-share.ts'
-import { Held, readQuestion, requestBody, requestMessages } from '../../packages/swarm/src/node/request-body.ts'
-import { createTurns } from '../../packages/swarm/src/node/turns.ts'
+import type { PeerShare } from '../../packages/swarm/src/node/server/peer-share.ts'
+import { createTurns } from '../../packages/swarm/src/node/server/turns.ts'
 
 const message = (bytes: number): Buffer => {
   const framed = Buffer.alloc(5 + bytes, 7)

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { unitOf } from '../../packages/swarm/src/agent/backoff.ts'
-import { createSaving, MAX_PAUSE_MS } from '../../packages/swarm/src/node/saving.ts'
+import { createSaving, MAX_PAUSE_MS } from '../../packages/swarm/src/node/agent/saving.ts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 

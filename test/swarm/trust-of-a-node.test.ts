@@ -2,7 +2,7 @@ import { systemVerifier } from '@leastwise/identity/node'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { acceptTrustBundle } from '../../packages/swarm/src/agent/acceptance.ts'
-import { createNextKey } from '../../packages/swarm/src/node/next-key.ts'
+import { createNextKey } from '../../packages/swarm/src/node/agent/next-key.ts'
 import { credentialsOf } from '../support/swarm-server.ts'
 import { testCluster } from '../support/test-authority.ts'
 

@@ -1,3 +1,3 @@
-import { start } from './start.ts'
+import { start } from './cli/start.ts'
 
 await start('leastwise-orchestrator')

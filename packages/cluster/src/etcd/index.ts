@@ -1,1 +1,1 @@
-export { type EtcdLogOptions, etcdLog } from '../manager/etcd/etcd-log.ts'
+export { type EtcdLogOptions, etcdLog } from '../manager/startup/etcd-log.ts'

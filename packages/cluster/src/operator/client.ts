@@ -1,11 +1,11 @@
 import { type IncomingMessage, request } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { addAbortSignal } from 'node:stream'
+import type { ListPage } from '../contract/answers.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
-import { checkArgument, knownOptions } from '../options.ts'
-import type { ListPage } from './answers.ts'
-import type { RemoteManager } from './remote/remote-manager.ts'
-import { operatorSocket } from './socket.ts'
+import { checkArgument, knownOptions } from '../system/options.ts'
+import { operatorSocket } from '../system/socket-paths.ts'
+import type { RemoteManager } from './remote-manager.ts'
 
 /** An error that the manager sent back, with its code. */
 export class RefusedError extends Error {
@@ -91,7 +91,7 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
   // Most commands are local, and need none of it.
   const [{ request: send }, { remoteFailure, remoteOptions }] = await Promise.all([
     import('node:https'),
-    import('./remote/remote-manager.ts'),
+    import('./remote-manager.ts'),
   ])
   return { send, where: remoteOptions(target), failure: (error) => remoteFailure(error, target) }
 }

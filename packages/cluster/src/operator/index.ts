@@ -1,5 +1,3 @@
-export { type Address, formatAddress, parseAddress } from '../address.ts'
-export { formatDuration } from '../duration.ts'
 export type {
   AutolockAnswer,
   CaAnswer,
@@ -11,6 +9,8 @@ export type {
   SecretReader,
   TaskAnswer,
   TokenAnswer,
-} from './answers.ts'
+} from '../contract/answers.ts'
+export { type Address, formatAddress, parseAddress } from '../system/address.ts'
+export { formatDuration } from '../system/duration.ts'
 export { callManager, type ListCall, listFromManager, type OperatorCall, RefusedError } from './client.ts'
-export type { RemoteManager } from './remote/remote-manager.ts'
+export type { RemoteManager } from './remote-manager.ts'

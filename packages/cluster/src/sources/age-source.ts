@@ -1,7 +1,7 @@
 import { ageWrapper } from '@leastwise/raftlog/node'
 import { MAX_SECRET_BYTES, Secret } from '@leastwise/secrets'
 import { codeOf } from '../errors.ts'
-import { knownOptions } from '../options.ts'
+import { knownOptions } from '../system/options.ts'
 import { credentialText } from './credential-file.ts'
 import { locateFile, readFilesAtOnce } from './files-at-once.ts'
 import { groupedSource } from './grouped-source.ts'

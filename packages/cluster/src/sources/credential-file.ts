@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
+import { secretBytesAt, unreadable } from '../cli/flags/file-flags.ts'
 import { ClusterError } from '../errors.ts'
-import { secretBytesAt, unreadable } from '../named-file.ts'
-import { decodeText } from '../typed-text.ts'
+import { decodeText } from '../system/typed-text.ts'
 
 /** Tokens and identities are far smaller. */
 const MAX_BYTES = 64 * 1024

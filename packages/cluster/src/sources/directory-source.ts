@@ -1,5 +1,5 @@
 import { MAX_SECRET_BYTES } from '@leastwise/secrets'
-import { checkArgument } from '../options.ts'
+import { checkArgument } from '../system/options.ts'
 import { locateFile, readFilesAtOnce } from './files-at-once.ts'
 import { groupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'

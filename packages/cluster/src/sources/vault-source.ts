@@ -1,6 +1,6 @@
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
 import { ClusterError, codeOf } from '../errors.ts'
-import { knownOptions } from '../options.ts'
+import { knownOptions } from '../system/options.ts'
 import { boundedRequest } from './bounded-request.ts'
 import { groupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'

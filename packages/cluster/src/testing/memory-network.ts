@@ -1,8 +1,8 @@
 import { SwarmError } from '@leastwise/swarm'
 import { createLocalSwarmServer, type LinkOptions, type LocalSwarmServer } from '@leastwise/swarm/node'
-import { type Address, parseAddress } from '../address.ts'
 import { ClusterError } from '../errors.ts'
-import type { OpenNodeDoor } from '../manager/node-door.ts'
+import type { OpenNodeDoor } from '../manager/server/node-listener.ts'
+import { type Address, parseAddress } from '../system/address.ts'
 
 /** The connections of one node to its managers. */
 export interface NodeConnections extends Required<LinkOptions> {

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Sources } from '../manager/sources/outside.ts'
+import type { Sources } from '../manager/secrets/sources/outside.ts'
 import type { SecretSource } from '../sources/secret-source.ts'
 
 /**

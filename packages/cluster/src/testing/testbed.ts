@@ -1,14 +1,6 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Clock } from '@leastwise/base'
-import { ClusterError, codeOf } from '../errors.ts'
-import { createEventStream } from '../event-stream.ts'
-import type { ManagerAnnouncement } from '../events.ts'
-import { authorityOf } from '../manager/founding/first-start.ts'
-import { publicMetadata } from '../manager/public-metadata.ts'
-import type { KeyOutside, LocalRootSigner } from '../manager/root/root-signer.ts'
-import { type Serving, serveCluster } from '../manager/serve.ts'
-import type { ManagerSettings } from '../manager/start-manager.ts'
 import {
   type AnyDecider,
   asKeysError,
@@ -16,11 +8,19 @@ import {
   type ManagerOptions,
   managerOf,
   settingsOf,
-} from '../open-manager.ts'
-import { type Node, type NodeOptions, nodeOptions, openNodeWith } from '../open-node.ts'
-import type { openManager, openNode } from '../opening.ts'
-import { checkArgument, knownOptions } from '../options.ts'
-import { decidersOf } from '../state-calls.ts'
+} from '../api/open-manager.ts'
+import { type Node, type NodeOptions, nodeOptions, openNodeWith } from '../api/open-node.ts'
+import type { openManager, openNode } from '../api/opening.ts'
+import { decidersOf } from '../api/state-calls.ts'
+import type { ManagerAnnouncement } from '../contract/events.ts'
+import { ClusterError, codeOf } from '../errors.ts'
+import { createEventStream } from '../events/event-stream.ts'
+import type { KeyOutside, LocalRootSigner } from '../manager/ports/root-signer.ts'
+import { publicMetadata } from '../manager/server/public-metadata.ts'
+import { authorityOf } from '../manager/startup/first-start.ts'
+import { type Serving, serveCluster } from '../manager/startup/serve.ts'
+import type { ManagerSettings } from '../manager/startup/start-manager.ts'
+import { checkArgument, knownOptions } from '../system/options.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'

@@ -1,6 +1,6 @@
 import type { AgentEvent } from '@leastwise/swarm'
-import type { NodeAnnouncement } from '../events.ts'
-import { serialOf } from './credentials.ts'
+import type { NodeAnnouncement } from '../contract/events.ts'
+import { serialOf } from '../system/credentials.ts'
 
 /** What the node tells of an event of its agent; null for nothing. */
 export function announcementOf(event: AgentEvent): NodeAnnouncement | null {

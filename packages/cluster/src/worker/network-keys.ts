@@ -1,6 +1,6 @@
 import { hkdfSync } from 'node:crypto'
 import type { NetworkKey } from '@leastwise/swarm'
-import { sleepUntilWoken } from '../sleepers.ts'
+import { sleepUntilWoken } from '../system/sleepers.ts'
 
 /** The shared keys of all nodes, for what they send each other. */
 export interface NetworkKeys {

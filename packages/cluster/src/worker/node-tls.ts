@@ -1,11 +1,11 @@
 import { type HeldEvictions, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../announce.ts'
-import { type Door, trustOfConnection } from '../service-connections.ts'
-import { createServiceTls, type OwnedServiceTls } from '../service-tls.ts'
-import type { SignedPolicy } from '../trust/node-trust.ts'
-import { signedManagers } from '../trust/signed-managers.ts'
+import type { AnnounceNode } from '../cli/output/announce.ts'
+import { type Door, trustOfConnection } from '../services/service-connections.ts'
+import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
+import type { SignedPolicy } from './trust/node-trust.ts'
+import { signedManagers } from './trust/signed-managers.ts'
 
 /** The TLS of a node, by what its managers have pushed: none of them is asked. */
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {

@@ -1,0 +1,187 @@
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { clearWrapper, RaftLogError, type RaftLogErrorCode, type SealedLog, type Snapshot } from '@leastwise/raftlog'
+import { createLog, fileKeyStore, type LogOptions, openLog } from '@leastwise/raftlog/node'
+import { parseUnlockKey } from '@leastwise/tokens'
+import { ClusterError } from '../errors.ts'
+import { afterEntry, encodeEntry, encodeSnapshot, inSnapshot } from '../storage/journal-records.ts'
+import { lockWith } from '../storage/lock-wrapper.ts'
+import { type LogStore, openLogStore } from '../storage/log-store.ts'
+import { History, type OwnRecord, versionField } from '../storage/own-state/history.ts'
+import { MAX_STATE_BYTES, OwnState } from '../storage/own-state/own-state.ts'
+import { type Rules, rulesOf, type Versioned } from '../storage/own-state/rules.ts'
+import { decodeState } from '../storage/own-state/state-text.ts'
+import { checkPlain } from '../storage/plain-data.ts'
+import { prepareDataDirectory } from '../system/data-directory.ts'
+import { knownOptions } from '../system/options.ts'
+import { syncDirectory } from '../system/own-file.ts'
+import { typedCredential } from '../system/typed-text.ts'
+
+/** Options of {@link openJournal}. */
+export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, NoInfer<Event>> {
+  /** A directory of the journal's own. Its last part is made when it is missing. */
+  readonly directory: string
+  /** The state before the first event. */
+  readonly initial: State
+  /** The state after one more event. It may change `state` in place. It runs several times for one event, so it must depend on its arguments alone. */
+  readonly evolve: (state: State, event: Event) => State
+  /** Needed once the journal is locked. */
+  readonly unlockKey?: string
+}
+
+/**
+ * An application's events, encrypted at rest. Events and state are plain data: numbers, texts, bytes, dates, big integers, and arrays, objects, maps and sets of
+ * them.
+ */
+export interface Journal<State, Event> extends AsyncDisposable {
+  /** The state after all durable events. Only read it: a change to it is never stored. */
+  readonly state: State
+  /** The event is durable when this resolves, and part of the state. Events that are appended together share a write. If `evolve` throws, this rejects with the same error, and nothing has changed. */
+  readonly append: (event: Event) => Promise<void>
+  /**
+   * Encrypts the journal under this key, in place of an earlier one. Keep it in a safe place first: nothing else opens the journal.
+   *
+   * @see {@link createUnlockKey}
+   */
+  readonly lock: (options: { readonly unlockKey: string }) => Promise<void>
+  /** Removes the lock. */
+  readonly unlock: () => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+const OPTIONS = {
+  directory: 'the path of a directory',
+  evolve: 'a function',
+  initial: 'anything',
+  migrate: 'a function?',
+  previous: 'an object?',
+  recover: 'a function?',
+  unlockKey: 'a text or bytes?',
+  version: 'a whole number from 1 up?',
+} as const
+const OWNER = 'journal'
+
+/** Reads the key and wipes its bytes; what is left wraps and opens. */
+function wrapperFor(unlockKey: string) {
+  using key = parseUnlockKey(typedCredential('unlock key', unlockKey))
+  return lockWith(key)
+}
+
+const codeIs = (error: unknown, code: RaftLogErrorCode): boolean => error instanceof RaftLogError && error.code === code
+
+/** A key for a journal that lies open is a mistake that would otherwise be called a wrong key. */
+async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
+  const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
+  if (log === null) return
+  await log.close()
+  throw new ClusterError('NOT_LOCKED', 'the journal is not locked; open it without an unlock key, then lock it')
+}
+
+/** A file that is there while a journal is being made. */
+const CREATING = 'creating'
+
+/** Opens the log. It is made only where no journal has been, so that one which has lost files does not open empty. */
+async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
+  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATING)]
+  const options = { directory: folder, clusterId: OWNER, logId: OWNER, keys: fileKeyStore(keys), wrapper }
+  const log = await openLog(options).catch(async (error: unknown) => {
+    if (codeIs(error, 'KEYS_WRONG')) await refuseKeyForOpenLog(options)
+    if (!codeIs(error, 'LOG_MISSING')) throw error
+    if (!existsSync(mark) && (existsSync(keys) || (existsSync(folder) && readdirSync(folder).length > 0)))
+      throw new RaftLogError(
+        'LOG_MISSING',
+        `the journal has lost ${existsSync(keys) ? 'the files in its folder log' : 'its file keys'}; restore the whole directory, or remove it to begin anew`,
+        { cause: error },
+      )
+    writeFileSync(mark, '', { mode: 0o600 })
+    syncDirectory(directory)
+    return await createLog(options)
+  })
+  try {
+    if (existsSync(mark)) {
+      rmSync(mark, { force: true })
+      syncDirectory(directory)
+    }
+    return log
+  } catch (error) {
+    await log.close()
+    throw error
+  }
+}
+
+/** The store of a journal. Its state is the history, and `own` computes the host's state from that. */
+async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): Promise<LogStore<History, OwnRecord>> {
+  const first = {
+    type: 'host-kept',
+    state: decodeState(current.initial.text),
+    ...versionField(current.version),
+  } as const
+  return await openLogStore<History, OwnRecord, OwnRecord>(log, {
+    initial: History.EMPTY,
+    decide: (_history, records) => records,
+    evolve: (history, record) => history.after(record),
+    encode: encodeEntry,
+    replay: afterEntry,
+    restore: inSnapshot,
+    snapshotOf: async (history, index, term): Promise<Snapshot> => {
+      own.fold(history)
+      return await Promise.resolve({
+        index,
+        term,
+        data: encodeSnapshot(history === History.EMPTY ? history.after(first) : history),
+      })
+    },
+    // The size of the last snapshot decides when the next one is due.
+    sizeOf: () => 0,
+  })
+}
+
+/** See `openJournal` in `opening.ts`. */
+export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
+  const { directory, initial, unlockKey } = knownOptions('openJournal', options, OPTIONS)
+  checkPlain('openJournal', initial)
+  const rules = rulesOf('openJournal', options)
+  const given = unlockKey === undefined ? null : wrapperFor(unlockKey)
+  prepareDataDirectory(directory)
+  const log = await openOrCreate(directory, given ?? clearWrapper)
+  try {
+    if (given !== null) {
+      await log.rewrap(given)
+      given.forget()
+    }
+    const own = new OwnState({ rules, name: 'the state of the journal' })
+    const store = await openHistory(log, own, rules)
+    own.follow(store.state())
+    const forReaders = own.lend('journal.state')
+    const append = async (event: Event): Promise<void> => {
+      if (event === undefined) checkPlain('journal.append', event)
+      await store.commit((history) => own.accept('journal.append', history, [event], MAX_STATE_BYTES).records)
+    }
+    const close = async (): Promise<void> => {
+      await log.close()
+    }
+    return {
+      get state() {
+        return forReaders(store.state()).value as State
+      },
+      append: (event) => {
+        // Thrown, since a rejection that `evolve` cannot await would end the process.
+        own.checkNotEvolving('journal.append')
+        return append(event)
+      },
+      lock: async (next) => {
+        const wrapper = wrapperFor(knownOptions('journal.lock', next, { unlockKey: 'a text or bytes' }).unlockKey)
+        wrapper.forget()
+        await log.lock(wrapper, { snapshot: store.snapshot })
+      },
+      unlock: async () => {
+        await log.rewrap(clearWrapper)
+      },
+      close,
+      [Symbol.asyncDispose]: close,
+    }
+  } catch (error) {
+    await log.close()
+    throw error
+  }
+}

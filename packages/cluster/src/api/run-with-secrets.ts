@@ -1,0 +1,114 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { systemClock } from '@leastwise/identity/node'
+import { deliver, planDelivery, Secret } from '@leastwise/secrets'
+import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts'
+import { checkArgument, knownOptions } from '../system/options.ts'
+import { canProveMemory, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
+import { clearLeftovers } from '../worker/secrets/leftovers.ts'
+
+/** Options of {@link runWithSecrets}. */
+export interface RunWithSecretsOptions {
+  /** The whole environment of the program; by default that of this process. */
+  readonly env?: NodeJS.ProcessEnv
+  /** Where the program starts; by default where this process is. */
+  readonly cwd?: string
+  /** Stops the program by SIGTERM, and by SIGKILL after the grace period. The call rejects once the program has ended. */
+  readonly signal?: AbortSignal
+  /** The grace period. Ten seconds unless given, at most one hour; 0 kills at once. */
+  readonly stopGraceMs?: number
+  /** See the symbol. */
+  readonly [dangerouslyWriteSecretsToDisk]?: true
+}
+
+/** How the program ended: one of the two is `null`. */
+export interface ProgramEnd {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+}
+
+const OPTIONS = {
+  cwd: 'the path of a directory?',
+  env: 'an object?',
+  signal: 'an AbortSignal?',
+  stopGraceMs: 'a whole number?',
+} as const
+const RUN = 'run'
+
+/** The error with which Node's own `spawn` reports an abort. */
+const abortError = ({ reason }: AbortSignal): Error =>
+  Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
+
+/**
+ * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, by the names in `secrets`. The files are in memory only, and only the
+ * user of this process can read them. They are removed when the program ends. If this process was killed, the next one removes them. The program has this
+ * process's user, terminal and output.
+ *
+ * @throws SecretsError `NOT_TMPFS` if this machine has no directory that is in memory only.
+ */
+export async function runWithSecrets(
+  secrets: Readonly<Record<string, string | Uint8Array>>,
+  command: readonly [string, ...string[]],
+  options: RunWithSecretsOptions = {},
+): Promise<ProgramEnd> {
+  const {
+    env = process.env,
+    cwd,
+    stopGraceMs = DEFAULT_STOP_GRACE_MS,
+    signal = new AbortController().signal,
+  } = knownOptions('runWithSecrets', options, OPTIONS)
+  // JavaScript may give a text, as for a shell.
+  const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
+  if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
+    throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")
+  checkArgument('runWithSecrets', 'secrets', secrets, 'texts or bytes by names')
+  const values = new Map(Object.entries(secrets).map(([name, value]) => [name, Buffer.from(value)] as const))
+  const references = [...values.keys()].map((name) => ({
+    secretId: name,
+    target: name,
+    uid: null,
+    gid: null,
+    mode: 0o400,
+  }))
+  const planned = planDelivery(RUN, references, null)
+  signal.throwIfAborted()
+  const isAborted = (): boolean => signal.aborted
+  const name = createId(systemRandom)
+  const mount = canProveMemory()
+    ? chooseTmpfs({ name })
+    : openTaskDirectories(join(tmpdir(), `run-${name}`), {
+        mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
+      })
+  const takeDown = await clearLeftovers(mount.root, () => undefined)
+  try {
+    const read = async (name: string): Promise<Secret> =>
+      await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))
+    const directory = await deliver(mount, planned, { read }, { signal })
+    for (const value of values.values()) value.fill(0)
+    const [program, ...words] = command
+    if (isAborted()) throw abortError(signal)
+    const child = spawn(program, words, {
+      ...(cwd === undefined ? {} : { cwd }),
+      env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
+      stdio: 'inherit',
+    })
+    const exited = once(child, 'exit')
+    const stop = (): void => {
+      stopGracefully({ signal: (name) => void child.kill(name), exited }, stopGraceMs, systemClock)
+    }
+    signal.addEventListener('abort', stop)
+    const [code, name] = (await exited.finally(() => {
+      signal.removeEventListener('abort', stop)
+    })) as [number | null, NodeJS.Signals | null]
+    if (isAborted()) throw abortError(signal)
+    return { code, signal: name }
+  } finally {
+    await mount.remove()
+    takeDown()
+  }
+}

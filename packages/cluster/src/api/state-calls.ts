@@ -1,0 +1,161 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { createSerialQueue } from '@leastwise/base'
+import { codeOf } from '../errors.ts'
+import type { Serving } from '../manager/startup/serve.ts'
+import { type HostStates, historyIn } from '../manager/state/parts/host-state.ts'
+import { createTopCopier } from '../storage/own-state/copy-top.ts'
+import type { History, OwnRecord } from '../storage/own-state/history.ts'
+import { MAX_STATE_BYTES, OwnState } from '../storage/own-state/own-state.ts'
+import { isPromise, type Rules, rulesOf } from '../storage/own-state/rules.ts'
+import { decodeState, textOrNull } from '../storage/own-state/state-text.ts'
+import { checkArgument } from '../system/options.ts'
+
+/** A host's decider, validated. */
+interface Decider {
+  readonly rules: Rules
+  readonly decide: (state: unknown, command: unknown) => unknown
+}
+
+/** By the names of their states. */
+export type Deciders = ReadonlyMap<string, Decider>
+
+/** @throws TypeError for a decider that lacks a function, or whose initial state cannot be copied. */
+export function decidersOf(given: Readonly<Record<string, unknown>> = {}): Deciders {
+  const deciderOf = (name: string, decider: unknown): Decider => {
+    const call = `state ${JSON.stringify(name)} of openManager`
+    const rules = rulesOf(call, decider)
+    const { decide } = decider as Pick<Decider, 'decide'>
+    checkArgument(call, 'decide', decide, 'a function')
+    return { rules, decide: decide.bind(decider) }
+  }
+  return new Map(Object.entries(given).map(([name, decider]) => [name, deciderOf(name, decider)]))
+}
+
+/** The calls of a host for its own states. */
+export interface StateCalls {
+  readonly state: (name: string) => unknown
+  readonly commit: (name: string, command: unknown) => Promise<unknown>
+}
+
+interface StateParts extends Pick<Serving, 'events' | 'store'> {
+  readonly closed: AbortSignal
+}
+
+type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
+
+/** Gives the command as it is now, also if the caller changes it before it is decided. */
+function keep(command: unknown): () => unknown {
+  const text = typeof command === 'object' ? textOrNull(command) : null
+  return () => (text === null || textOrNull(command) === text ? command : decodeState(text))
+}
+
+/** The bytes that the other states leave to this one. */
+const roomFor = (name: string, states: HostStates): number =>
+  [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
+
+function openState(name: string, { rules, decide }: Decider, { store, events, closed }: StateParts) {
+  let hasWarned = false
+  const own = new OwnState({
+    rules,
+    name: `the state ${name}`,
+    onNotKept: () => {
+      // Not from here: a listener may commit.
+      if (!hasWarned)
+        queueMicrotask(() => {
+          events.announce({ event: 'background-failed', code: 'STATE_NOT_KEPT' })
+        })
+      hasWarned = true
+    },
+  })
+  const [forDecide, forCommit, forReaders] = [own.lend('commit'), own.lend('commit'), own.lend('state')]
+
+  const decideOn = (states: HostStates, command: unknown): Outcome => {
+    const before = historyIn(states, name)
+    try {
+      const made = decide(forDecide(before).value, command)
+      if (isPromise(made) || !Array.isArray(made))
+        throw new TypeError(`commit: decide of ${name} has to return a list of events, and not a promise`)
+      return own.accept('commit', before, made, roomFor(name, states))
+    } catch (refusal) {
+      return { refusal }
+    }
+  }
+
+  const inTurn = createSerialQueue()
+  const copyTop = createTopCopier()
+  let isInUse = false
+  /** A large state is shared by all commits. Each caller reads it before the events of the next one are applied. */
+  const resultAt = async (after: History): Promise<unknown> =>
+    await inTurn(async () => {
+      if (isInUse) await turn()
+      const { value, isShared } = forCommit(after)
+      if (!isShared) return { value }
+      isInUse = true
+      setImmediate(() => {
+        isInUse = false
+      })
+      return { value: copyTop(value) }
+    }).then(({ value }) => value)
+
+  /** Events of other managers are applied as they come, so that a snapshot made here holds the state in their place. */
+  const follow = async (): Promise<void> => {
+    for await (const { host } of store.watch({ signal: closed })) {
+      const history = historyIn(host, name)
+      if (history.version === rules.current.version) own.follow(history)
+    }
+  }
+  follow().catch((error: unknown) => {
+    if (!closed.aborted) events.announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+  })
+
+  return {
+    own,
+    state: (): unknown => forReaders(historyIn(store.state().host, name)).value,
+    /** @param deciding - Runs `decide`. */
+    commit: async (command: () => unknown, deciding: (work: () => Outcome) => Outcome): Promise<unknown> => {
+      let last = null as { readonly before: History; readonly outcome: Outcome } | null
+      let after = historyIn(store.state().host, name)
+      await store.commit(({ host }) => {
+        const before = historyIn(host, name)
+        // A shared log plans again whenever another manager has written anything.
+        if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }
+        const { outcome } = last
+        if ('refusal' in outcome) throw outcome.refusal
+        after = outcome.after
+        return [{ part: 'host', command: { name, records: outcome.records } }]
+      })
+      return await resultAt(after)
+    },
+  }
+}
+
+export function stateCalls(deciders: Deciders, parts: StateParts): StateCalls {
+  const states = new Map([...deciders].map(([name, decider]) => [name, openState(name, decider, parts)]))
+  const stateOf = (name: string): ReturnType<typeof openState> => {
+    const state = states.get(name)
+    if (state === undefined) throw new TypeError(`the manager was opened without a state ${JSON.stringify(name)}`)
+    return state
+  }
+  let isDeciding = false
+  const deciding = (work: () => Outcome): Outcome => {
+    isDeciding = true
+    const outcome = work()
+    isDeciding = false
+    return outcome
+  }
+  const commit = async (name: string, given: unknown): Promise<unknown> => {
+    const [state, command] = [stateOf(name), keep(given)]
+    // A commit that `decide` makes comes after the one that is being decided.
+    if (isDeciding) await Promise.resolve()
+    parts.closed.throwIfAborted()
+    return await state.commit(command, deciding)
+  }
+  return {
+    state: (name) => stateOf(name).state(),
+    commit: (name, command) => {
+      // Thrown, since a rejection that `evolve` cannot await would end the process.
+      for (const { own } of states.values()) own.checkNotEvolving('commit')
+      return commit(name, command)
+    },
+  }
+}

@@ -1,0 +1,249 @@
+import type { Writable } from 'node:stream'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type ParseArgsConfig, parseArgs } from 'node:util'
+import { ClusterError, codeOf, publicFace } from '../errors.ts'
+import { callManager, followManager, listFromManager, RefusedError } from '../operator/client.ts'
+import type { RemoteManager } from '../operator/remote-manager.ts'
+import { json, onOneLine, print, readable, traceOf } from '../system/print.ts'
+import { operatorCommands } from './commands/commands.ts'
+import { type CommandName, type Given, misfit, type OperatorCommand } from './flags/command.ts'
+import { readStandardInput } from './flags/standard-input.ts'
+import { targetOf, targetOptions } from './flags/target.ts'
+import { nearest } from './help/nearest.ts'
+import { styleOf } from './output/style.ts'
+import { whenStopped } from './when-stopped.ts'
+
+/** What an operator's command reads and writes. Managers, workers and `restore` use those of their process. */
+export interface StandardStreams {
+  readonly stdin: AsyncIterable<Uint8Array>
+  readonly stdout: Writable
+  readonly stderr: Writable
+}
+
+type Options = NonNullable<ParseArgsConfig['options']>
+
+/** @param name - Of the command whose options they are, as help knows it. */
+function readOptions(
+  command: CommandName,
+  name: string,
+  args: readonly string[],
+  options: Options,
+  takesRest = false,
+): Given {
+  const end = args.indexOf('--')
+  const mine = end < 0 ? args : args.slice(0, end)
+  const { values, positionals, tokens } = parse(command, name, mine, options, takesRest && end < 0)
+  const seen = new Set<string>()
+  for (const token of tokens) {
+    if (token.kind !== 'option' || options[token.name]?.multiple === true) continue
+    // Which of two values was meant is for nobody here to guess.
+    if (seen.has(token.name)) throw new ClusterError('USAGE', `the option --${token.name} is given twice; give it once`)
+    seen.add(token.name)
+  }
+  if (positionals.includes(''))
+    throw new ClusterError('USAGE', 'an argument is empty; see whether a variable is not set')
+  return { options: values as Given['options'], positionals, rest: end < 0 ? [] : args.slice(end + 1) }
+}
+
+/** The first release took key files of any mode, so its command only warns of one that every user can read. */
+function withWarnings(given: Given, command: CommandName, stderr: Writable): Given {
+  if (command === 'leastwise') return given
+  const warnOfOpenFile = (message: string): void => {
+    stderr.write(`${command}: warning: ${message}\n`)
+  }
+  return { ...given, warnOfOpenFile }
+}
+
+function parse(command: CommandName, name: string, args: readonly string[], options: Options, lacksRest: boolean) {
+  try {
+    return parseArgs({ args: [...args], options, allowPositionals: true, strict: true, tokens: true })
+  } catch (error) {
+    // Only the option's name is echoed, never a value that was given.
+    const option = error instanceof Error ? /'(?:-\w, )?(--?[a-z-]+)/.exec(error.message)?.[1] : undefined
+    const given = option ?? 'given'
+    const see = `see ${command} help${command === 'leastwise' ? ` ${name}` : ''}`
+    const word = given.replace(/^-+/, '')
+    if (codeOf(error) !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION')
+      throw new ClusterError(
+        'USAGE',
+        `the option ${given} ${options[word]?.type === 'boolean' ? 'takes no' : 'needs a'} value; ${see}`,
+      )
+    const near = nearest(Object.keys(options), () => word)
+    const hint = near !== null ? `did you mean --${near}?` : lacksRest ? 'put the command after --' : see
+    throw new ClusterError('USAGE', `the option ${given} is unknown here; ${hint}`)
+  }
+}
+
+/** What belongs to a task behind `--` is not for us. */
+const ownWords = (args: readonly string[]): readonly string[] => {
+  const end = args.indexOf('--')
+  return end < 0 ? args : args.slice(0, end)
+}
+
+/** Options may stand before the command, too: they go behind its words, where the others are. */
+function commandFirst(args: readonly string[]): readonly string[] {
+  const own = ownWords(args)
+  let at = 0
+  while (own[at]?.startsWith('--') === true && own[at] !== '--help')
+    at += Object.keys(targetOptions).some((name) => own[at] === `--${name}`) ? 2 : 1
+  return at >= own.length ? args : [...own.slice(at), ...own.slice(0, at), ...args.slice(own.length)]
+}
+
+/** A manager takes so long to start at most; it says so meanwhile, and does nothing. */
+const START_MS = 10_000
+const AGAIN_MS = 100
+
+/** Asks again while the manager is starting. */
+async function onceStarted(ask: () => Promise<void>): Promise<void> {
+  const until = Date.now() + START_MS
+  for (;;) {
+    try {
+      await ask()
+      return
+    } catch (error) {
+      if (codeOf(error) !== 'STARTING' || Date.now() > until) throw error
+    }
+    await pause(AGAIN_MS)
+  }
+}
+
+async function runOperator(
+  called: CommandName,
+  command: OperatorCommand,
+  args: readonly string[],
+  streams: StandardStreams,
+): Promise<number> {
+  const options = { ...command.options, ...targetOptions, json: { type: 'boolean' } } as const
+  const given = withWarnings(
+    readOptions(called, command.name, args, options, command.takesRest),
+    called,
+    streams.stderr,
+  )
+  const words = given.positionals
+  if (words.length !== command.positionals || (given.rest.length > 0 && command.takesRest !== true)) {
+    const isBare = command.takesRest === true && words.length > command.positionals
+    const wrong = isBare ? 'put the command after --; ' : misfit(given, [], command.positionals)
+    throw new ClusterError('USAGE', `${wrong}usage: ${called} ${command.usage}`)
+  }
+  const meant = async (): Promise<string | RemoteManager> => await targetOf(given)
+  const target = command.isLocal === true ? '' : await meant()
+  const call = await command.ask(given, async (maxBytes) => await readStandardInput(maxBytes, streams.stdin), called)
+  const isFiltered = 'list' in call && call.filters.length > 0
+  let [exitCode, hasBegun] = [0, false]
+  const tell = async (answer: never): Promise<void> => {
+    const { pem, to } = command
+    const show = called === 'leastwise' ? (command.inWords ?? command.show) : command.show
+    exitCode = command.exitCode?.(answer) ?? 0
+    hasBegun = true
+    if (given.options['json'] === true) {
+      await print(json(answer), streams.stdout)
+      return
+    }
+    const notice = command.notice?.(readable(answer), called) ?? null
+    if (notice !== null) streams.stderr.write(`${called}: ${notice}\n`)
+    const text =
+      show === 'json' ? json(answer, 2) : show(readable(answer, pem), styleOf(called, streams.stdout, isFiltered))
+    if (to === undefined) await print(text, streams.stdout)
+    else await print(text, streams[to(answer)], '')
+  }
+  const ask = async (): Promise<void> => {
+    if ('parts' in call) for await (const part of call.parts(meant)) await tell(part as never)
+    else if ('inParts' in call) for await (const part of followManager(target, call)) await tell(part as never)
+    else await tell(('list' in call ? await listFromManager(target, call) : await callManager(target, call)) as never)
+  }
+  const sayUnsure = (code: string | null): void => {
+    const unsure = 'list' in call || 'parts' in call ? null : (command.showUnsure?.(call, code, hasBegun) ?? null)
+    if (unsure !== null) streams.stderr.write(`${unsure}\n`)
+  }
+  // Before it ends, a command says what nobody else knows, such as an unlock key that the manager may have taken.
+  using _stopped = whenStopped(() => {
+    sayUnsure(null)
+  })
+  try {
+    await (called === 'leastwise' ? onceStarted(ask) : ask())
+  } catch (error) {
+    // Whoever reads with `head` has seen enough.
+    if ('inParts' in call && error instanceof ClusterError && codeOf(error.cause) === 'EPIPE') return exitCode
+    sayUnsure(codeOf(error))
+    throw error
+  }
+  return exitCode
+}
+
+async function dispatch(command: CommandName, typed: readonly string[], streams: StandardStreams): Promise<number> {
+  const args = command === 'leastwise' ? commandFirst(typed) : typed
+  const words = ownWords(args)
+  const isHelp = args[0] === 'help' || words.some((word) => word === '--help' || word === '-h')
+  if (isHelp || (command === 'leastwise' && args.length === 0)) {
+    // Most commands need none of what follows.
+    const { helpOn } = await import('./help/help-on.ts')
+    await print(helpOn(command, words), streams.stdout)
+    return 0
+  }
+  if (command === 'leastwise' && (args[0] === '--version' || args[0] === 'version')) {
+    const { versionHere } = await import('./help/version.ts')
+    await print(versionHere(), streams.stdout)
+    return 0
+  }
+  const given = (words: number, options: Options): Given =>
+    readOptions(command, args.slice(0, words).join(' '), args.slice(words), options)
+  if (args[0] === 'manager') {
+    const { managerOptions, runManager } = await import('./commands/run-manager.ts')
+    return await runManager(withWarnings(given(1, managerOptions), command, streams.stderr), command)
+  }
+  if (args[0] === 'worker') {
+    const { runWorker, workerOptions } = await import('./commands/run-worker.ts')
+    return await runWorker(given(1, workerOptions), command)
+  }
+  if (args[0] === 'restore') {
+    const { restoreOptions, runRestore } = await import('./commands/run-restore.ts')
+    return await runRestore(withWarnings(given(1, restoreOptions), command, streams.stderr), command)
+  }
+  if (args[0] === 'operator' && args[1] === 'request') {
+    const { requestIdentity, requestOptions } = await import('./commands/request.ts')
+    return await requestIdentity(given(2, requestOptions), command, streams.stdout)
+  }
+  if (args[0] === 'trust') {
+    const { runTrust } = await import('./commands/trust-commands.ts')
+    return await runTrust(args[1], (options) => given(2, options), command, streams.stdout)
+  }
+  const all = operatorCommands(command)
+  const found = all.find(({ name }) => name.split(' ').every((word, at) => args[at] === word))
+  if (found === undefined) {
+    const { unknownCommand } = await import('./help/unknown-command.ts')
+    const end = words.findIndex((word) => word.startsWith('-'))
+    throw unknownCommand(command, end < 0 ? words : words.slice(0, end))
+  }
+  return await runOperator(command, found, args.slice(found.name.split(' ').length), streams)
+}
+
+/** What is said of an error. The library repeats no address that it was given; to whoever typed it, it is shown. */
+async function faceOf(error: unknown, command: CommandName, args: readonly string[]) {
+  const face = error instanceof RefusedError ? { code: error.code, message: error.message } : publicFace(error)
+  if (face.code !== 'ADDRESS_INVALID' || command !== 'leastwise') return face
+  const { wrongAddressIn } = await import('./help/wrong-address.ts')
+  const address = wrongAddressIn(ownWords(args))
+  return address === null ? face : { ...face, message: face.message.replace('the address', `the address "${address}"`) }
+}
+
+/**
+ * Carries out a command line.
+ *
+ * @param command - The name that was called.
+ * @returns the exit code: 0 done, 1 refused or failed, 2 the command line is wrong; that of a task that was waited for.
+ */
+export async function run(
+  command: CommandName,
+  args: readonly string[],
+  streams: StandardStreams = process,
+): Promise<number> {
+  try {
+    return await dispatch(command, args, streams)
+  } catch (error) {
+    const face = await faceOf(error, command, args)
+    if (ownWords(args).includes('--json')) streams.stdout.write(`${json({ error: face })}\n`)
+    streams.stderr.write(`${command}: ${onOneLine(`${face.code}: ${face.message}`)}\n`)
+    if (face.code === 'INTERNAL') streams.stderr.write(`${traceOf(error)}\n`)
+    return codeOf(error) === 'USAGE' ? 2 : 1
+  }
+}

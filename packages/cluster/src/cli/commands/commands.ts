@@ -1,0 +1,33 @@
+import type { CommandName, OperatorCommand } from '../flags/command.ts'
+import { backupCommands } from './backup-commands.ts'
+import { clusterCommands, statusCommand } from './cluster-commands.ts'
+import { eventCommands } from './event-commands.ts'
+import { nodeCommands } from './node-commands.ts'
+import { identityCommands } from './operator-commands.ts'
+import { overviewCommand } from './overview-command.ts'
+import { reachCommands } from './reach-commands.ts'
+import { receiptsCommand } from './receipt-commands.ts'
+import { recoveryCommands } from './recovery-commands.ts'
+import { rootCommands } from './root-commands.ts'
+import { rotateCommand } from './rotate-command.ts'
+import { secretCommands } from './secret-commands.ts'
+import { taskCommands } from './task-commands.ts'
+import { tokenCommands } from './token-commands.ts'
+
+/** What an operator can ask a manager, in the order in which help lists it. */
+export const operatorCommands = (command: CommandName): readonly OperatorCommand[] => [
+  command === 'leastwise' ? overviewCommand : statusCommand,
+  ...clusterCommands,
+  ...eventCommands,
+  ...backupCommands,
+  ...tokenCommands,
+  ...nodeCommands,
+  ...identityCommands,
+  ...rootCommands,
+  ...recoveryCommands,
+  ...secretCommands,
+  rotateCommand,
+  receiptsCommand,
+  ...reachCommands,
+  ...taskCommands,
+]

@@ -1,0 +1,86 @@
+import type { EvictionsAnswer, NodeAnswer, RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
+import { type CommandName, command, filterOption, listCall, type OperatorCommand } from '../flags/command.ts'
+
+const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
+
+/** What an operator has to do about a manager whose pinned key is gone. */
+export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, called: CommandName): string | null =>
+  unpinned === undefined
+    ? null
+    : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
+
+export const nodeCommands: readonly OperatorCommand[] = [
+  command<RoleAnswer>({
+    name: 'node promote',
+    summary: 'make a node a manager; it gets a new certificate, and the old ones are refused',
+    argument: 'node',
+    show: showRole,
+    notice: (_answer, called) =>
+      called === 'leastwise'
+        ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
+        : null,
+  }),
+  command<RoleAnswer>({
+    name: 'node demote',
+    summary: 'make a manager a worker; it loses access to the log at once',
+    argument: 'node',
+    show: showRole,
+  }),
+  command<EvictionsAnswer>({
+    name: 'node evictions',
+    summary: 'list removed nodes and refused certificates, and until when they are remembered',
+    show: ({ nodes, certificates }, { instant, list }) =>
+      list(
+        ['NODE OR SERIAL', 'REASON', 'SINCE', 'REMEMBERED UNTIL'],
+        [
+          ...nodes.map(({ id, reason, at, until }) => [id, reason, instant(at), instant(until)]),
+          ...certificates.map(({ serial, reason, at, until }) => [serial, reason, instant(at), instant(until)]),
+        ],
+        'No node and no certificate is refused.',
+      ),
+  }),
+  command<readonly NodeAnswer[]>({
+    name: 'node ls',
+    usage: 'node ls [--filter id|role|state|zone=VALUE ...]',
+    options: filterOption,
+    summary: 'list the members of the cluster',
+    ask: (given) => listCall('node/ls', given),
+    // New columns come last: scripts read the others by their place. With the serial number, a line has no room in a terminal.
+    show: (nodes, { command: called, instant, list }) => {
+      const serial = called === 'leastwise' ? (): readonly string[] => [] : (text: string) => [text]
+      return list(
+        ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', ...serial('SERIAL'), 'ZONE', 'HOST', 'LAST HEARD'],
+        nodes.map((node) => [
+          node.thisManager ? `${node.id} *` : node.id,
+          node.role,
+          node.state,
+          node.certificate,
+          instant(node.notAfter),
+          ...serial(node.serial),
+          node.zone ?? '-',
+          node.host ?? '-',
+          node.state === 'ready' ? 'now' : instant(node.heardAt ?? null),
+        ]),
+        'The cluster has no members.',
+      )
+    },
+  }),
+  command<{ readonly key: string }>({
+    name: 'node pin',
+    summary: "keep this manager's key when it renews its certificate, and print the fingerprint for trust managers",
+    show: ({ key }) => key,
+  }),
+  command<UnpinningAnswer & { readonly id: string }>({
+    name: 'node renew',
+    summary: 'ask a node to renew its certificate now, with a new key',
+    argument: 'node',
+    notice: unpinnedNotice,
+    show: (asked) => asked.id,
+  }),
+  command<{ readonly id: string; readonly cutSessions: number }>({
+    name: 'node rm',
+    summary: 'remove a node: its connections are cut, and its certificate is refused from now on',
+    argument: 'node',
+    show: (removed) => `${removed.id}  ${removed.cutSessions} connection(s) cut`,
+  }),
+]

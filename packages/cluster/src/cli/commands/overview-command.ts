@@ -1,0 +1,113 @@
+import {
+  NODE_STATES,
+  type OverviewAnswer,
+  type RootAnswer,
+  type StatusAnswer,
+  type Warning,
+} from '../../contract/answers.ts'
+import type { Condition } from '../../contract/condition.ts'
+import { formatDuration } from '../../system/duration.ts'
+import { command, type Style } from '../flags/command.ts'
+import { conditionInWords, unreachableLogInWords } from '../output/condition-in-words.ts'
+import { rootInWords } from '../output/root-in-words.ts'
+import { table } from '../output/table.ts'
+
+/** An earlier manager leaves the cluster out, and so does one that is locked. */
+interface Answer extends StatusAnswer {
+  readonly cluster?: OverviewAnswer
+  /** Managers before release 0.3 leave it out. */
+  readonly conditions?: readonly Condition[]
+}
+
+const STATES: Readonly<Record<StatusAnswer['state'], string>> = {
+  locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
+  'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk and start it again.',
+  ready: '',
+  starting: 'The manager is starting.',
+}
+
+const many = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
+
+function textOf({ kind, count, some, at }: Warning, now: number): string {
+  const names = `${some.join(', ')}${count > some.length ? ', ...' : ''}`
+  const ends = at === undefined ? '' : at <= now ? 'has ended' : `ends in ${formatDuration(at - now)}`
+  switch (kind) {
+    case 'log-unreachable':
+      return unreachableLogInWords(some[0] ?? '-')
+    case 'signing-delayed':
+      return `${many(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
+    case 'nodes-duplicated':
+      return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
+    case 'root-ending':
+      return `The root certificate ${ends}. Bring in a new one: leastwise root rotate`
+    case 'certificates-ending':
+      return `${many(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
+    case 'nodes-waiting':
+      return `${many(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
+    case 'secrets-rotating':
+      return `Two values are valid of ${many(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
+    case 'secrets-unused':
+      return `${many(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
+  }
+}
+
+function progressOf(root: RootAnswer, style: Style): string {
+  const [phase, progress] = rootInWords(root, style)
+  return `${phase} ${progress}${root.blockers.some(({ fatal }) => fatal) ? ' It waits.' : ''} See: leastwise root status`
+}
+
+function workersOf(workers: OverviewAnswer['workers']): string {
+  const zones = [...new Set(workers.map(({ zone }) => zone))]
+  const states = NODE_STATES.filter((state) => workers.some((group) => group.state === state))
+  const count = (zone: string | null, state: string): string =>
+    String(workers.find((group) => group.zone === zone && group.state === state)?.count ?? '-')
+  return table(
+    ['WORKERS', ...states.map((state) => state.toUpperCase())],
+    zones.map((zone) => [
+      zone === null ? (zones.length === 1 ? 'all' : 'no zone') : `zone ${zone}`,
+      ...states.map((state) => count(zone, state)),
+    ]),
+  )
+}
+
+function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Style): string {
+  const { emphasis, instant } = style
+  const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
+  // Managers of every release report the log as a warning.
+  const isCutOff = cluster?.warnings.some(({ kind }) => kind === 'log-unreachable') === true
+  const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
+  const isDegraded = state === 'ready' && (isCutOff || others.length > 0)
+  const warnings = [
+    STATES[state],
+    ...others.map((condition) => conditionInWords(condition, style)),
+    // What is left of a change that all have made needs nobody.
+    ...(cluster?.rotation && cluster.rotation.phase !== 'finishing' ? [progressOf(cluster.rotation, style)] : []),
+    ...(cluster?.warnings ?? []).map((warning) => textOf(warning, cluster?.at ?? 0)),
+  ].filter((text) => text !== '')
+  const parts = [warnings.map((text) => `${emphasis('warning', '!')} ${text}`).join('\n')]
+  if (clusterId !== '') parts.push(`Cluster ${clusterId} is ${isDegraded ? 'degraded' : state}.`)
+  if (cluster !== undefined) {
+    const managers = cluster.managers.map((node) => [
+      node.thisManager ? `${node.id} *` : node.id,
+      node.state,
+      node.address ?? '-',
+      node.host ?? '-',
+      instant(node.notAfter),
+    ])
+    parts.push(withHeading(table(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL'], managers)))
+    parts.push(
+      cluster.workers.length === 0
+        ? 'There is no worker yet. Let one join: leastwise token create worker'
+        : withHeading(workersOf(cluster.workers)),
+    )
+  }
+  return parts.filter((part) => part !== '').join('\n\n')
+}
+
+/** What `leastwise` calls `status`. */
+export const overviewCommand = command<Answer>({
+  name: 'status',
+  summary: 'show the cluster: what needs you first, then managers and workers',
+  ask: () => ({ path: 'status', body: { cluster: true } }),
+  show,
+})

@@ -1,0 +1,64 @@
+import type { CaAnswer } from '../../contract/answers.ts'
+import type { Receipt } from '../../contract/receipt.ts'
+import { ClusterError } from '../../errors.ts'
+import type { ReceiptsCheck, ReceiptsHead, ReceiptsSeal } from '../../manager/secrets/receipts-file.ts'
+import { callManager, followManager } from '../../operator/client.ts'
+import { command, type Given, type LocalCall, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
+
+type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
+
+/** Every receipt that a manager keeps fits. */
+const MAX_FILE_BYTES = 256 * 1024 * 1024
+
+async function* checked(given: Given, file: string, target: Parameters<LocalCall['parts']>[0]) {
+  const [{ bytesAt, namedPem }, { decodeText }, { checkReceipts }] = await Promise.all([
+    import('../flags/file-flags.ts'),
+    import('../../system/typed-text.ts'),
+    import('../../manager/secrets/receipts-file.ts'),
+  ])
+  const text = decodeText(bytesAt(file, 'the file of receipts', MAX_FILE_BYTES))
+  const root =
+    namedPem(given, 'root', 'certificate') ??
+    (await callManager<CaAnswer>(await target(), { path: 'ca/info' })).certificate
+  yield await checkReceipts(text, root, textOf(given, 'after'))
+}
+
+const STATES: Readonly<Record<Receipt['state'], string>> = {
+  granted: 'granted to',
+  held: 'held by',
+  taken: 'taken up by',
+  wiped: 'wiped by',
+  refused: 'refused by',
+}
+
+function showReceipt(receipt: Receipt, { instant }: Style): string {
+  const { at, state, secret, version, pinned, taskId, nodeId, reason } = receipt
+  const which = `${secret} version ${version}${pinned === true ? ', pinned' : ''}`
+  const who = taskId === undefined ? 'every task that has it' : `task ${taskId} on node ${nodeId ?? '-'}`
+  return `${instant(at)}  ${which}  ${STATES[state]} ${who}${reason === undefined ? '' : `: ${reason}`}\n`
+}
+
+export const receiptsCommand: OperatorCommand = command<Line>({
+  name: 'secret receipts',
+  usage: 'secret receipts [--verify FILE [--after HASH] [--root FILE]]',
+  summary: 'print which task got which version of a secret; with --json as a signed file, which --verify checks',
+  options: { verify: { type: 'string' }, after: { type: 'string' }, root: { type: 'string' } },
+  isLocal: true,
+  ask: (given) => ({
+    parts: async function* (target) {
+      const file = textOf(given, 'verify')
+      if (file === undefined && (given.options['after'] ?? given.options['root']) !== undefined)
+        throw new ClusterError('USAGE', '--after and --root belong to --verify FILE; name the file')
+      yield* file === undefined
+        ? followManager(await target(), { path: 'secret/receipts' })
+        : checked(given, file, target)
+    },
+  }),
+  show: (line, style) => {
+    if ('number' in line) return showReceipt(line, style)
+    if (!('managerId' in line)) return ''
+    const { first, last, managerId, signedAt, hash } = line
+    return `unchanged: receipts ${first} to ${last}, signed by manager ${managerId} at ${style.instant(signedAt)}\n${hash}\n`
+  },
+  to: () => 'stdout',
+})

@@ -1,0 +1,17 @@
+import type { Writable } from 'node:stream'
+import { ClusterError } from '../../errors.ts'
+import { createIdentityFile } from '../../operator/identity-file.ts'
+import { json, print } from '../../system/print.ts'
+import { type CommandName, type Given, misfit, textOf } from '../flags/command.ts'
+
+export const requestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
+
+/** Makes the key of an operator on the operator's own machine, and prints what a manager has to sign. */
+export async function requestIdentity(given: Given, command: CommandName, stdout: Writable): Promise<number> {
+  const path = textOf(given, 'identity')
+  if (path === undefined || given.positionals.length > 0 || given.rest.length > 0)
+    throw new ClusterError('USAGE', `${misfit(given, ['identity'])}usage: ${command} operator request --identity FILE`)
+  const csr = await createIdentityFile(path)
+  await print(given.options['json'] === true ? json({ csr }) : csr.trimEnd(), stdout)
+  return 0
+}

@@ -1,0 +1,69 @@
+import type { RootAnswer } from '../../contract/answers.ts'
+import { formatDuration } from '../../system/duration.ts'
+import { command, durationOf, type OperatorCommand, type Style } from '../flags/command.ts'
+import { rootInWords } from '../output/root-in-words.ts'
+import { table } from '../output/table.ts'
+
+/** As scripts of the first release read it. */
+const inCodes = (root: RootAnswer): readonly string[] => [
+  `phase      ${root.phase}`,
+  `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,
+  `pace       ${root.pacePerSecond.toFixed(1)} a second`,
+  `ends in    ${root.etaMs === null ? 'unknown: it waits for nodes that are not there' : formatDuration(root.etaMs)}`,
+  `abort      ${root.abort}`,
+  ...root.blockers.map(({ code, fatal, nodes }) => `${fatal ? 'blocked by' : 'beware of '} ${code} ${nodes.join(' ')}`),
+]
+
+const show = (root: RootAnswer, style: Style): string =>
+  [
+    ...(style.command === 'leastwise' ? rootInWords(root, style) : inCodes(root)),
+    ...(root.stragglers.length === 0
+      ? []
+      : [
+          '',
+          table(
+            ['BEHIND', 'REASON', 'ASKED'],
+            root.stragglers.map(({ nodeId, reason, asks }) => [nodeId, reason, String(asks)]),
+          ),
+        ]),
+  ].join('\n')
+
+export const rootCommands: readonly OperatorCommand[] = [
+  command<RootAnswer>({
+    name: 'root rotate',
+    usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
+    summary: 'replace the root; nodes renew by themselves, and those that do not are waited for, or removed',
+    options: {
+      exposed: { type: 'boolean' },
+      'evict-after': { type: 'string' },
+      'token-overlap': { type: 'string' },
+      'ca-cert': { type: 'string' },
+      'ca-key': { type: 'string' },
+    },
+    ask: async (given) => {
+      const { ownCaOf } = await import('../flags/own-ca-flags.ts')
+      const own = ownCaOf(given)
+      return {
+        path: 'root/rotate',
+        body: {
+          ...(given.options['exposed'] === true ? { exposed: true } : {}),
+          evictAfterMs: durationOf(given, 'evict-after'),
+          tokenOverlapMs: durationOf(given, 'token-overlap'),
+          certificates: own?.certificates ?? null,
+          privateKey: own?.privateKey ? Buffer.from(own.privateKey).toString('base64') : null,
+        },
+      }
+    },
+    show,
+  }),
+  command<RootAnswer>({
+    name: 'root status',
+    summary: 'show how far the root rotation is, how long it takes, and what holds it up',
+    show,
+  }),
+  command<RootAnswer>({
+    name: 'root abort',
+    summary: 'return to the old root; nodes that have renewed do it again',
+    show,
+  }),
+]

@@ -1,0 +1,103 @@
+import { ClusterError } from '../../errors.ts'
+import type { SecretRotation } from '../../manager/secrets/secret-holders.ts'
+import { callManager, followManager } from '../../operator/client.ts'
+import type { RotateOptions, RotationEnd } from '../../operator/rotate-secret.ts'
+import { command, type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'
+
+/** One byte over the largest secret, so that the manager is the one to refuse it. */
+const MAX_INPUT_BYTES = 512_000
+/** As a file, for the command that changes the value at its source. */
+const NEXT = 'next'
+
+interface Done extends RotationEnd {
+  readonly secret: string
+}
+
+function unfinishedIn({ options }: Given): 'back' | 'continue' | null {
+  const [goesOn, goesBack] = [options['continue'] === true, options['back'] === true]
+  if (goesOn && goesBack) throw new ClusterError('USAGE', 'give --continue or --back, not both')
+  return goesOn ? 'continue' : goesBack ? 'back' : null
+}
+
+/** Runs the operator's own command, which makes a value valid at its source. */
+async function runChange(value: Uint8Array, script: string): Promise<void> {
+  const { runWithSecrets } = await import('../../api/run-with-secrets.ts')
+  const { code, signal } = await runWithSecrets({ [NEXT]: value }, ['/bin/sh', '-c', script])
+  if (code === 0) return
+  throw new ClusterError(
+    'ROTATION_STOPPED',
+    `the command that changes the secret at its source ended with ${signal ?? `exit code ${String(code)}`}; tasks go on with the former value. Run it again with --continue or --back`,
+  )
+}
+
+async function* rotated(
+  given: Given,
+  readInput: (maxBytes: number) => Promise<Uint8Array>,
+  target: Parameters<LocalCall['parts']>[0],
+): AsyncGenerator<Done | SecretRotation, void, void> {
+  const [secret = ''] = given.positionals
+  const [script, unfinished] = [textOf(given, 'with'), unfinishedIn(given)]
+  if (script?.trim() === '')
+    throw new ClusterError('USAGE', 'the command of --with is empty; see whether a variable is not set')
+  if (script === undefined && unfinished === null)
+    throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
+  const manager = await target()
+  const { rotateSecret, rotationCalls } = await import('../../operator/rotate-secret.ts')
+  const [{ systemClock }, { createId }, { systemRandom }] = await Promise.all([
+    import('@leastwise/identity/node'),
+    import('@leastwise/tokens'),
+    import('@leastwise/tokens/node'),
+  ])
+  let value: Uint8Array = new Uint8Array()
+  const prepare: RotateOptions['prepare'] = async () => {
+    if (script === undefined)
+      throw new ClusterError(
+        'USAGE',
+        'the new value is not at its source yet; give --with and the command that brings it there',
+      )
+    // A user at a terminal is not asked: a random value is the better password.
+    if (!process.stdin.isTTY) value = await readInput(MAX_INPUT_BYTES)
+    if (value.length === 0) value = Buffer.from(createId(systemRandom))
+    return {
+      value,
+      change: async () => {
+        await runChange(value, script)
+      },
+    }
+  }
+  const calls = rotationCalls(
+    secret,
+    async (call) => await callManager(manager, call),
+    (call, signal) => followManager(manager, call, signal),
+  )
+  try {
+    const { signal } = new AbortController()
+    yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
+  } finally {
+    value.fill(0)
+  }
+}
+
+function progressInWords({ step, isBack, waitsFor }: SecretRotation): string {
+  const work =
+    step === 'offered' ? 'get the new value beside the old one' : `take up the ${isBack ? 'former' : 'new'} value`
+  return `${waitsFor.length} task(s) have to ${work}\n`
+}
+
+function endInWords({ secret, value, unconfirmed }: Done): string {
+  const doubt =
+    unconfirmed.length === 0 ? '' : `These tasks have it and did not say that they use it: ${unconfirmed.join(', ')}\n`
+  return `${secret} has its ${value} value, and the other one is erased\n${doubt}`
+}
+
+export const rotateCommand: OperatorCommand = command<Done | SecretRotation>({
+  name: 'secret rotate',
+  usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
+  summary: 'change a secret at its source and in every task, while all of them work',
+  options: { with: { type: 'string' }, continue: { type: 'boolean' }, back: { type: 'boolean' } },
+  positionals: 1,
+  isLocal: true,
+  ask: (given, readInput) => ({ parts: (target) => rotated(given, readInput, target) }),
+  show: (news) => ('value' in news ? endInWords(news) : progressInWords(news)),
+  to: () => 'stdout',
+})

@@ -1,0 +1,36 @@
+import { ClusterError } from '../../errors.ts'
+import { digestIn, restoreManager } from '../../manager/startup/restore.ts'
+import { json, print } from '../../system/print.ts'
+import { type CommandName, type Given, misfit, textOf } from '../flags/command.ts'
+import { etcdOptions, etcdSettings } from '../flags/etcd-flags.ts'
+import { readStandardInput } from '../flags/standard-input.ts'
+import { typedUnlockKey } from '../flags/unlock-key.ts'
+import { afterRestoring } from '../help/next-steps.ts'
+
+const string = { type: 'string' } as const
+
+export const restoreOptions = {
+  data: string,
+  digest: string,
+  ...Object.fromEntries(etcdOptions.map((option) => [option, string] as const)),
+  json: { type: 'boolean' },
+} as const
+
+/** Makes a manager out of a backup, whose unlock key comes on the standard input. */
+export async function runRestore(given: Given, command: CommandName): Promise<number> {
+  const [file, ...more] = given.positionals
+  const data = textOf(given, 'data')
+  if (file === undefined || more.length > 0 || data === undefined)
+    throw new ClusterError(
+      'USAGE',
+      `${misfit(given, ['data'], 1)}usage: ${command} restore FILE --data DIR [--digest HEX] [--engine etcd ...] < UNLOCK-KEY`,
+    )
+  const etcd = etcdSettings(given, command)
+  const digest = digestIn(given)
+  const unlockKey = await typedUnlockKey(readStandardInput)
+  const restored = await restoreManager(data, file, { unlockKey, digest, etcd, signal: new AbortController().signal })
+  const words = `cluster ${restored.clusterId}  node ${restored.nodeId}  up to entry ${restored.entries}`
+  const next = command === 'leastwise' ? `\n${afterRestoring(data)}` : ''
+  await print(given.options['json'] === true ? json(restored) : `${words}${next}`)
+  return 0
+}

@@ -1,0 +1,64 @@
+import type { NodeAnnouncement } from '../../contract/events.ts'
+import { ClusterError } from '../../errors.ts'
+import { createEventStream } from '../../events/event-stream.ts'
+import { parseAddress } from '../../system/address.ts'
+import { runNode, thrownOut } from '../../worker/run-node.ts'
+import { type CommandName, type Given, misfit, textOf } from '../flags/command.ts'
+import { sharedDirectories } from '../flags/shared-directories.ts'
+import { tokenFrom } from '../flags/token-flags.ts'
+import { trustGiven, trustOptions } from '../flags/trust-flags.ts'
+import { announcer } from '../output/announce.ts'
+
+const string = { type: 'string' } as const
+
+export const workerOptions = {
+  data: string,
+  join: string,
+  token: string,
+  'token-file': string,
+  secrets: string,
+  serve: string,
+  share: { type: 'string', multiple: true },
+  ...trustOptions,
+  json: { type: 'boolean' },
+} as const
+
+/** Runs a worker until it is told to stop or is thrown out. */
+export async function runWorker(given: Given, command: CommandName): Promise<number> {
+  const data = textOf(given, 'data')
+  const address = textOf(given, 'join')
+  if (data === undefined || address === undefined || given.positionals.length > 0) {
+    throw new ClusterError(
+      'USAGE',
+      `${misfit(given, ['data', 'join'])}usage: ${command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
+    )
+  }
+  const serveText = textOf(given, 'serve')
+  const serveAt = serveText === undefined ? null : parseAddress(serveText)
+  const share = sharedDirectories(given)
+  const print = announcer(given.options['json'] === true, command)
+  const { announce } = createEventStream<NodeAnnouncement>('node', print)
+  const stop = new AbortController()
+  const trust = trustGiven(given, stop.signal, { hasManagers: true })
+  const halt = (): void => {
+    stop.abort(new ClusterError('INTERNAL', 'stopping'))
+  }
+  // Any number of times: whoever stops a group of processes may well stop each of them, too, and what was delivered has to go first.
+  process.on('SIGTERM', halt)
+  process.on('SIGINT', halt)
+  const end = await runNode({
+    directory: data,
+    managers: [parseAddress(address)],
+    token: (need) => tokenFrom(given, need),
+    secrets: textOf(given, 'secrets') ?? null,
+    serveAt,
+    share,
+    ...(trust === null ? {} : { trust }),
+    echo: process.stderr,
+    announce,
+    signal: stop.signal,
+  })
+  if (end === 'evicted') throw thrownOut()
+  print({ event: 'stopped' })
+  return 0
+}

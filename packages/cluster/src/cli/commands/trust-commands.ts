@@ -1,0 +1,175 @@
+import { resolve } from 'node:path'
+import type { Writable } from 'node:stream'
+import type { ParseArgsConfig } from 'node:util'
+import { clearWrapper } from '@leastwise/identity/node'
+import { passphraseWrapper } from '@leastwise/raftlog/node'
+import type { Policy } from '@leastwise/trust'
+import {
+  createPublisher,
+  type DraftFacts,
+  openPublisher,
+  type Publisher,
+  type PublisherOptions,
+  type PublisherStatus,
+} from '@leastwise/trust/node'
+import { asError, ClusterError } from '../../errors.ts'
+import { describeSystemError } from '../../system/data-directory.ts'
+import { json, print, readable } from '../../system/print.ts'
+import { decodeText } from '../../system/typed-text.ts'
+import { type CommandName, type Given, listOf, misfit, type Style, textOf } from '../flags/command.ts'
+import { bytesAt, namedSecretLine } from '../flags/file-flags.ts'
+import { trustHelp } from '../help/trust-help.ts'
+import { styleOf } from '../output/style.ts'
+import { table } from '../output/table.ts'
+import { takeTurn } from '../take-turn.ts'
+
+/** What waits for other operators' signatures; null when everything is published. */
+type Waiting = DraftFacts | null
+
+interface TrustCommand {
+  readonly options?: NonNullable<ParseArgsConfig['options']>
+  /** How many words follow the directory, at least and at most. */
+  readonly words: readonly [least: number, most: number]
+  readonly takesRest?: boolean
+  readonly act: (publisher: Publisher, words: readonly string[], given: Given) => Promise<Waiting>
+}
+
+const roleOption = { role: { type: 'string' } } as const
+
+/** The names of all members, of inner objects, too. */
+const membersOf = (text: string): readonly string[] =>
+  [...text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?/g)].flatMap(([, name = '', colon]) =>
+    colon === undefined ? [] : [JSON.parse(name) as string],
+  )
+
+function policyIn(path: string): Policy {
+  const bytes = bytesAt(path, 'the file of the policy')
+  const text = decodeText(bytes)
+  let policy: Partial<Policy> | null
+  try {
+    policy = JSON.parse(text) as Partial<Policy> | null
+  } catch (error) {
+    const place = / at position \d+/.exec(asError(error).message)?.[0] ?? ''
+    throw new ClusterError('USAGE', `the file of the policy is not JSON${place}; correct it`)
+  }
+  // Only the last of them would count.
+  const kept = [...membersOf(JSON.stringify(policy))]
+  for (const name of membersOf(text)) {
+    const at = kept.indexOf(name)
+    if (at < 0) throw new ClusterError('USAGE', `the file of the policy has ${JSON.stringify(name)} twice; remove one`)
+    kept.splice(at, 1)
+  }
+  if (typeof policy !== 'object' || !Array.isArray(policy?.rules))
+    throw new ClusterError(
+      'USAGE',
+      'the file of the policy has no list "rules", such as {"rules":[{"signers":["targets"]}]}',
+    )
+  return policy as Policy
+}
+
+const COMMANDS: Readonly<Record<string, TrustCommand>> = {
+  sign: {
+    options: { ...roleOption, secret: { type: 'string', multiple: true } },
+    words: [1, 1],
+    takesRest: true,
+    act: async (publisher, [name = ''], given) => {
+      const secrets = listOf(given, 'secret')
+      const may = secrets.length === 0 ? {} : { may: { secrets } }
+      return await publisher.sign({ [name]: { command: given.rest, ...may } }, textOf(given, 'role'))
+    },
+  },
+  revoke: {
+    options: roleOption,
+    words: [1, 1],
+    act: async (publisher, [name = ''], given) => await publisher.sign({ [name]: null }, textOf(given, 'role')),
+  },
+  renew: { words: [0, Infinity], act: async (publisher, roles) => await publisher.renew(roles) },
+  delegate: {
+    words: [2, Infinity],
+    act: async (publisher, [role = '', ...names]) => await publisher.delegate(role, names),
+  },
+  policy: { words: [1, 1], act: async (publisher, [file = '']) => await publisher.setPolicy(policyIn(file)) },
+  managers: {
+    words: [1, Infinity],
+    act: async (publisher, managers) => await publisher.setPolicy({ ...(await publisher.policy()), managers }),
+  },
+  rotate: { words: [1, 1], act: async (publisher, [role = '']) => await publisher.rotate(role) },
+}
+
+const showWaiting = ({ id, roles }: DraftFacts): string =>
+  `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
+
+const showStatus = ({ root, roles, draft }: PublisherStatus, { instant }: Style): string =>
+  [
+    table(
+      ['ROLE', 'VERSION', 'EXPIRES', 'KEYS', 'NEEDED'],
+      roles.map(({ role, version, expires, keys, threshold }) => [
+        role,
+        String(version),
+        instant(expires),
+        String(keys),
+        String(threshold),
+      ]),
+    ),
+    `\nSHA-256 of root.json, for --trust-root: ${root}`,
+    ...(draft === null ? [] : ['', showWaiting(draft)]),
+  ].join('\n')
+
+function optionsOf(directory: string, given: Given): PublisherOptions {
+  const passphrase = namedSecretLine(given, 'passphrase-file')
+  if (passphrase === null) return { directory, wrapper: clearWrapper }
+  try {
+    return { directory, wrapper: passphraseWrapper(passphrase) }
+  } catch {
+    throw new ClusterError('USAGE', 'the passphrase must have 1 to 1024 bytes')
+  }
+}
+
+/**
+ * Carries out a command that signs work.
+ *
+ * @param read - Reads what follows the name of the command.
+ */
+export async function runTrust(
+  name: string | undefined,
+  read: (options: NonNullable<ParseArgsConfig['options']>) => Given,
+  called: CommandName,
+  stdout: Writable,
+): Promise<number> {
+  const help = trustHelp.find((each) => each.name === `trust ${name}`)
+  if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${called} help trust`)
+  const command = Object.hasOwn(COMMANDS, name ?? '') ? COMMANDS[name ?? ''] : undefined
+  const { options = {}, words: [least, most] = [0, 0], takesRest = false } = command ?? {}
+  const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
+  const [place, ...words] = given.positionals
+  if (place === undefined || words.length < least || words.length > most || given.rest.length > 0 !== takesRest) {
+    const lacksRest = takesRest && given.rest.length === 0
+    throw new ClusterError(
+      'USAGE',
+      `${lacksRest ? 'put the command after --; ' : misfit(given, [], least + 1)}usage: ${called} ${help.usage}`,
+    )
+  }
+  const directory = resolve(place)
+  const isJson = given.options['json'] === true
+  try {
+    const settings = optionsOf(directory, given)
+    if (name === 'status') {
+      const status = await (await openPublisher(settings)).status()
+      await print(isJson ? json(status) : showStatus(readable(status), styleOf(called, stdout)), stdout)
+      return 0
+    }
+    const leave = await takeTurn(directory)
+    let waiting: Waiting = null
+    try {
+      if (command === undefined) await createPublisher(settings)
+      else waiting = await command.act(await openPublisher(settings), words, given)
+    } finally {
+      leave()
+    }
+    if (isJson) await print(json({ draft: waiting }), stdout)
+    else await print(waiting === null ? `published in ${readable(`${place}/public`)}` : showWaiting(waiting), stdout)
+    return 0
+  } catch (error) {
+    throw describeSystemError(error, directory)
+  }
+}

@@ -1,0 +1,55 @@
+import { type Anchoring, acceptRolledBackLog, RaftLogError } from '@leastwise/raftlog'
+import { fileAnchor } from '@leastwise/raftlog/node'
+import { ClusterError } from '../../errors.ts'
+import { type Given, textOf } from './command.ts'
+
+/** The options of `manager` that are about the anchor. */
+export const anchorOptions = ['anchor', 'accept-rolled-back-log'] as const
+
+/**
+ * The epoch that begins with a log which was refused, and which the operator vouches for; null for none.
+ *
+ * @throws {@link ClusterError} `USAGE`
+ */
+export function acceptedEpoch(given: Given): number | null {
+  const accepted = textOf(given, 'accept-rolled-back-log')
+  if (accepted === undefined) return null
+  if (/^[1-9]\d{0,8}$/.test(accepted)) return Number(accepted)
+  throw new ClusterError('USAGE', 'give --accept-rolled-back-log the epoch that the refusal names')
+}
+
+/**
+ * What remembers how far the log had come; null when the command line names nothing.
+ *
+ * @throws {@link ClusterError} `USAGE`
+ */
+export function anchorSettings(given: Given): Anchoring | null {
+  const path = textOf(given, 'anchor')
+  const accepted = acceptedEpoch(given)
+  if (path === undefined) {
+    // With etcd it goes with the settings for that.
+    if (accepted === null || textOf(given, 'engine') === 'etcd') return null
+    throw new ClusterError('USAGE', '--accept-rolled-back-log goes with --anchor FILE')
+  }
+  if (textOf(given, 'engine') === 'etcd')
+    throw new ClusterError(
+      'USAGE',
+      '--anchor is for a log in the data directory; with etcd each manager remembers the head',
+    )
+  const anchor = fileAnchor(path)
+  return accepted === null ? { anchor } : { anchor, [acceptRolledBackLog]: accepted }
+}
+
+/** Throws what opening a log has thrown; a refusal by the anchor with the option that accepts the log, and what that costs. */
+export function throwWithWayOut(error: unknown): never {
+  if (!(error instanceof RaftLogError && (error.code === 'ROLLED_BACK' || error.code === 'ANCHOR_EMPTY'))) throw error
+  const { code, message, rollback } = error
+  const [epoch, cost] =
+    rollback === null
+      ? [1, 'if this is an older copy, nobody notices']
+      : [rollback.epoch + 1, 'what was written since is lost, evictions and locks included']
+  throw new RaftLogError(code, `${message}: --accept-rolled-back-log ${epoch} does that (${cost})`, {
+    cause: error,
+    ...(rollback === null ? {} : { rollback }),
+  })
+}

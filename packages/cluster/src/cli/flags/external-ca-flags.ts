@@ -1,0 +1,92 @@
+import { type CfsslUrl, parseCfsslUrl, type RequestAuthenticator } from '@leastwise/identity'
+import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node'
+import { ClusterError } from '../../errors.ts'
+import { type Given, textOf } from './command.ts'
+import { namedPem, namedPrivateKey, namedSecretLine } from './file-flags.ts'
+
+/** How a manager reaches an external CA. Give this at each start. */
+export interface ExternalRootOptions {
+  /** Endpoints of cfssl that sign, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
+  readonly urls: readonly string[]
+  /** PEM of the root that a new cluster is founded on. */
+  readonly root?: string | undefined
+  /** PEM of the roots for the servers' own certificates, if the cluster's root has not issued these. */
+  readonly serverRoots?: string | undefined
+  /** The client certificate and its key; those of this manager unless given. */
+  readonly client?: ClientIdentity | undefined
+  /** Authenticates requests for endpoints that want this. */
+  readonly authenticator?: RequestAuthenticator | undefined
+  /** The CA has the key of the next root, not of the present one. A root rotation moves to it. */
+  readonly forNextRoot?: boolean | undefined
+}
+
+export interface ExternalCaSettings extends Omit<ExternalRootOptions, 'urls'> {
+  readonly urls: readonly CfsslUrl[]
+}
+
+/** The options of `manager` that are about an external CA. */
+export const externalCaOptions = [
+  'external-ca',
+  'external-ca-root',
+  'external-ca-server-root',
+  'external-ca-client-cert',
+  'external-ca-client-key',
+  'external-ca-auth-key-file',
+] as const
+
+/** A flag: these addresses sign under the root that comes next. */
+export const FOR_NEXT_ROOT = 'external-ca-for-next-root'
+
+const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)
+
+/** An address without a path is a cfssl server's; where requests carry a token it wants them at an endpoint of their own. */
+function urlOf(text: string, withToken: boolean): CfsslUrl {
+  const bare = /^https:\/\/[^/]+\/?$/.test(text)
+  const endpoint = withToken ? 'authsign' : 'sign'
+  const url = parseCfsslUrl(bare ? `${text.replace(/\/$/, '')}/api/v1/cfssl/${endpoint}` : text)
+  if (url.endsWith('/authsign') !== withToken)
+    throw usage(
+      'addresses of an external ca that end in /authsign go with --external-ca-auth-key-file, and no others do',
+    )
+  return url
+}
+
+function authenticatorOf(given: Given): RequestAuthenticator | undefined {
+  const hex = namedSecretLine(given, 'external-ca-auth-key-file')?.trim()
+  if (hex === undefined) return undefined
+  if (!/^(?:[0-9a-fA-F]{2}){16,64}$/.test(hex))
+    throw usage('--external-ca-auth-key-file names a file with 16 to 64 bytes in hexadecimal and nothing else')
+  return hmacAuthenticator(Uint8Array.from(Buffer.from(hex, 'hex')))
+}
+
+function clientOf(given: Given): ClientIdentity | undefined {
+  const certificateChain = namedPem(given, 'external-ca-client-cert', 'certificate')
+  const privateKey = namedPrivateKey(given, 'external-ca-client-key')
+  if (certificateChain === null && privateKey === null) return undefined
+  if (certificateChain === null || privateKey === null)
+    throw usage('--external-ca-client-cert and --external-ca-client-key go together')
+  return { certificateChain, privateKey }
+}
+
+/**
+ * Reads them; null when the cluster is to hold its own key.
+ *
+ * @throws ClusterError `USAGE`, and the `EXTERNAL_CA_URL_INVALID` of an address.
+ */
+export function externalCaSettings(given: Given): ExternalCaSettings | null {
+  const text = textOf(given, 'external-ca')
+  if (text === undefined) {
+    const stray = externalCaOptions.find((option) => textOf(given, option) !== undefined)
+    if (stray === undefined) return null
+    throw usage(`--${stray} goes with --external-ca https://HOST:PORT[,...]`)
+  }
+  const authenticator = authenticatorOf(given)
+  return {
+    urls: text.split(',').map((url) => urlOf(url, authenticator !== undefined)),
+    root: namedPem(given, 'external-ca-root', 'root certificate') ?? undefined,
+    serverRoots: namedPem(given, 'external-ca-server-root', 'root certificate') ?? undefined,
+    client: clientOf(given),
+    authenticator,
+    forNextRoot: given.options[FOR_NEXT_ROOT] === true,
+  }
+}

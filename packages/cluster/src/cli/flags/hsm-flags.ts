@@ -1,0 +1,36 @@
+import { ClusterError } from '../../errors.ts'
+import { type Given, textOf } from './command.ts'
+import { namedSecretLine } from './file-flags.ts'
+
+/** The key in an HSM. Give this at each start. */
+export interface HsmSettings {
+  /** Path of the PKCS #11 library. */
+  readonly library: string
+  readonly token: string
+  /** Label of the first root's key. Keys of later roots have this label and a number. */
+  readonly key: string
+  readonly pin: string
+}
+
+/** The options of `manager` that are about an HSM. */
+export const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
+
+/**
+ * Reads them; null when none is given.
+ *
+ * @throws ClusterError `USAGE`.
+ */
+export function hsmSettings(given: Given): HsmSettings | null {
+  if (hsmOptions.every((option) => textOf(given, option) === undefined)) return null
+  const need = (option: (typeof hsmOptions)[number]): string => {
+    const value = textOf(given, option)
+    if (value === undefined || value === '')
+      throw new ClusterError('USAGE', `a key in an hsm needs all of ${hsmOptions.map((o) => `--${o}`).join(', ')}`)
+    return value
+  }
+  const [library, token, key] = [need('hsm-library'), need('hsm-token'), need('hsm-key')]
+  need('hsm-pin-file')
+  const pin = namedSecretLine(given, 'hsm-pin-file') ?? ''
+  if (pin === '') throw new ClusterError('USAGE', 'the file that --hsm-pin-file names holds no pin')
+  return { library, token, key, pin }
+}

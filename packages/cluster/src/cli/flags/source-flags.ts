@@ -1,0 +1,85 @@
+import { pemInFile } from '@leastwise/identity'
+import { ClusterError } from '../../errors.ts'
+import { checkSources, type Sources } from '../../manager/secrets/sources/outside.ts'
+import { ageSource } from '../../sources/age-source.ts'
+import { directorySource } from '../../sources/directory-source.ts'
+import type { SecretSource } from '../../sources/secret-source.ts'
+import { vaultSource } from '../../sources/vault-source.ts'
+import { type Given, listOf } from './command.ts'
+import { bytesAt } from './file-flags.ts'
+
+export const SECRET_SOURCE = 'secret-source'
+
+const ROOTS = 'the file of server-roots'
+
+type Parts = Readonly<Partial<Record<string, string>>>
+
+const usage = (message: string): ClusterError => new ClusterError('USAGE', message)
+
+/** Each kind with what it needs and what it may have, beside its name. */
+const KINDS: readonly {
+  readonly needs: readonly string[]
+  readonly takes: readonly string[]
+  readonly open: (parts: Parts) => SecretSource
+}[] = [
+  { needs: ['directory'], takes: [], open: ({ directory = '' }) => directorySource(directory) },
+  {
+    needs: ['directory', 'identity-file'],
+    takes: [],
+    open: ({ directory = '', 'identity-file': identityFile = '' }) => ageSource({ directory, identityFile }),
+  },
+  {
+    needs: ['address'],
+    takes: ['token-file', 'mount', 'namespace', 'server-roots'],
+    open: ({ address = '', 'token-file': tokenFile, 'server-roots': roots, mount, namespace }) =>
+      vaultSource({
+        address,
+        ...(tokenFile === undefined ? {} : { tokenFile }),
+        ...(mount === undefined ? {} : { mount }),
+        ...(namespace === undefined ? {} : { namespace }),
+        ...(roots === undefined ? {} : { serverRoots: pemInFile('certificate', bytesAt(roots, ROOTS), ROOTS) }),
+      }),
+  },
+]
+
+function partsIn(text: string): Parts {
+  const parts = text.split(',').map((part) => /^([a-z-]+)=(.+)$/.exec(part)?.slice(1) as [string, string] | undefined)
+  const names = parts.map((part) => part?.[0])
+  if (names.includes(undefined) || new Set(names).size < names.length)
+    throw usage(`--${SECRET_SOURCE} is written name=NAME,directory=DIR: each part once, with its value`)
+  return Object.fromEntries(parts.flatMap((part) => (part === undefined ? [] : [part])))
+}
+
+function sourceIn(text: string): readonly [name: string, source: SecretSource] {
+  const { name, ...parts } = partsIn(text)
+  const given = Object.keys(parts)
+  const kind = KINDS.find(
+    ({ needs, takes }) =>
+      needs.every((part) => given.includes(part)) && given.every((part) => [...needs, ...takes].includes(part)),
+  )
+  if (name === undefined || kind === undefined)
+    throw usage(
+      `--${SECRET_SOURCE} has a name with directory, with directory and identity-file, or with address and then token-file, mount, namespace and server-roots as needed`,
+    )
+  return [name, kind.open(parts)]
+}
+
+/**
+ * The sources that a command line names.
+ *
+ * @throws ClusterError `USAGE`, or `ADDRESS_INVALID`.
+ */
+export function sourcesIn(given: Given): Sources {
+  try {
+    const sources = listOf(given, SECRET_SOURCE).map(sourceIn)
+    if (new Set(sources.map(([name]) => name)).size < sources.length)
+      throw usage('two sources have the same name; give each a name of its own')
+    const byName = Object.fromEntries(sources)
+    checkSources(byName)
+    return byName
+  } catch (error) {
+    // For a program, which is told of the function that it called.
+    if (error instanceof TypeError) throw usage(`--${SECRET_SOURCE}: ${error.message.replace(/^\w+: /, '')}`)
+    throw error
+  }
+}

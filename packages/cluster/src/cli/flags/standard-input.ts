@@ -1,0 +1,35 @@
+import { ClusterError } from '../../errors.ts'
+
+/** A pipe that has not ended after so long may never end, as one that a parent process has left open. */
+const SILENCE_MS = 2_000
+
+/** Tells the user what the command waits for. @returns the timer of a message that is not written yet. */
+function sayWaiting(): NodeJS.Timeout | undefined {
+  if (!process.stdin.isTTY)
+    return setTimeout(() => {
+      process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
+    }, SILENCE_MS)
+  process.stderr.write('Type or paste it here, and end with Ctrl-D on a line of its own.\n')
+  return undefined
+}
+
+/** Everything on standard input, byte for byte: nothing added, nothing trimmed. */
+export async function readStandardInput(
+  maxBytes: number,
+  from: AsyncIterable<Uint8Array> = process.stdin,
+): Promise<Uint8Array> {
+  const timer = from === process.stdin ? sayWaiting() : undefined
+  const chunks: Uint8Array[] = []
+  let size = 0
+  try {
+    for await (const chunk of from) {
+      size += chunk.length
+      if (size > maxBytes)
+        throw new ClusterError('INPUT_TOO_LARGE', `standard input has more than ${maxBytes} bytes; send less`)
+      chunks.push(chunk)
+    }
+  } finally {
+    clearTimeout(timer)
+  }
+  return new Uint8Array(Buffer.concat(chunks))
+}

@@ -1,0 +1,44 @@
+import { ClusterError } from '../../errors.ts'
+import type { RemoteManager } from '../../operator/remote-manager.ts'
+import { parseAddress } from '../../system/address.ts'
+import { type Given, textOf } from './command.ts'
+
+/** The options that say which manager is meant. */
+export const targetOptions = {
+  data: { type: 'string' },
+  manager: { type: 'string' },
+  identity: { type: 'string' },
+  'trust-root': { type: 'string' },
+  'trust-source': { type: 'string' },
+} as const
+
+/**
+ * The data directory of a manager on this machine, or a manager somewhere else.
+ *
+ * @throws ClusterError `USAGE`, `ADDRESS_INVALID`, `OPERATOR_IDENTITY_UNFIT`
+ */
+export async function targetOf(given: Given): Promise<string | RemoteManager> {
+  const [manager, identity] = [textOf(given, 'manager'), textOf(given, 'identity')]
+  if ((manager === undefined) !== (identity === undefined))
+    throw new ClusterError('USAGE', 'give --manager HOST:PORT and --identity FILE together')
+  if (manager !== undefined && identity !== undefined) {
+    if (textOf(given, 'data') !== undefined)
+      throw new ClusterError('USAGE', 'a manager is named by --data or by --manager, not by both')
+    const address = parseAddress(manager)
+    // For local commands, which are most of them, the time of loading it would be longer than the command.
+    const [{ readIdentityFile }, { withSignedManagers }] = await Promise.all([
+      import('../../operator/identity-file.ts'),
+      import('./signed-managers.ts'),
+    ])
+    return { address, identity: await withSignedManagers(readIdentityFile(identity, Date.now()), identity, given) }
+  }
+  if (textOf(given, 'trust-root') !== undefined || textOf(given, 'trust-source') !== undefined)
+    throw new ClusterError(
+      'USAGE',
+      '--trust-root and --trust-source are about a manager elsewhere; name it with --manager',
+    )
+  const data = textOf(given, 'data') ?? process.env['LEASTWISE_DATA'] ?? ''
+  if (data === '')
+    throw new ClusterError('USAGE', 'no manager is named; give its data directory with --data DIR or in LEASTWISE_DATA')
+  return data
+}

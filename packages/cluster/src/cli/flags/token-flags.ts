@@ -1,0 +1,41 @@
+import { readFileSync, statSync } from 'node:fs'
+import { ClusterError } from '../../errors.ts'
+import { decodeText, typedCredential } from '../../system/typed-text.ts'
+import { type Given, textOf } from './command.ts'
+import { unreadable } from './file-flags.ts'
+
+/** A token takes 86 letters; there may be words around it. */
+const MAX_TOKEN_FILE_BYTES = 64 * 1024
+
+/**
+ * The join token that the command line gives, itself or in a file.
+ *
+ * @param need - `optional` reads only an ordinary file: a pipe or a terminal could block a node that needs no token.
+ */
+export function tokenFrom(given: Given, need?: 'optional'): string {
+  const token = textOf(given, 'token')
+  const file = textOf(given, 'token-file')
+  if (token !== undefined && file !== undefined)
+    throw new ClusterError('USAGE', 'give the join token with --token or with --token-file, not with both')
+  if (token !== undefined) return typedCredential('join token', token)
+  if (file === undefined) {
+    throw new ClusterError(
+      'TOKEN_NEEDED',
+      'this node has not joined yet; give it a join token with --token-file FILE or --token TOKEN',
+    )
+  }
+  let content: Uint8Array
+  try {
+    const isSkipped = need === 'optional' && !statSync(file).isFile()
+    content = isSkipped ? new Uint8Array() : readFileSync(file).subarray(0, MAX_TOKEN_FILE_BYTES)
+  } catch (cause) {
+    throw new ClusterError(
+      'TOKEN_NEEDED',
+      `the file that --token-file names ${unreadable(cause)}; name a file that holds a join token`,
+      { cause },
+    )
+  }
+  const found = typedCredential('join token', decodeText(content))
+  if (found === '') throw new ClusterError('TOKEN_NEEDED', 'the file with the join token is empty; write it again')
+  return found
+}

@@ -1,0 +1,43 @@
+import { join, resolve } from 'node:path'
+import type { MetadataSource } from '@leastwise/trust'
+import { directorySource, httpSource, systemTrust } from '@leastwise/trust/node'
+import { ClusterError } from '../../errors.ts'
+import { isFingerprint } from '../../system/key-fingerprint.ts'
+import type { NodeTrust } from '../../worker/trust/node-trust.ts'
+import { type Given, textOf } from './command.ts'
+import { namedBytes } from './file-flags.ts'
+
+const string = { type: 'string' } as const
+
+export const trustOptions = { 'trust-root': string, 'trust-source': string, 'trust-zone': string } as const
+
+const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
+  if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(place)) return directorySource(resolve(place))
+  if (/^https?:/i.test(place) && URL.canParse(place)) return httpSource(place, { signal })
+  throw new ClusterError('USAGE', '--trust-source wants a directory, or a URL that begins with https:// or http://')
+}
+
+/**
+ * Whose signatures a worker was told to ask for; null for nobody's.
+ *
+ * @param hasManagers - Whether its managers can be the source.
+ * @throws ClusterError `USAGE` if only a part of that was said.
+ */
+export function trustGiven(
+  given: Given,
+  signal: AbortSignal,
+  { hasManagers = false }: { readonly hasManagers?: boolean } = {},
+): ((home: string) => NodeTrust) | null {
+  const [named = '', place] = [textOf(given, 'trust-root'), textOf(given, 'trust-source')]
+  const root = isFingerprint(named) ? named : namedBytes(given, 'trust-root')
+  const zone = textOf(given, 'trust-zone')
+  if (root === null && place === undefined && zone === undefined) return null
+  // An empty text is a variable that was not set.
+  if (root === null || (place === undefined && !hasManagers) || place === '' || zone === '')
+    throw new ClusterError('USAGE', 'give --trust-root FILE and --trust-source PLACE together')
+  const from = place === undefined ? {} : { source: sourceAt(place, signal) }
+  return (home) => ({
+    ...{ root, ...systemTrust({ file: join(home, 'trust.json'), ...from }) },
+    ...(zone === undefined ? {} : { zone }),
+  })
+}

@@ -1,0 +1,31 @@
+import { ClusterError } from '../../errors.ts'
+import { operatorCommands } from '../commands/commands.ts'
+import type { CommandName } from '../flags/command.ts'
+import { nearest } from './nearest.ts'
+import { processes } from './processes.ts'
+
+/** Longer words, and those with digits, may be a token or a password in the wrong place: they are not repeated. */
+const WORD = /^[A-Za-z-]{1,20}$/
+
+/** The refusal of a command that does not exist. */
+export function unknownCommand(called: CommandName, words: readonly string[]): ClusterError {
+  const see = `see ${called} help`
+  if (called === 'leastwise-orchestrator') return new ClusterError('USAGE', `no such command; ${see}`)
+  const names = [...processes, ...operatorCommands(called)].map(({ name }) => name)
+  const [group = '', second = ''] = words
+  const isGroup = names.some((name) => name.startsWith(`${group} `))
+  if (isGroup && second === '')
+    return new ClusterError('USAGE', `the command ${group} needs a second word; ${see} ${group}`)
+  const near = nearest(names, (name) => words.slice(0, name.split(' ').length).join(' '))
+  const shown = near?.split(' ').length ?? (isGroup ? 2 : 1)
+  const which = words.slice(0, shown)
+  return new ClusterError(
+    'USAGE',
+    [
+      which.length > 0 && which.every((word) => WORD.test(word))
+        ? `there is no command "${which.join(' ')}"`
+        : 'there is no such command',
+      near === null ? `${see}${isGroup ? ` ${group}` : ''}` : `did you mean "${near}"?`,
+    ].join('; '),
+  )
+}

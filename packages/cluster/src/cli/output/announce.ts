@@ -1,0 +1,72 @@
+import type { ManagerAnnouncement, NodeAnnouncement } from '../../contract/events.ts'
+import { formatDuration } from '../../system/duration.ts'
+import { json as inJson, onOneLine } from '../../system/print.ts'
+import type { CommandName } from '../flags/command.ts'
+
+/** How the parts of a manager tell what an operator should know of. */
+export type Announce = (announcement: ManagerAnnouncement) => void
+
+/** The same for the parts of a node. */
+export type AnnounceNode = (announcement: NodeAnnouncement) => void
+
+/** An event of any kind. */
+export interface Announcement {
+  readonly event: string
+  readonly [fact: string]: unknown
+}
+
+const shown = (value: unknown): string => {
+  if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+/** An instant or a duration, which its name tells, as a person would write it; other facts as they are. */
+function forPeople(name: string, value: unknown): readonly [string, unknown] {
+  if (typeof value !== 'number') return [name, value]
+  if (/(^when|At|After|Before|Until)$/.test(name))
+    return [name, new Date(Math.round(value / 1000) * 1000).toISOString().replace('.000Z', 'Z')]
+  return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
+}
+
+/** An event as a line for people; `leastwise-orchestrator` writes numbers as they are. */
+export function lineOf(
+  { at, event, ...facts }: Announcement & { readonly at: number },
+  { command }: { readonly command: CommandName },
+): string {
+  const rest = Object.entries(facts)
+    .map(([name, value]) => (command === 'leastwise' ? forPeople(name, value) : ([name, value] as const)))
+    .map(([name, value]) => `${name}=${shown(value)}`)
+  return onOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
+}
+
+/** When a thousand nodes come at once, to write each line by itself takes longer than to take them in. */
+const TOGETHER_MS = 20
+
+/** Writes a line at once, and those that follow soon after it together. */
+function lineWriter(write: (text: string) => void): (line: string) => void {
+  let waiting: string | null = null
+  const flush = (): void => {
+    const text = waiting ?? ''
+    waiting = null
+    if (text !== '') write(text)
+  }
+  process.once('exit', flush)
+  return (line) => {
+    if (waiting !== null) {
+      waiting += line
+      return
+    }
+    write(line)
+    waiting = ''
+    setTimeout(flush, TOGETHER_MS).unref()
+  }
+}
+
+/** Prints what a process tells about itself: a line for people, or the same facts as one JSON object a line. */
+export function announcer(json: boolean, command: CommandName): (announcement: Announcement) => void {
+  const write = lineWriter((text) => process.stdout.write(text))
+  return (announcement) => {
+    const event = { at: Date.now(), ...announcement }
+    write(`${json ? inJson(event) : lineOf(event, { command })}\n`)
+  }
+}

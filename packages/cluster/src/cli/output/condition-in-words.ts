@@ -1,0 +1,27 @@
+import type { Condition } from '../../contract/condition.ts'
+import type { Style } from '../flags/command.ts'
+
+export const unreachableLogInWords = (why: string): string =>
+  `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd and the network.`
+
+/** One line that names the subject of a condition, its effect and its remedy. */
+export function conditionInWords(condition: Condition, { instant }: Pick<Style, 'instant'>): string {
+  const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
+  const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
+  const since = instant(condition.since)
+  switch (kind) {
+    case 'log-unreachable':
+      return unreachableLogInWords(why)
+    case 'zone-not-ready':
+      return `No worker${zone === undefined ? '' : ` of zone ${zone}`} can take tasks since ${since}. See: leastwise node ls`
+    case 'secret-stale':
+      return `The secret ${secret} has not followed its source since ${since} (${why}). Tasks keep its last value.`
+    case 'secret-expired':
+      return `The value of the secret ${secret} expired at ${since}. Running tasks still have it. Give it a new value.`
+    case 'task-held-back':
+      return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
+    default:
+      // A later manager may know more kinds.
+      return `${String(kind)} since ${since} (${why})`
+  }
+}

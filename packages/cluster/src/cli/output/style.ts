@@ -1,0 +1,32 @@
+import type { Writable } from 'node:stream'
+import type { WriteStream } from 'node:tty'
+import { styleText } from 'node:util'
+import type { CommandName, Style } from '../flags/command.ts'
+import { instant, table } from './table.ts'
+
+/** By the clock on the wall, to the minute; a dash for an instant that nobody noted. */
+function localInstant(at: number | null): string {
+  if (at === null || at === 0) return '-'
+  const offsetMs = new Date(at).getTimezoneOffset() * 60_000
+  return new Date(at - offsetMs).toISOString().slice(0, 16).replace('T', ' ')
+}
+
+/**
+ * How a command writes to `to`.
+ *
+ * @param isFiltered - Somebody asked for a part of a list.
+ */
+export function styleOf(command: CommandName, to: Writable, isFiltered = false): Style {
+  const hasColors = (to as Partial<WriteStream>).hasColors?.() === true
+  return {
+    command,
+    instant: command === 'leastwise' ? localInstant : instant,
+    list: (headings, rows, none) =>
+      rows.length > 0 || command !== 'leastwise'
+        ? table(headings, rows)
+        : isFiltered
+          ? 'Nothing matches the filter.'
+          : none,
+    emphasis: (kind, text) => (hasColors ? styleText(kind === 'heading' ? 'bold' : 'yellow', text) : text),
+  }
+}

@@ -1,0 +1,54 @@
+import { constants } from 'node:os'
+import type { AwaitedTask } from '../../contract/answers.ts'
+import { WORKER_STOPS } from '../../contract/task-message.ts'
+
+/** What a shell and the launcher of tasks give in place of the command's own exit code. */
+const NO_COMMAND = 127
+const NO_PROGRAM = 126
+const SIGNALLED = 128
+
+function meaningOf(exitCode: number): string | null {
+  if (exitCode === NO_COMMAND) return 'the command was not found'
+  if (exitCode === NO_PROGRAM) return 'the command cannot be executed'
+  const [signal] = Object.entries(constants.signals).find(([, number]) => number === exitCode - SIGNALLED) ?? []
+  if (signal === undefined) return null
+  return `killed by ${signal}${signal === 'SIGKILL' ? ', perhaps because memory ran out' : ''}`
+}
+
+const IN_WORDS: Readonly<Record<AwaitedTask['state'], string>> = {
+  new: 'waits for its node to take it',
+  pending: 'waits for its node to take it',
+  assigned: 'waits for its node to take it',
+  accepted: 'waits for its node to start it',
+  preparing: 'waits for its node to start it',
+  ready: 'waits for its node to start it',
+  starting: 'is being started',
+  running: 'runs',
+  complete: 'has done its work',
+  shutdown: 'was ended, because it is no longer wanted',
+  failed: 'has failed',
+  rejected: 'was refused by its node',
+  remove: 'is being removed',
+  orphaned: 'has lost its node',
+}
+
+/** What the task waits for while its node is away; null while that is there. */
+export function waitsFor({ nodeState, state, message }: AwaitedTask): string | null {
+  if (nodeState === undefined) return null
+  if (nodeState === 'duplicated')
+    return 'waits for an operator, because two machines use its node; see leastwise status'
+  if (message === WORKER_STOPS) return 'is being stopped, because its worker stops'
+  const away = nodeState === 'unknown' ? 'not connected' : nodeState
+  return state === 'starting' || state === 'running'
+    ? `has begun, and its node is ${away} now; how it ends is known once the node is back`
+    : `waits for its node, which is ${away}; it runs once the node is back`
+}
+
+/** Why a task is in its state. */
+export function reasonFor(task: AwaitedTask): string {
+  const { state, exitCode, message } = task
+  // Workers and stock engines repeat the state where they have nothing to say.
+  const said = message === '' || message === state ? IN_WORDS[state] : message
+  const meaning = exitCode === null ? null : meaningOf(exitCode)
+  return waitsFor(task) ?? (meaning === null ? said : `${said} (${meaning})`)
+}

@@ -1,0 +1,123 @@
+import { type Clock, parseTrustBundle } from '@leastwise/identity'
+import { systemDigest } from '@leastwise/identity/node'
+import {
+  CALL_TIMEOUT_MS,
+  fetchTrustBundle,
+  type LinkOptions,
+  type LinkTrust,
+  openManagerLink,
+} from '@leastwise/swarm/node'
+import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { ClusterError, codeOf } from '../errors.ts'
+
+/** A node or manager that has an identity, and was started with a join token. */
+export interface UnusedToken extends LinkOptions {
+  /** Throws if there is no token. */
+  readonly token: () => string
+  /** The addresses that were given with the token. */
+  readonly addresses: readonly string[]
+  readonly clusterId: string
+  readonly trustBundle: Uint8Array
+  readonly announce: (announcement: { readonly event: 'token-unused'; readonly clusterId: string }) => void
+  /** Called with `TOKEN_OF_ANOTHER_CLUSTER`. The process must not continue in its former cluster. */
+  readonly refuse: (error: ClusterError) => void
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+/** The start waits this long for the managers. The check then continues in the background. */
+const START_WAIT_MS = 2000
+/** The pause while no manager answers doubles between these two. */
+const FIRST_PAUSE_MS = 1000
+const LAST_PAUSE_MS = 60_000
+
+/** A token that is missing or cannot be read stops nothing, because none is needed. */
+function readToken({ token }: UnusedToken): ParsedJoinToken | null {
+  try {
+    return parseJoinToken(token())
+  } catch {
+    return null
+  }
+}
+
+function namesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedToken): boolean {
+  const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
+  return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
+}
+
+/** Whether the server at an address proves to be a manager under this trust; null if it does not answer. */
+async function isProven(address: string, trust: LinkTrust, given: UnusedToken): Promise<boolean | null> {
+  const done = new AbortController()
+  try {
+    using link = (given.openLink ?? openManagerLink)(address, trust)
+    const late = given.clock.sleep(CALL_TIMEOUT_MS, { signal: AbortSignal.any([given.signal, done.signal]) })
+    return await Promise.race([Promise.resolve(link.open?.()).then(() => true), late.then(() => null)])
+  } catch (error) {
+    return codeOf(error) === 'MANAGER_UNTRUSTED' ? false : null
+  } finally {
+    done.abort()
+  }
+}
+
+/** The cluster of the manager at an address: that of this node, or that of the token; null if it proves neither. */
+async function clusterAt(address: string, token: string, given: UnusedToken): Promise<'own' | 'token' | null> {
+  const { clusterId, trustBundle, clock, signal, openLink = openManagerLink } = given
+  const isOwn = async (): Promise<boolean | null> =>
+    await isProven(address, { kind: 'bundle', trustBundle, clusterId }, given)
+  const before = await isOwn()
+  if (before !== false) return before === null ? null : 'own'
+  const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink }).catch(() => null)
+  // Any server can show a bundle. Only a manager of the token's cluster has a certificate under it.
+  if (bundle === null || (await isProven(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true)
+    return null
+  // A manager of this cluster may have replaced an expired certificate meanwhile.
+  return (await isOwn()) === false ? 'token' : null
+}
+
+/** False while no manager has shown whether the token is of this cluster. */
+async function askManagers(token: string, given: UnusedToken): Promise<boolean> {
+  const found = await Promise.all(given.addresses.map(async (address) => await clusterAt(address, token, given)))
+  if (found.includes('own') || given.signal.aborted) return true
+  if (!found.includes('token')) return false
+  given.refuse(
+    new ClusterError(
+      'TOKEN_OF_ANOTHER_CLUSTER',
+      `the data directory has an identity of the cluster ${given.clusterId}, and the join token and its manager are of another cluster, or have a root that this node has missed; to join with the token, use an empty data directory`,
+    ),
+  )
+  return true
+}
+
+/**
+ * Reports a join token that names another root than the identity in the data directory. The token may be from before
+ * or after a rotation of the root, so only a manager that proves to be of another cluster causes a refusal.
+ *
+ * @returns A function that reports a token which was not reported yet. Two clusters on one CA have the same root.
+ */
+export async function checkUnusedToken(given: UnusedToken): Promise<() => void> {
+  const { clusterId, announce, clock, signal } = given
+  const parsed = readToken(given)
+  let isDue = parsed !== null
+  const report = (): void => {
+    if (isDue) announce({ event: 'token-unused', clusterId })
+    isDue = false
+  }
+  if (parsed === null || namesKnownRoot(parsed, given)) return report
+  report()
+  const { token } = parsed
+  const first = askManagers(token, given)
+  const keepAsking = async (): Promise<void> => {
+    let pauseMs = FIRST_PAUSE_MS
+    for (let isKnown = await first; !isKnown; isKnown = await askManagers(token, given)) {
+      await clock.sleep(pauseMs, { signal })
+      pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)
+    }
+  }
+  // Only the signal makes it reject.
+  keepAsking().catch(() => undefined)
+  const done = new AbortController()
+  const late = clock.sleep(START_WAIT_MS, { signal: AbortSignal.any([signal, done.signal]) })
+  await Promise.race([first, late.catch(() => undefined)])
+  done.abort()
+  return report
+}

@@ -1,0 +1,35 @@
+import type { Announcement } from '../cli/output/announce.ts'
+
+/** How often something was told. */
+export interface EventCount {
+  readonly event: string
+  /** The code in it; null for those without one. */
+  readonly code: string | null
+  readonly count: number
+}
+
+/** So many pairs of a kind and a code are told apart. A host may refuse with codes of its own, and others have a part in how many. */
+const MAX_PAIRS = 1000
+const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
+const ANY_OTHER = 'OTHER'
+
+/** Counts events by their kind and the code in them. */
+export function createEventCounts(): {
+  readonly add: (event: Announcement) => void
+  readonly all: () => readonly EventCount[]
+} {
+  const counts = new Map<string, EventCount>()
+  const codeIn = ({ event, code }: Announcement): string | null => {
+    if (typeof code !== 'string') return null
+    const isKnown = counts.has(`${event} ${code}`)
+    return CODE.test(code) && (isKnown || counts.size < MAX_PAIRS) ? code : ANY_OTHER
+  }
+  return {
+    add: (told) => {
+      const [{ event }, code] = [told, codeIn(told)]
+      const key = `${event} ${code ?? ''}`
+      counts.set(key, { event, code, count: (counts.get(key)?.count ?? 0) + 1 })
+    },
+    all: () => [...counts.values()],
+  }
+}

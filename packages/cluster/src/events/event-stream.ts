@@ -1,0 +1,104 @@
+import { channel } from 'node:diagnostics_channel'
+import type { Announcement } from '../cli/output/announce.ts'
+import type { Missed } from '../contract/events.ts'
+import { knownOptions } from '../system/options.ts'
+import { sleepUntilWoken } from '../system/sleepers.ts'
+import { createEventCounts, type EventCount } from './event-counts.ts'
+import { tell } from './listener.ts'
+
+/** So many events are kept for readers that come late or are slow. */
+export const KEPT_EVENTS = 1000
+/** So much text they have at most, together. */
+export const KEPT_CHARS: number = 1024 * 1024
+
+/** The events of one manager or node. All readers share what is kept, so that a slow one costs nothing. */
+export interface EventStream<Told extends Announcement> {
+  readonly announce: (announcement: Told) => void
+  /** The recent events, and then each new one until the stream is closed. */
+  readonly read: (options?: {
+    /** Ends the reading with its reason. */
+    readonly signal?: AbortSignal
+  }) => AsyncGenerator<(Told & { readonly at: number }) | Missed, void, void>
+  /** The recent events alone. */
+  readonly recent: () => readonly (Told & { readonly at: number })[]
+  /** How many events there were. */
+  readonly counts: () => readonly EventCount[]
+  /** Nothing comes any more. */
+  readonly close: () => void
+}
+
+/**
+ * @param name - The events also go out on the diagnostics channel `leastwise:NAME`.
+ * @param onEvent - Hears of each event at once.
+ */
+export function createEventStream<Told extends Announcement>(
+  name: 'manager' | 'node',
+  onEvent: (event: Told & { readonly at: number }) => void = () => undefined,
+  now: () => number = Date.now,
+): EventStream<Told> {
+  type Event = Told & { readonly at: number }
+  const subscribed = channel(`leastwise:${name}`)
+  const sleepers = new Set<() => void>()
+  const wakeAll = (): void => {
+    for (const wake of [...sleepers]) wake()
+  }
+  /** In their order; a number that is missing is that of an event that had to go. */
+  const kept: { readonly number: number; readonly event: Event; readonly chars: number }[] = []
+  /** How many of each kind. */
+  const kinds = new Map<string, number>()
+  const counts = createEventCounts()
+  let [total, chars, isClosed] = [0, 0, false]
+
+  const tally = (kind: string, more: number): void => {
+    const left = (kinds.get(kind) ?? 0) + more
+    if (left === 0) kinds.delete(kind)
+    else kinds.set(kind, left)
+  }
+  /** What comes in masses, such as the refusals of a stranger who tries again and again, pushes out its own kind alone. */
+  const makeRoom = (kind: string): void => {
+    const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
+    const at = (kinds.get(kind) ?? 0) > kept.length / 2 ? kept.findIndex(isSame) : 0
+    for (const gone of kept.splice(at, 1)) {
+      chars -= gone.chars
+      tally(gone.event.event, -1)
+    }
+  }
+
+  const read = async function* (signal: AbortSignal): AsyncGenerator<Event | Missed, void, void> {
+    for (let next = kept[0]?.number ?? total; ; ) {
+      signal.throwIfAborted()
+      const entry = kept.find(({ number }) => number >= next)
+      const count = (entry?.number ?? (isClosed ? total : next)) - next
+      next += count
+      if (count > 0) yield { at: now(), event: 'missed', count }
+      if (entry !== undefined) {
+        next += 1
+        yield entry.event
+      } else if (isClosed) return
+      else await sleepUntilWoken(sleepers, signal)
+    }
+  }
+  return {
+    announce: (announcement) => {
+      const event: Event = Object.freeze({ at: now(), ...announcement })
+      counts.add(event)
+      const size = JSON.stringify(event).length
+      kept.push({ number: total, event, chars: size })
+      tally(event.event, 1)
+      total += 1
+      chars += size
+      while (kept.length > KEPT_EVENTS || chars > KEPT_CHARS) makeRoom(event.event)
+      wakeAll()
+      subscribed.publish(event)
+      tell(onEvent, event)
+    },
+    read: (options = {}) =>
+      read(knownOptions('events', options, { signal: 'an AbortSignal?' }).signal ?? new AbortController().signal),
+    recent: () => kept.map(({ event }) => event),
+    counts: counts.all,
+    close: () => {
+      isClosed = true
+      wakeAll()
+    },
+  }
+}

@@ -1,0 +1,185 @@
+import { createSerialQueue } from '@leastwise/base'
+import {
+  type Certificate,
+  createCsr,
+  type IssuingParts,
+  issuingPartsOf,
+  listedIssuers,
+  MIN_LIFETIME_MS,
+  nodeOf,
+  parseCertificate,
+  type SigningAuthority,
+  viewOf,
+} from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identity/node'
+import { ClusterError, codeOf } from '../../../errors.ts'
+import type { ManagerKeys } from '../../keys/manager-keys.ts'
+import type { Needs } from '../../ports/parts.ts'
+import { mayGiveIdsOf } from '../../state/parts/trust-domain.ts'
+import { warnNodesBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
+import {
+  type CertifiedKey,
+  decodeIssuer,
+  encodeIssuer,
+  ISSUER,
+  isNamedAfter,
+  issueFrom,
+  type KeptIssuer,
+  openIntermediate,
+} from './issuer-key.ts'
+import { proveRequest, REQUEST_LIFE_MS } from './issuer-request.ts'
+import { foundedCluster } from './issuing.ts'
+
+/** The intermediate that this manager issues from. */
+export interface OwnIssuer {
+  /**
+   * What signs for workers now.
+   *
+   * @throws ClusterError `INTERMEDIATE_MISSING` while there is none below the root that issues now.
+   */
+  readonly authority: (parts: IssuingParts) => Promise<SigningAuthority>
+  /**
+   * The key in use has lain open, or lies under a key that is to be worth nothing: it is replaced, and then ends with all that it has issued. Durable when it
+   * resolves. Until another one is signed, this manager goes on with it.
+   */
+  readonly expose: () => Promise<void>
+  /** Asks for an intermediate, and in time for the next one, until the signal fires. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+export interface OwnIssuerOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'>, Partial<Needs<'sleep'>> {
+  readonly keys: Pick<ManagerKeys, 'identity' | 'saveSealed' | 'sealed'>
+}
+
+const STEP_MS = 250
+/** While the log or the key file does not take what is to be written. */
+const PAUSE_MS = 2_000
+/** Long before it is too old, for clocks that differ. */
+const ASK_AGAIN_MS = REQUEST_LIFE_MS / 2
+
+const missing = (): ClusterError =>
+  new ClusterError(
+    'INTERMEDIATE_MISSING',
+    'this manager has no intermediate to issue from yet; a manager that has the key of the root signs one for it',
+  )
+
+/** Half of its life: as much is left for whoever has the key of the root to be there. */
+const renewAt = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
+
+export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
+  const { nodeId, store, keys, now, sleep = systemClock.sleep, announce } = options
+  let kept: KeptIssuer = decodeIssuer(keys.sealed(ISSUER))
+  let opened: { readonly of: CertifiedKey; readonly issuerId: string; readonly by: Promise<SigningAuthority> } | null =
+    null
+  const inTurn = createSerialQueue()
+
+  const keep = async (next: KeptIssuer): Promise<void> => {
+    await keys.saveSealed(ISSUER, encodeIssuer(next))
+    kept = next
+  }
+  const isRevoked = listedIssuers({ readView: () => viewOf(store.state().evictions), now })
+  /** The one in use, if its leaves are accepted, and for an hour at the least. */
+  const usable = ({ certificate: root }: IssuingParts): CertifiedKey | null => {
+    const { current } = kept
+    const certificate = current === null ? null : parseCertificate(current.certificate)
+    return certificate !== null &&
+      isNamedAfter(certificate, root) &&
+      certificate.notAfter - now() > MIN_LIFETIME_MS &&
+      !isRevoked(certificate)
+      ? current
+      : null
+  }
+
+  /** Takes over what was signed for the pending key. */
+  const take = async (parts: IssuingParts): Promise<void> => {
+    const { pending } = kept
+    const answer = store
+      .state()
+      .issuers.get(nodeId)
+      ?.issued.find(({ csr }) => csr === pending?.csr)
+    if (pending === null || answer === undefined) return
+    const current = { privateKey: pending.privateKey, certificate: answer.certificate }
+    let certificate: Certificate
+    try {
+      certificate = parseCertificate(answer.certificate)
+      await openIntermediate(current, parts)
+    } catch (error) {
+      // The root began to change while this one was signed, or somebody wrote into the log what is nothing to issue from: with another key, anew.
+      await keep({ ...kept, pending: null })
+      throw error
+    }
+    await keep({ ...kept, current, pending: null })
+    announce({ event: 'intermediate', serial: certificate.serial, notAfter: certificate.notAfter })
+  }
+
+  const ask = async (): Promise<void> => {
+    const asked = store.state().issuers.get(nodeId)?.pending ?? null
+    const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
+    // What a certificate has proven counts no more when this manager has another one.
+    const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
+    if (isAsking && isProven && now() - asked.at < ASK_AGAIN_MS) return
+    // The key is durable before the request: what answers it is of use to nobody else.
+    if (kept.pending === null) {
+      const key = createNodeKey()
+      await keep({ ...kept, pending: { privateKey: exportPrivateKey(key), csr: (await createCsr(key)).pem } })
+    }
+    const { csr } = kept.pending ?? { csr: '' }
+    const at = now()
+    await store.commit((state) => {
+      // Demoted while it asked: nobody would ever answer, nor forget it.
+      if (nodeOf(state.membership, nodeId)?.role !== 'manager') return []
+      const { clusterId } = foundedCluster(state)
+      const proof = proveRequest({ clusterId, nodeId, csr, at }, keys.identity())
+      return [{ part: 'issuers', command: { type: 'request', managerId: nodeId, csr, proof, now: at } }]
+    })
+  }
+
+  const isDue = (certificate: Certificate): boolean => {
+    const { spiffe } = store.state()
+    return now() >= renewAt(certificate) || (spiffe !== null && !mayGiveIdsOf(spiffe, certificate))
+  }
+  const inUse = (): string | null => (kept.current === null ? null : parseCertificate(kept.current.certificate).serial)
+  /** Nobody is to believe what it has issued, once there is another one. */
+  const endExposed = async (): Promise<void> => {
+    const serial = inUse()
+    if (kept.exposed === null || serial === null || serial === kept.exposed) return
+    await warnNodesBelow(store, nodeId, now(), serial)
+    await store.commit((state) => withdrawIntermediates(state, nodeId, now(), serial))
+    await keep({ ...kept, exposed: null })
+  }
+  const step = async (): Promise<void> => {
+    const parts = issuingPartsOf(foundedCluster(store.state()), now())
+    await take(parts)
+    await endExposed()
+    const current = usable(parts)
+    if (current === null || kept.exposed !== null || isDue(parseCertificate(current.certificate))) await ask()
+  }
+
+  return {
+    authority: async (parts) => {
+      const current = usable(parts)
+      if (current === null) throw missing()
+      if (opened?.of !== current || opened.issuerId !== parts.issuerId)
+        opened = { of: current, issuerId: parts.issuerId, by: openIntermediate(current, parts).then(issueFrom) }
+      return await opened.by
+    },
+    expose: async () => {
+      await inTurn(async () => {
+        // A key that waits for its certificate has lain there as well.
+        await keep({ current: kept.current, pending: null, exposed: kept.exposed ?? inUse() })
+      })
+    },
+    run: async (signal) => {
+      while (!signal.aborted) {
+        let pauseMs = STEP_MS
+        try {
+          await inTurn(step)
+        } catch (error) {
+          pauseMs = PAUSE_MS
+          announce({ event: 'intermediate-delayed', code: codeOf(error) ?? 'INTERNAL' })
+        }
+        await sleep(pauseMs, { signal }).catch(() => undefined)
+      }
+    },
+  }
+}

@@ -1,0 +1,119 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import {
+  type Authority,
+  type Certificate,
+  DEFAULT_INTERMEDIATE_LIFETIME_MS,
+  issueIntermediate,
+  issuingPartsOf,
+  longestLifetimeMs,
+  parseCsr,
+  unsignedNodes,
+} from '@leastwise/identity'
+import { codeOf } from '../../../errors.ts'
+import type { Needs } from '../../ports/parts.ts'
+import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
+import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
+import { hasRootKey, rootAtHand, system } from '../root/root-at-hand.ts'
+import { provenManager } from './issuer-request.ts'
+import { foundedCluster } from './issuing.ts'
+
+export type SignForManagersOptions = Needs<'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
+  Partial<Needs<'sleep'>>
+
+const STEP_MS = 250
+/** What listens keeps the process of a manager alive, and this need not. */
+const restFor: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
+  await pause(ms, undefined, { signal, ref: false })
+}
+/** While the token does not answer. */
+const PAUSE_MS = 5_000
+
+/** The intermediate that was asked for, for whoever proved to be that manager. */
+async function sign(
+  root: Authority,
+  csr: string,
+  {
+    manager,
+    spiffe,
+    now,
+  }: { readonly manager: Certificate; readonly spiffe: ClusterTrustDomain; readonly now: number },
+): Promise<Certificate> {
+  const lifetimeMs = Math.min(DEFAULT_INTERMEDIATE_LIFETIME_MS, longestLifetimeMs(root, now))
+  const grant = { manager, lifetimeMs, ...(spiffe === null ? {} : { trustDomain: spiffe }) }
+  return await issueIntermediate(root, parseCsr(csr), grant, { now, ...system })
+}
+
+/**
+ * What a manager with the key of the root does for those without: signs their intermediates, and the certificates of managers. Until the signal fires.
+ *
+ * Requests that nobody has proven to have made stay where they are, and cost one look each.
+ */
+export async function signForManagers(
+  { store, rootSigner, issuing, now, sleep = restFor, announce }: SignForManagersOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  let root: { readonly issuerId: string; readonly authority: Authority } | null = null
+  const refused = new WeakMap<object, number>()
+  const tried = new Map<string, string>()
+
+  const answer = async (record: IssuerRecord): Promise<void> => {
+    const { pending, managerId } = record
+    const state = store.state()
+    const parts = issuingPartsOf(foundedCluster(state), now())
+    if (pending === null || !hasRootKey(parts, rootSigner) || now() < (refused.get(pending) ?? 0)) return
+    const manager = record.issued.length < MAX_LIVE_INTERMEDIATES ? await provenManager(record, state, now()) : null
+    if (manager === null) {
+      if (!refused.has(pending)) announce({ event: 'intermediate-refused', nodeId: managerId })
+      refused.set(pending, now() + PAUSE_MS)
+      return
+    }
+    if (root?.issuerId !== parts.issuerId)
+      root = { issuerId: parts.issuerId, authority: await rootAtHand(parts, rootSigner) }
+    const {
+      pem: certificate,
+      serial,
+      notAfter,
+    } = await sign(root.authority, pending.csr, {
+      ...{ manager, spiffe: state.spiffe, now: now() },
+    })
+    const { csr } = pending
+    await store.commit((latest) =>
+      // A root of yesterday vouches for nothing new.
+      issuingPartsOf(foundedCluster(latest), now()).issuerId === parts.issuerId
+        ? [{ part: 'issuers', command: { type: 'record', managerId, csr, certificate, serial, notAfter } }]
+        : [],
+    )
+    announce({ event: 'intermediate-signed', nodeId: managerId, serial, notAfter })
+  }
+
+  const step = async (): Promise<void> => {
+    const state = store.state()
+    for (const record of state.issuers.values()) {
+      try {
+        await answer(record)
+      } catch (error) {
+        // The next one may be of a manager that asks for what can be signed.
+        if (record.pending !== null) refused.set(record.pending, now() + PAUSE_MS)
+        announce({ event: 'intermediate-delayed', nodeId: record.managerId, code: codeOf(error) ?? 'INTERNAL' })
+      }
+    }
+    if (!hasRootKey(issuingPartsOf(foundedCluster(state), now()), rootSigner)) return
+    for (const { nodeId, role, csr } of unsignedNodes(state.membership)) {
+      // Once: what is refused is put off there.
+      if (role !== 'manager' || tried.get(nodeId) === csr) continue
+      tried.set(nodeId, csr)
+      await issuing.issueOrRetry(nodeId)
+    }
+  }
+
+  while (!signal.aborted) {
+    let pauseMs = STEP_MS
+    try {
+      await step()
+    } catch (error) {
+      pauseMs = PAUSE_MS
+      announce({ event: 'intermediate-delayed', code: codeOf(error) ?? 'INTERNAL' })
+    }
+    await sleep(pauseMs, { signal }).catch(() => undefined)
+  }
+}

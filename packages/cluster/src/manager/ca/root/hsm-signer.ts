@@ -1,0 +1,64 @@
+import { type Certificate, IdentityError, type IdentityErrorCode, type Signer } from '@leastwise/identity'
+import { openPkcs11, type Pkcs11Token } from '@leastwise/identity/node'
+import type { HsmSettings } from '../../../cli/flags/hsm-flags.ts'
+import { ClusterError } from '../../../errors.ts'
+import type { LocalRootSigner } from '../../ports/root-signer.ts'
+
+/**
+ * Opens a token that keeps the keys of this cluster's roots; nothing is made in it yet.
+ *
+ * @throws IdentityError with the `HSM_…` codes.
+ */
+export async function openHsm({ library, token: label, key, pin }: HsmSettings): Promise<LocalRootSigner> {
+  const token = await openPkcs11({ library, token: { label }, pin })
+  return {
+    kind: 'hsm',
+    signer: async (root) => await keyOf(token, root),
+    createSigner: async () => {
+      const labels = new Set((await token.listKeys()).map((each) => each.label))
+      let number = 1
+      while (labels.has(nameOf(key, number))) number += 1
+      const signer = await token.createSigner({ label: nameOf(key, number) })
+      return {
+        signer,
+        discard: async () => {
+          await token.removeKey(signer.facts.id)
+        },
+      }
+    },
+    [Symbol.asyncDispose]: async () => {
+      await token.close()
+    },
+  }
+}
+
+/** What is wrong with keys that somebody else keeps in the token. */
+const UNUSABLE: readonly IdentityErrorCode[] = [
+  'HSM_KEY_ABSENT',
+  'HSM_KEY_UNSAFE',
+  'PRIVATE_KEY_MALFORMED',
+  'PRIVATE_KEY_UNSUPPORTED',
+]
+
+const nameOf = (key: string, number: number): string => (number === 1 ? key : `${key} ${number}`)
+
+/** By its public half: labels are for people. */
+async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Signer> {
+  const unusable: IdentityError[] = []
+  for (const { kind, id } of await token.listKeys()) {
+    if (kind !== 'signing') continue
+    try {
+      const signer = await token.openSigner({ id })
+      if (Buffer.compare(signer.publicKey, publicKey) === 0) return signer
+    } catch (error) {
+      if (!(error instanceof IdentityError) || !UNUSABLE.includes(error.code)) throw error
+      unusable.push(error)
+    }
+  }
+  const others = unusable.length === 0 ? '' : `, and ${unusable.length} that cannot be used here`
+  throw new ClusterError(
+    'ROOT_KEY_OUTSIDE',
+    `the token has no key of the root of this cluster${others}; give the one that the cluster was founded with, or rotated to`,
+    { cause: unusable[0] },
+  )
+}

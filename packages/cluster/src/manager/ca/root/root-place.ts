@@ -1,0 +1,39 @@
+import { parseCfsslUrl } from '@leastwise/identity'
+import type { ExternalCaSettings, ExternalRootOptions } from '../../../cli/flags/external-ca-flags.ts'
+import type { HsmSettings } from '../../../cli/flags/hsm-flags.ts'
+import { checkArgument, knownOptions } from '../../../system/options.ts'
+import type { LocalRootSigner } from '../../ports/root-signer.ts'
+import { openHsm } from './hsm-signer.ts'
+import { openRootKeyFile } from './root-key-file.ts'
+
+/** Who has the key of the cluster's root, or is to have the next one's, when the log has not. */
+export type RootPlace =
+  | { readonly kind: 'external-ca'; readonly settings: ExternalCaSettings }
+  | { readonly kind: 'signer'; readonly open: () => Promise<LocalRootSigner> }
+
+/** Keys of the cluster's roots in a PKCS #11 token, where the first one is made when the cluster is founded. */
+export function hsmRoot(options: HsmSettings): RootPlace {
+  const settings = knownOptions('hsmRoot', options, {
+    key: 'a text',
+    library: 'a text',
+    pin: 'a text',
+    token: 'a text',
+  })
+  return { kind: 'signer', open: async () => await openHsm(settings) }
+}
+
+/** Keys of the cluster's roots in files of this machine alone, or of a disk that is brought to it. */
+export function fileRoot(path: string): RootPlace {
+  checkArgument('fileRoot', 'path', path, 'a text')
+  return { kind: 'signer', open: async () => await Promise.resolve(openRootKeyFile(path)) }
+}
+
+/** A CA outside the cluster that speaks the protocol of cfssl. */
+export function externalRoot(options: ExternalRootOptions): RootPlace {
+  const names = {
+    ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
+    ...({ root: 'a text?', serverRoots: 'a text?', urls: 'a list of texts' } as const),
+  }
+  const { urls, ...settings } = knownOptions('externalRoot', options, names)
+  return { kind: 'external-ca', settings: { ...settings, urls: urls.map(parseCfsslUrl) } }
+}

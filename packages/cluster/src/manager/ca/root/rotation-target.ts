@@ -1,0 +1,100 @@
+import {
+  type AuthorityRoot,
+  type Certificate,
+  crossSignRoot,
+  type FoundedAuthority,
+  parseCertificate,
+  type Signer,
+} from '@leastwise/identity'
+import type { OwnCa } from '../../../cli/flags/own-ca-flags.ts'
+import { ClusterError } from '../../../errors.ts'
+import type { RootSigner } from '../../ports/root-signer.ts'
+import { tryOut } from './external-ca.ts'
+import { importOwnCa, makeRoot, type NewRoot, nothing, soleRoot } from './new-root.ts'
+import { issuerInForce, NOT_HERE, system } from './root-at-hand.ts'
+
+const SERIAL_BYTES = 20
+
+/** Where a rotation leads to. */
+export interface RotationTarget {
+  readonly root: AuthorityRoot
+  /** The new root once more, signed by the one in force. */
+  readonly crossSigned: Certificate
+  /** Takes back what was made for it elsewhere, when nothing came of it. */
+  readonly discard: () => Promise<void>
+}
+
+export interface TargetOptions {
+  readonly authority: FoundedAuthority
+  readonly rootSigner: RootSigner | null
+  readonly now: number
+  readonly signal: AbortSignal
+}
+
+const keyOutside = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
+
+/**
+ * Makes or checks the root that a rotation is to lead to, and has it signed by the root in force. Nothing is in the log yet.
+ *
+ * @param brought - What the operator brought along; null for a root that is made here.
+ * @throws ClusterError `ROOT_KEY_OUTSIDE` if nobody here can sign for the root in force, or with the new one; the codes of importing and cross-signing.
+ */
+export async function rotationTarget(brought: OwnCa | null, options: TargetOptions): Promise<RotationTarget> {
+  const { authority, rootSigner, now } = options
+  const [inForce] = authority.roots
+  if ((inForce.intermediates ?? []).length > 0)
+    throw keyOutside(
+      'the cluster issues from an intermediate that was brought along, whose root would have to vouch for a new one; found a cluster on the new root',
+    )
+  if (inForce.privateKey === null && rootSigner === null) throw keyOutside(NOT_HERE)
+  const isElsewhere = inForce.privateKey === null && !rootSigner?.signer
+  if (isElsewhere && brought === null)
+    throw keyOutside('the key of the root is with an external ca; name the new root with --ca-cert and --ca-key')
+  // A name that no root of this cluster has had: chains of both are told apart by it.
+  const commonName = `swarm-ca-${authority.aims + 2}`
+  const { root, signer, discard } =
+    brought === null ? await makeRoot(rootSigner, { now, commonName }) : await takeRoot(brought, options)
+  try {
+    const crossSigned = isElsewhere
+      ? await crossSignOutside(parseCertificate(root.certificate), signer, options)
+      : await crossSignHere(parseCertificate(root.certificate), options)
+    return { root, crossSigned, discard }
+  } catch (error) {
+    await discard()
+    throw error
+  }
+}
+
+/** A root that the operator brought along, with its key for the log, or without it when the external CA has that. */
+async function takeRoot(
+  brought: OwnCa,
+  { authority, rootSigner, now, signal }: TargetOptions,
+): Promise<Omit<NewRoot, 'signer'> & { readonly signer: Signer | null }> {
+  const { certificates, privateKey } = brought
+  const { lifetimeMs } = authority
+  if (privateKey !== null) return await importOwnCa({ certificates, privateKey }, { now, lifetimeMs })
+  if (!rootSigner?.ca)
+    throw keyOutside(
+      'nobody here has the key of the new root; name it with --ca-key, or start the manager with --external-ca for it',
+    )
+  const refusal = '--ca-cert without --ca-key names one root certificate and no other'
+  const root = await soleRoot(certificates, now, refusal)
+  await tryOut(rootSigner.ca(root), { now, lifetimeMs, signal })
+  return { root: { certificate: root.pem, privateKey: null }, signer: null, discard: nothing }
+}
+
+async function crossSignHere(root: Certificate, { authority, rootSigner, now }: TargetOptions): Promise<Certificate> {
+  const { certificate: issuer, signer } = await issuerInForce(authority, rootSigner, '')
+  const serial = system.random.bytes(SERIAL_BYTES)
+  return await crossSignRoot({ root, issuer, signer, serial, now, verifier: system.verifier })
+}
+
+async function crossSignOutside(
+  root: Certificate,
+  signer: Signer | null,
+  { authority, rootSigner, now, signal }: TargetOptions,
+): Promise<Certificate> {
+  if (signer === null || !rootSigner?.ca)
+    throw keyOutside('one external ca signs the new root of another only with its key at hand; name it with --ca-key')
+  return await rootSigner.ca(parseCertificate(authority.roots[0].certificate)).crossSign(root, signer, { now, signal })
+}

@@ -1,0 +1,25 @@
+import { parseCertificateChain } from '@leastwise/identity'
+import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node'
+import { ClusterError } from '../../errors.ts'
+import type { ManagerIdentity } from './manager-keys.ts'
+
+export const validityOf = ({
+  certificateChain,
+}: ManagerIdentity): { readonly notBefore: number; readonly notAfter: number } => {
+  const leaf = certificateChain === null ? undefined : parseCertificateChain(certificateChain)[0]
+  if (leaf === undefined) throw new ClusterError('JOURNAL_UNREADABLE', 'the key file holds no certificate')
+  return leaf
+}
+
+/** Whether it has a SPIFFE ID. */
+export const isWorkload = ({ certificateChain }: ManagerIdentity): boolean =>
+  parseCertificateChain(certificateChain ?? '')[0]?.altNames.some(({ kind }) => kind === 'uri') === true
+
+export const tlsOf = ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): TlsIdentity => ({
+  privateKey,
+  certificateChain: certificateChain ?? '',
+  trustBundle,
+})
+
+export const clientIdentityOf = ({ privateKey, certificateChain }: ManagerIdentity): ClientIdentity | null =>
+  certificateChain === null ? null : { privateKey, certificateChain }

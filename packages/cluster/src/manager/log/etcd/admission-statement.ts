@@ -1,0 +1,76 @@
+import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
+import type { Signed } from '../../keys/signed-statements.ts'
+
+/**
+ * What two managers say to each other through etcd, which both can reach and neither has to trust: each statement is signed with
+ * the node key of the manager that makes it, over a label of its own and every field.
+ */
+
+/** A manager that joined asks the others to wrap the cluster's data key for it. */
+export interface AdmissionRequest {
+  readonly clusterId: string
+  readonly nodeId: string
+  /** Name of its box key among the members of the log. */
+  readonly memberId: string
+  /** X25519, 32 bytes. */
+  readonly boxKey: Uint8Array
+  /** Epoch milliseconds. */
+  readonly at: number
+}
+
+/** The answer: where the chain of data keys stands, which nobody but a manager can vouch for. */
+export interface AdmissionAnswer {
+  readonly clusterId: string
+  /** Who asked. */
+  readonly memberId: string
+  readonly boxKey: Uint8Array
+  readonly generation: number
+  readonly mark: string
+}
+
+/** An admission request is good for so long; clocks of managers differ by less. */
+export const REQUEST_AGE_MS = 600_000
+
+const REQUEST = 'leastwise-orchestrator admission request v1'
+const ANSWER = 'leastwise-orchestrator admission answer v1'
+const MAX_RECORD_BYTES = 64 * 1024
+
+export const encodeRequest = (request: AdmissionRequest): Uint8Array => encodePlain([REQUEST, { ...request }])
+export const encodeAnswer = (answer: AdmissionAnswer): Uint8Array => encodePlain([ANSWER, { ...answer }])
+export const encodeSigned = (signed: Signed): Uint8Array => encodePlain({ ...signed })
+
+/** A value that {@link encodePlain} wrote, or null for anything else. */
+function valueIn(bytes: Uint8Array, maxBytes: number): unknown {
+  if (bytes.length > maxBytes) return null
+  try {
+    return decodePlain(bytes)
+  } catch {
+    return null
+  }
+}
+
+/** What a statement says that has this label; null for any other. */
+export function saidIn(statement: Uint8Array, label: string, maxBytes: number = MAX_RECORD_BYTES): unknown {
+  const pair = valueIn(statement, maxBytes)
+  return Array.isArray(pair) && pair.length === 2 && pair[0] === label ? pair[1] : null
+}
+
+const withBoxKey = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
+  said?.boxKey.length === 32 ? said : null
+
+export const decodeSigned = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BYTES): Signed | null =>
+  fieldsIn(valueIn(bytes, maxBytes), { statement: 'bytes', signature: 'bytes', chain: 'string' })
+
+export const decodeRequest = (bytes: Uint8Array): AdmissionRequest | null =>
+  withBoxKey(
+    fieldsIn(saidIn(bytes, REQUEST), {
+      ...{ clusterId: 'string', nodeId: 'string', memberId: 'string', boxKey: 'bytes', at: 'number' },
+    }),
+  )
+
+export const decodeAnswer = (bytes: Uint8Array): AdmissionAnswer | null =>
+  withBoxKey(
+    fieldsIn(saidIn(bytes, ANSWER), {
+      ...{ clusterId: 'string', memberId: 'string', boxKey: 'bytes', generation: 'number', mark: 'string' },
+    }),
+  )

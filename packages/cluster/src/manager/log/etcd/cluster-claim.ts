@@ -1,0 +1,64 @@
+import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import { ClusterError } from '../../../errors.ts'
+
+const clusterClaim = '/leastwise-orchestrator/cluster'
+
+type Change = Parameters<EtcdClient['txn']>[0]['success'][number]
+
+/** Makes a change, as long as no cluster is claimed. */
+async function whileUnclaimed(
+  etcd: EtcdClient,
+  change: Change,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
+  const compare = [{ key: clusterClaim, target: 'version', is: '=', value: 0n }] as const
+  const { succeeded } = await etcd.txn({ compare, success: [change] }, options)
+  if (!succeeded) throw clusterExists()
+}
+
+/**
+ * Makes this the one cluster of this orchestrator in this etcd.
+ *
+ * @throws {@link ClusterError} `CLUSTER_EXISTS` if there is one.
+ */
+export async function claimCluster(
+  etcd: EtcdClient,
+  clusterId: string,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
+  await whileUnclaimed(etcd, { kind: 'put', key: clusterClaim, value: new TextEncoder().encode(clusterId) }, options)
+}
+
+const clusterExists = (): ClusterError =>
+  new ClusterError(
+    'CLUSTER_EXISTS',
+    'there is a cluster in this etcd already; join it with --join HOST:PORT and a manager token, or use another etcd',
+  )
+
+/** The cluster in this etcd, or null. */
+export async function claimedCluster(
+  etcd: EtcdClient,
+  options: { readonly signal: AbortSignal },
+): Promise<string | null> {
+  const { kvs } = await etcd.range({ key: clusterClaim }, options)
+  return kvs[0] === undefined ? null : new TextDecoder().decode(kvs[0].value)
+}
+
+/** @throws {@link ClusterError} `CLUSTER_EXISTS` */
+export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly signal: AbortSignal }): Promise<void> {
+  if ((await claimedCluster(etcd, options)) !== null) throw clusterExists()
+}
+
+/**
+ * Removes what lies below a path, as long as no cluster is claimed: what a restore left that was cut short.
+ *
+ * @throws {@link ClusterError} `CLUSTER_EXISTS`
+ */
+export async function dropUnclaimed(
+  etcd: EtcdClient,
+  path: string,
+  options: { readonly signal: AbortSignal },
+): Promise<void> {
+  // '0' is the character after '/': all that begins with the path, and nothing else.
+  await whileUnclaimed(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
+}

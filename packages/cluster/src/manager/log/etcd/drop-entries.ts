@@ -1,0 +1,23 @@
+import type { SnapshotSource } from '@leastwise/raftlog'
+import type { SharedLog } from '@leastwise/raftlog-etcd'
+import { codeOf } from '../../../errors.ts'
+
+/** Snapshots that managers upload at the same time push each other out. In each round one of them stays. */
+const MAX_ROUNDS = 16
+
+/**
+ * Replaces all present entries of a shared log by a snapshot, and asks etcd to forget their history. The data key stays:
+ * each new one makes the list of members longer for good.
+ */
+export async function dropEntries(log: SharedLog, snapshot: SnapshotSource, signal: AbortSignal): Promise<void> {
+  const upTo = (await log.refresh({ signal })).index
+  const keptUpTo = (): bigint => log.snapshotAt?.index ?? 0n
+  for (let round = 1; keptUpTo() < upTo; round += 1)
+    try {
+      await log.saveSnapshot(await snapshot(upTo))
+    } catch (error) {
+      await log.refresh({ signal })
+      if (keptUpTo() < upTo && (codeOf(error) !== 'LOG_CONFLICT' || round === MAX_ROUNDS)) throw error
+    }
+  await log.compact(keptUpTo())
+}

@@ -1,0 +1,115 @@
+import {
+  type EtcdClient,
+  EtcdLogError,
+  type KeyPin,
+  type LogHead,
+  openMemberKey,
+  type SharedLog,
+} from '@leastwise/raftlog-etcd'
+import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
+import { codeOf } from '../../../errors.ts'
+import { encodePlain } from '../../../storage/plain-data.ts'
+import type { LogMember } from '../../startup/shared-log.ts'
+import type { Engine } from '../engine.ts'
+import { askForAdmission } from './admission.ts'
+import { etcdEngine } from './etcd-engine.ts'
+import { memberIdOf } from './member-id.ts'
+import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP } from './own-membership.ts'
+
+/** Name of the cluster's one log in etcd. */
+export const LOG_ID = 'cluster'
+/** Another manager has to be there, and to notice. */
+export const ADMISSION_WAIT_MS = 30_000
+
+export interface MemberParts extends LogMember {
+  readonly etcd: EtcdClient
+  /** The epoch that begins with the log that the operator vouches for; null for none. */
+  readonly accepted: number | null
+}
+
+/** Where the pin of a data key lies that this manager is about to make, in its key file. */
+const COMING = 'etcd-coming-key'
+
+const isCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(codeOf(error) ?? '')
+
+/** Opens the shared log as this manager; asks to be let in first when nobody has done so yet. */
+export async function openMember(parts: MemberParts): Promise<Engine> {
+  const { etcd, clusterId, nodeId, keys, now, signal, accepted } = parts
+  let own = await decodeMembership(parts.bytes, keys.wrapper())
+  const key = openMemberKey(own.secretKey)
+  const id = memberIdOf(nodeId, own.number)
+  const ask = async (): Promise<KeyPin> =>
+    await askForAdmission({
+      ...{ etcd, identity: keys.identity(), now, waitMs: ADMISSION_WAIT_MS, signal },
+      request: { clusterId, nodeId, memberId: id, boxKey: key.publicKey, at: now() },
+    })
+  const open = async (known: { readonly pin?: KeyPin; readonly remembered?: LogHead }): Promise<SharedLog> =>
+    await openEtcdLog(
+      {
+        ...{ etcd, clusterId, logId: LOG_ID, member: { id, key }, ...known },
+        onNewKey: async ({ generation, mark }) => {
+          await keys.saveSealed(COMING, encodePlain({ generation, mark }))
+        },
+      },
+      { signal },
+    )
+  if (own.pin === null) {
+    own = { ...own, pin: await ask() }
+    await keys.saveCompanion(MEMBERSHIP, await encodeMembership(own, keys.wrapper()))
+  }
+  // What another manager vouched for, and what this one has seen: an etcd that was set back is refused.
+  const remembered = own.head === null ? {} : { remembered: own.head }
+  const pinned = async (pin: KeyPin | null): Promise<SharedLog> =>
+    await open({ ...(pin === null ? {} : { pin }), ...remembered })
+
+  /** Under a data key that came while this manager was away: its own from before a crash, or one that another manager confirms. */
+  const confirmed = async (): Promise<SharedLog> => {
+    const coming = decodePin(keys.sealed(COMING))
+    if (coming !== null) {
+      const log = await pinned(coming).catch((error: unknown) => {
+        if (isCode(error, 'LOG_UNCONFIRMED', 'LOG_ROLLED_BACK', 'ROSTER_NOT_AUTHENTIC')) return null
+        throw error
+      })
+      if (log !== null) return log
+    }
+    return await pinned(await ask())
+  }
+  const log = await pinned(own.pin).catch(async (refusal: unknown) => {
+    if (!isCode(refusal, ...REFUSALS)) throw refusal
+    const epoch = (own.epoch ?? 0) + 1
+    if (accepted === epoch) {
+      own = { ...own, epoch }
+      return await open({})
+    }
+    if (isCode(refusal, 'LOG_ROLLED_BACK'))
+      throw refused(
+        'LOG_ROLLED_BACK',
+        'the log is older than what this manager has seen; restore the newest state of etcd',
+        'what was written since is lost, evictions and locks included',
+        epoch,
+      )
+    return await confirmed().catch((error: unknown) => {
+      if (!isCode(error, ...REFUSALS, 'ADMISSION_REFUSED')) throw error
+      throw refused(
+        'LOG_UNCONFIRMED',
+        'the data key was changed while this manager was away, and no other one confirms that; start one that was there',
+        'a manager that was removed may have made it up',
+        epoch,
+      )
+    })
+  })
+  return etcdEngine({ nodeId, etcd, log, keys }, own)
+}
+
+const REFUSALS = ['LOG_UNCONFIRMED', 'LOG_ROLLED_BACK']
+
+const refused = (
+  code: 'LOG_ROLLED_BACK' | 'LOG_UNCONFIRMED',
+  what: string,
+  cost: string,
+  epoch: number,
+): EtcdLogError =>
+  new EtcdLogError(
+    code,
+    `${what}; if there is none, --accept-rolled-back-log ${epoch} takes what etcd holds as it is (${cost})`,
+  )

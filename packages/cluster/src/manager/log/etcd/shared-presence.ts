@@ -1,0 +1,130 @@
+import type { Clock } from '@leastwise/raftlog'
+import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
+import { foundedCluster } from '../../ca/issuing/issuing.ts'
+import type { ManagerIdentity } from '../../keys/manager-keys.ts'
+import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
+import type { Needs } from '../../ports/parts.ts'
+import { decodeSigned, encodeSigned } from './admission-statement.ts'
+import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
+
+/** What a manager said is forgotten so long after it has gone. */
+export const PRESENCE_TTL_MS = 6000
+/** Nodes come in crowds: of several changes in so short a time one is written. */
+const PAUSE_MS = 500
+const KEEP_MS = 2000
+/** Clocks of managers differ by less. */
+const MAX_AGE_MS = 600_000
+
+const folderOf = (clusterId: string): KeyRange => {
+  const start = `/leastwise-orchestrator/${clusterId}/present/`
+  return { key: start, end: `${start.slice(0, -1)}0` }
+}
+
+export interface SharedPresenceOptions extends Needs<'nodeId' | 'presence' | 'store'> {
+  readonly etcd: EtcdClient
+  readonly identity: () => ManagerIdentity
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** The name of this process; see {@link PresenceStatement}. */
+  readonly holder: string
+  /** Told that another process lives which has the identity of this manager, and whether it was there first. */
+  readonly onRival: (wasFirst: boolean) => void
+}
+
+/** Tells the other managers who is connected here, until the signal fires or etcd fails; then it can be begun again. */
+export async function tellPresence(options: SharedPresenceOptions): Promise<void> {
+  const { etcd, nodeId, store, identity, presence, clock, signal, holder } = options
+  const { clusterId } = foundedCluster(store.state())
+  const key = folderOf(clusterId).key + nodeId
+  const { lease } = await etcd.grantLease(PRESENCE_TTL_MS, { signal })
+  const ended = new AbortController()
+  const both = AbortSignal.any([signal, ended.signal])
+  const keep = async (): Promise<void> => {
+    while (!both.aborted) {
+      await clock.sleep(KEEP_MS, { signal: both })
+      if ((await etcd.keepLease(lease, { signal: both })) === 0) return
+    }
+  }
+  const tell = async (): Promise<void> => {
+    for await (const here of presence.watchHere({ signal: both })) {
+      const nodes = [nodeId, ...here]
+      const statement = encodePresence({
+        clusterId,
+        managerId: nodeId,
+        nodes,
+        hosts: nodes.map((node) => presence.seen(node).host ?? ''),
+        at: clock.now(),
+        holder,
+      })
+      const value = encodeSigned(signed(statement, identity()))
+      if (value.length <= MAX_PRESENCE_BYTES)
+        await etcd.txn({ compare: [], success: [{ kind: 'put', key, value, lease }] }, { signal: both })
+      await clock.sleep(PAUSE_MS, { signal: both })
+    }
+  }
+  const running = [keep(), tell()]
+  try {
+    await Promise.race(running)
+  } finally {
+    ended.abort()
+    await Promise.allSettled(running)
+    await etcd.revokeLease(lease, { signal: AbortSignal.timeout(1000) }).catch(() => undefined)
+  }
+}
+
+/** Hears what the other managers tell, until the signal fires or etcd fails. */
+export async function hearPresence(options: SharedPresenceOptions): Promise<void> {
+  const { etcd, nodeId: self, store, presence, clock, signal, holder, onRival } = options
+  const range = folderOf(foundedCluster(store.state()).clusterId)
+  const newest = new Map<string, number>()
+  const managerIn = (key: string): string => key.slice(range.key.length)
+  const take = async (key: string, value: Uint8Array): Promise<void> => {
+    const managerId = managerIn(key)
+    const heard = await heardFrom(managerId, value, options)
+    if (managerId === self) {
+      const other = heard?.holder ?? holder
+      if (other === holder) return
+      // It hears by this that it is not alone.
+      if (holder < other) presence.repeat()
+      onRival(other < holder)
+      return
+    }
+    // Whoever can write to etcd can put back what a manager said before, but not sign for it.
+    if (heard === null || heard.at < (newest.get(managerId) ?? 0)) return
+    newest.set(managerId, heard.at)
+    presence.elsewhere(managerId, heard.nodes, heard.hosts)
+  }
+  try {
+    const now = await etcd.range(range, { signal })
+    // What is left under its own name may be from the process before this one.
+    for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
+    // If etcd was away for all, the other managers need a moment to tell again.
+    if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)
+    for await (const { events } of etcd.watch(range, now.revision + 1n, { signal })) {
+      for (const { kind, key, value } of events) {
+        if (kind === 'put') await take(key, value)
+        else if (managerIn(key) !== self) presence.elsewhere(managerIn(key), null)
+      }
+    }
+  } finally {
+    // What is not heard of is not known.
+    presence.currentFrom(Number.POSITIVE_INFINITY)
+    for (const managerId of newest.keys()) presence.elsewhere(managerId, null)
+  }
+}
+
+async function heardFrom(
+  managerId: string,
+  value: Uint8Array,
+  { store, clock }: SharedPresenceOptions,
+): Promise<PresenceStatement | null> {
+  const record = decodeSigned(value, MAX_PRESENCE_BYTES)
+  const statement = record === null ? null : decodePresence(record.statement)
+  const state = store.state()
+  const { clusterId } = foundedCluster(state)
+  if (record === null || statement?.clusterId !== clusterId || statement.managerId !== managerId) return null
+  const now = clock.now()
+  if (Math.abs(now - statement.at) > MAX_AGE_MS) return null
+  const peer = await managerNowBehind(record, state, now)
+  return peer?.nodeId === managerId ? statement : null
+}

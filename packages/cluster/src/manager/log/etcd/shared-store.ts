@@ -1,0 +1,246 @@
+import { setMaxListeners } from 'node:events'
+import { trustBundleOf } from '@leastwise/identity'
+import { MAX_FRAME_ENTRIES, type Snapshot } from '@leastwise/raftlog'
+import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
+import { asError } from '../../../errors.ts'
+import { createFollow } from '../../../storage/follow.ts'
+import { entryOf } from '../../../storage/log-store.ts'
+import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
+import {
+  type ClusterCommand,
+  type ClusterEvent,
+  type ClusterState,
+  decide,
+  emptyCluster,
+  evolve,
+} from '../../state/cluster-state.ts'
+import { takesAway } from '../../state/event-kinds.ts'
+import { type Store, snapshotOf } from '../../state/store.ts'
+import { afterEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
+
+/** What a shared store needs beside its log. */
+export interface SharedStoreOptions {
+  readonly signal: AbortSignal
+  /** The log can no longer be followed: this manager was removed, or what it read is not authentic. */
+  readonly fail: (error: unknown) => void
+  /**
+   * Keeps, out of reach of whoever runs etcd, how far the log has come. Called whenever something was taken away, and nobody who asked for that is answered
+   * before: an etcd that is set back to before it then shows.
+   */
+  readonly remember?: () => Promise<void>
+  /** PEM of the roots that this manager trusted when it last looked. Left out by whoever has just made the log. */
+  readonly trustBundle?: string
+}
+
+interface Waiting {
+  readonly plan: (state: ClusterState) => readonly ClusterCommand[]
+  readonly resolve: (state: ClusterState) => void
+  readonly reject: (error: unknown) => void
+}
+
+interface Decided {
+  readonly waiting: Waiting
+  readonly events: readonly ClusterEvent[]
+  readonly entry: Uint8Array
+  /** The state right after its events. */
+  readonly state: ClusterState
+}
+
+const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
+
+/**
+ * The cluster's state in a log that other managers write as well.
+ *
+ * One reader applies what the log holds, whoever wrote it. A command is decided on what was applied, and its events are
+ * appended at exactly the next index: if another manager was faster, nothing is appended and the command is decided anew. So a
+ * manager that slept through a change of leader commits nothing on what it remembers.
+ */
+export async function openSharedStore(
+  log: SharedLog,
+  {
+    signal,
+    fail,
+    trustBundle,
+    remember = async () => {
+      await Promise.resolve()
+    },
+  }: SharedStoreOptions,
+): Promise<Store> {
+  // As many wait for an entry at once as there are commands under way.
+  setMaxListeners(0, signal)
+  let durable = emptyCluster
+  let durableIndex = 0n
+  let broken: Error | null = null
+  const sleepers = new Set<() => void>()
+  const wakeAll = createWaker(sleepers)
+  const queue: Waiting[] = []
+  let working = false
+  let isOpen = false
+  // The last entry that took something away, and how far it is remembered.
+  let takenAt = 0n
+  let rememberedAt = 0n
+  let remembering: Promise<void> | null = null
+
+  const publish = (state: ClusterState, index: bigint): void => {
+    durable = state
+    durableIndex = index
+    wakeAll()
+  }
+
+  /** Resolves when nothing that was taken away would be back if the log were set back; what failed is tried again. */
+  const beRemembered = async (): Promise<void> => {
+    while (rememberedAt < takenAt) {
+      const at = takenAt
+      remembering ??= remember()
+        .then(() => {
+          rememberedAt = at
+        })
+        .finally(() => {
+          remembering = null
+        })
+      await remembering
+    }
+  }
+
+  const follow = async (): Promise<void> => {
+    for await (const step of log.follow({ from: 1n, signal })) {
+      if (step.kind === 'snapshot') {
+        const state = inSnapshot(step.snapshot.data)
+        if (durable.authority.phase !== 'unfounded') checkRoots(state, trustBundleOf(durable.authority))
+        publish(state, step.snapshot.index)
+      } else {
+        const last = step.entries.at(-1)
+        if (last === undefined) continue
+        let state = durable
+        for (const { data, index } of step.entries) {
+          const applied = afterEntry(state, data)
+          state = applied.state
+          if (isOpen && takesAway(applied.events)) takenAt = index
+        }
+        // Whoever asked for what was taken away hears of a failure.
+        beRemembered().catch(() => undefined)
+        publish(state, last.index)
+      }
+    }
+  }
+
+  const check = (): void => {
+    if (broken !== null) throw broken
+  }
+  const reached = async (index: bigint): Promise<void> => {
+    while (durableIndex < index) {
+      check()
+      signal.throwIfAborted()
+      await sleepUntilWoken(sleepers, signal)
+    }
+  }
+  const upToDate = async (): Promise<void> => {
+    await reached((await log.refresh({ signal })).index)
+  }
+
+  /** Decides the first commands of the batch, as many as one append can hold. The others go back into the queue. */
+  const decideAll = (
+    batch: Waiting[],
+  ): {
+    readonly decided: readonly Decided[]
+    readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
+  } => {
+    let state = durable
+    let bytes = 0
+    const decided: Decided[] = []
+    const refused: { waiting: Waiting; error: unknown }[] = []
+    for (const [at, waiting] of batch.entries()) {
+      try {
+        const events = decide(state, waiting.plan(state))
+        const entry = entryOf(events, MAX_SHARED_APPEND_BYTES)
+        bytes += entry.length
+        if (bytes > MAX_SHARED_APPEND_BYTES) {
+          queue.unshift(...batch.splice(at))
+          break
+        }
+        state = events.reduce(evolve, state)
+        decided.push({ waiting, events, entry, state })
+      } catch (error) {
+        refused.push({ waiting, error })
+      }
+    }
+    return { decided, refused }
+  }
+
+  /** Settles every command that stays in the batch, however many other managers get in between. */
+  const settle = async (batch: Waiting[]): Promise<void> => {
+    for (let isFresh = false; ; isFresh = true) {
+      const decidedOn = durableIndex
+      const { decided, refused } = decideAll(batch)
+      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      if (entries.length === 0) {
+        // A refusal, or finding nothing to do, may rest on what has changed elsewhere. An append proves that it does not.
+        if (!isFresh) await upToDate()
+        if (durableIndex !== decidedOn) continue
+      } else
+        try {
+          const { last } = await log.append(entries, { at: decidedOn + 1n })
+          await reached(last)
+        } catch (error) {
+          if (!isConflict(error)) throw error
+          await upToDate()
+          continue
+        }
+      // A caller who finds nothing to do may ask again for what was taken away already.
+      const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
+      for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
+      for (const { waiting, state } of decided.filter(mustWait))
+        try {
+          await beRemembered()
+          waiting.resolve(state)
+        } catch (error) {
+          waiting.reject(error)
+        }
+      for (const { waiting, error } of refused) waiting.reject(error)
+      return
+    }
+  }
+  const work = async (): Promise<void> => {
+    if (working) return
+    working = true
+    while (queue.length > 0) {
+      const batch = queue.splice(0, MAX_FRAME_ENTRIES)
+      await settle(batch).catch((error: unknown) => {
+        for (const { reject } of batch) reject(broken ?? error)
+      })
+    }
+    working = false
+  }
+
+  const following = follow().catch((error: unknown) => {
+    if (signal.aborted) return
+    broken = asError(error)
+    for (const wake of [...sleepers]) wake()
+    fail(error)
+  })
+  // A state that is known to be old would let in whom others have thrown out.
+  await Promise.race([upToDate(), following])
+  check()
+  if (trustBundle !== undefined) checkRoots(durable, trustBundle)
+  isOpen = true
+
+  return {
+    state: () => durable,
+    upToDate,
+    snapshot: async (atLeast): Promise<Snapshot> => {
+      await reached(atLeast)
+      return await snapshotOf(durable, durableIndex, log.lastTerm)
+    },
+    commit: async (plan) =>
+      await new Promise<ClusterState>((resolve, reject) => {
+        if (broken !== null) {
+          reject(broken)
+          return
+        }
+        queue.push({ plan, resolve, reject })
+        void work()
+      }),
+    watch: createWatch(() => durable, sleepers),
+    follow: createFollow(() => durable, sleepers),
+  }
+}

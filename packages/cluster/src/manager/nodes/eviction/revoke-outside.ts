@@ -1,0 +1,43 @@
+import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
+import { foundedCluster, rootOf } from '../../ca/issuing/issuing.ts'
+import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
+import type { Needs } from '../../ports/parts.ts'
+
+export type RevokingOptions = Needs<'announce' | 'rootSigner' | 'sleep' | 'store'>
+
+/**
+ * Tells the external CA of each certificate that is evicted, so that its own lists refuse it, too. The cluster itself does not wait for that. After a start it is told everything once more: what it was not told
+ * before a crash is written nowhere.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function revokeOutside(
+  { store, rootSigner, sleep, announce }: RevokingOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const ca = rootSigner?.ca
+  if (ca === undefined) return
+  const tell = async (revocation: Revocation): Promise<void> => {
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+      try {
+        await ca(rootOf(store.state())).revoke(revocation, { signal })
+        return
+      } catch (error) {
+        signal.throwIfAborted()
+        if (!(error instanceof IdentityError)) throw error
+        const { code, retryable } = error
+        if (pauseMs === FIRST_PAUSE_MS)
+          announce({ event: 'revocation-delayed', serial: revocation.serial, code, retryable })
+        if (!retryable) return
+        await sleep(pauseMs, { signal })
+      }
+    }
+  }
+  let told: EvictionBook = evictionBook.initial
+  for await (const state of store.watch({ signal })) {
+    if (state.evictions === told || foundedCluster(state).roots[0].privateKey !== null) continue
+    for (const eviction of evictionsSince(told, state.evictions))
+      if (eviction.kind === 'certificate') await tell(eviction)
+    told = state.evictions
+  }
+}

@@ -1,0 +1,39 @@
+import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery } from '@leastwise/identity'
+import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import type { RecoveryPort } from '@leastwise/swarm'
+import { hashPublicKey } from '@leastwise/tokens'
+import { foundedCluster } from '../ca/issuing/issuing.ts'
+import type { Needs } from '../ports/parts.ts'
+import type { ClusterCommand } from '../state/cluster-state.ts'
+import { checkOneHolder } from './two-holders.ts'
+
+export type RecoveringOptions = Needs<'issuing' | 'now' | 'store'>
+
+/** Gives nodes whose certificate has expired their identity again, or lets them wait for the operator. */
+export function createRecovering({ store, issuing, now }: RecoveringOptions): RecoveryPort {
+  const challenges = createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
+  return {
+    challenge: () => challenges.create(now()),
+    recover: async (request) => {
+      const asked = { ...request, csr: new TextDecoder('utf-8').decode(request.csr) }
+      const state = store.state()
+      const clusterId = parseClusterId(foundedCluster(state).clusterId)
+      const world = { challenges, verifier: systemVerifier, digest: systemDigest, now: now() }
+      const proven = await proveRecovery(asked, { ...world, ...state, clusterId })
+      const publicKeyHash = hashPublicKey(proven.publicKey, systemDigest)
+      const outcome: { refusal: Error | null } = { refusal: null }
+      await store.commit((latest): readonly ClusterCommand[] => {
+        checkOneHolder(latest, proven.nodeId)
+        const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
+        outcome.refusal = plan.refusal
+        return [
+          ...plan.membership.map((command) => ({ part: 'membership', command }) as const),
+          ...plan.recoveries.map((command) => ({ part: 'recoveries', command }) as const),
+        ]
+      })
+      if (outcome.refusal !== null) throw outcome.refusal
+      await issuing.issueOrRetry(proven.nodeId)
+      return { nodeId: proven.nodeId }
+    },
+  }
+}

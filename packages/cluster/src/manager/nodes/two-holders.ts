@@ -1,0 +1,33 @@
+import { IdentityError, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+
+/**
+ * Whether two machines were seen with the identity of a node, and no operator has decided yet. The node then waits for approval, as one that comes
+ * back too late does; that one has asked after the end of its certificate.
+ */
+export function hasTwoHolders({ membership, recoveries }: ClusterState, nodeId: string): boolean {
+  const claim = recoveryClaimOf(recoveries, nodeId)
+  const notAfter = nodeOf(membership, nodeId)?.notAfter ?? null
+  return claim?.approvedUntil === null && notAfter !== null && claim.askedAt <= notAfter
+}
+
+/** What makes a node wait for an operator; nothing when it does. */
+export function twoHoldersSeen(state: ClusterState, nodeId: string, now: number): readonly ClusterCommand[] {
+  const node = nodeOf(state.membership, nodeId)
+  if (node?.serial == null || hasTwoHolders(state, nodeId)) return []
+  return [
+    { part: 'recoveries', command: { type: 'forget-recovery', nodeId } },
+    { part: 'recoveries', command: { type: 'claim-recovery', nodeId: node.nodeId, serial: node.serial, now } },
+  ]
+}
+
+export const twoHolders = (): IdentityError =>
+  new IdentityError(
+    'RECOVERY_AWAITS_APPROVAL',
+    'two machines use the identity of this node; switch one of them off and approve the node, or remove it and let both join anew',
+  )
+
+/** @throws IdentityError `RECOVERY_AWAITS_APPROVAL` */
+export function checkOneHolder(state: ClusterState, nodeId: string): void {
+  if (hasTwoHolders(state, nodeId)) throw twoHolders()
+}

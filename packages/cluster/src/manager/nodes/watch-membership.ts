@@ -1,0 +1,91 @@
+import {
+  type Clock,
+  changedNodes,
+  createTrigger,
+  IdentityError,
+  isEvicted,
+  type Membership,
+  nodeOf,
+  type Trigger,
+} from '@leastwise/identity'
+import { systemClock } from '@leastwise/identity/node'
+import { ClusterError } from '../../errors.ts'
+import type { Needs } from '../ports/parts.ts'
+import type { Standing } from './standing.ts'
+import { watchMembers } from './watch-members.ts'
+
+export interface MembershipWatch extends Needs<'nodeId' | 'recheck' | 'store'>, Pick<Standing, 'beginGrace'> {
+  readonly signal: AbortSignal
+  /** The system's unless given. */
+  readonly sleep?: Clock['sleep']
+}
+
+/** So long a node may take to move its streams to the certificate that it came with; what it calls is judged at once. */
+export const SUPERSEDED_GRACE_MS = 30_000
+
+/** The renewals of this time share one look at all connections, in milliseconds. */
+const BATCH_MS = 1000
+
+type Loss = 'standing' | 'superseded'
+
+const BEFORE_FIRST_LOOK: ReadonlySet<Loss> = new Set(['standing'])
+
+/**
+ * What was taken from those who are here. That a node joins takes nothing from anybody, and that it comes with a newer certificate takes the earlier one, and happens all the time.
+ */
+function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
+  const lost = new Set<Loss>()
+  for (const nodeId of changedNodes(before, after)) {
+    const [had, has] = [nodeOf(before, nodeId), nodeOf(after, nodeId)]
+    if (had === null) continue
+    if (has?.role !== had.role || has.roleEpoch !== had.roleEpoch) lost.add('standing')
+    if (has === null) continue
+    const isLostFrom = (list: readonly { readonly serial: string }[]): boolean =>
+      had.accepted?.some(({ serial }) => !list.some((each) => each.serial === serial)) === true
+    // Evicted by number, since their keys had lain open.
+    if (has.certificates.length < had.certificates.length || isLostFrom(has.certificates)) lost.add('standing')
+    if (isLostFrom(has.accepted ?? [])) lost.add('superseded')
+  }
+  return lost
+}
+
+/** Gives each superseded connection its own grace period, and cuts it then. Runs until the signal aborts. */
+async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promise<never> {
+  const { signal, recheck, beginGrace, sleep = systemClock.sleep } = options
+  for (;;) {
+    await wake({ signal })
+    recheck()
+    const end = beginGrace()
+    sleep(SUPERSEDED_GRACE_MS, { signal }).then(
+      () => {
+        end()
+        recheck()
+      },
+      () => undefined,
+    )
+    await sleep(BATCH_MS, { signal })
+  }
+}
+
+/**
+ * Cuts off whoever another manager threw out, until the signal fires.
+ *
+ * @throws {@link IdentityError} `NODE_EVICTED` when it was this manager itself, {@link ClusterError} `NODE_DEMOTED` when it is a manager no more.
+ */
+export async function watchMembership(options: MembershipWatch): Promise<void> {
+  const { store, nodeId, signal, recheck } = options
+  const superseded = createTrigger()
+  endGraces(options, superseded.wake).catch(() => undefined)
+  let seen: Membership | null = null
+  for await (const { membership } of watchMembers(store, signal)) {
+    const lost = seen === null ? BEFORE_FIRST_LOOK : taken(seen, membership)
+    seen = membership
+    if (lost.has('superseded')) superseded.request()
+    if (!lost.has('standing')) continue
+    recheck()
+    if (isEvicted(membership, nodeId))
+      throw new IdentityError('NODE_EVICTED', 'this manager was removed from the cluster; wipe its data directory')
+    if (nodeOf(membership, nodeId)?.role === 'worker')
+      throw new ClusterError('NODE_DEMOTED', 'this manager was made a worker; wipe its data directory and join again')
+  }
+}

@@ -1,0 +1,42 @@
+import { isAbsolute } from 'node:path'
+import { createBackup } from '@leastwise/raftlog'
+import { nodeCipherSuite, systemRandom, writeBackupFile } from '@leastwise/raftlog/node'
+import type { BackupAnswer } from '../../contract/answers.ts'
+import { text } from '../../contract/fields.ts'
+import { ClusterError } from '../../errors.ts'
+import { foundedCluster } from '../ca/issuing/issuing.ts'
+import { encodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
+import type { Operation } from '../server/operator-server.ts'
+import type { OperationContext } from './operations.ts'
+
+/** Writes backups: one file with the log and this manager's identity, under its unlock key. */
+export function backupOperations({
+  engine,
+  eraser,
+  keys,
+  store,
+  nodeId,
+  now,
+}: OperationContext): Record<string, Operation> {
+  return {
+    'backup/create': async (request): Promise<BackupAnswer> => {
+      const file = text(request.body(), 'file')
+      if (!isAbsolute(file)) throw new ClusterError('USAGE', 'name the file by its whole path')
+      if (!keys.locked())
+        throw new ClusterError(
+          'NOT_LOCKED',
+          'a backup is encrypted with the unlock key, and there is none yet; run autolock on first',
+        )
+      // A backup must not bring back a value that was dropped a moment ago.
+      await eraser.flush()
+      const { clusterId } = foundedCluster(store.state())
+      const making = createBackup(engine.source, {
+        ...{ clusterId, logId: nodeId, wrapper: keys.wrapper(), suite: nodeCipherSuite, random: systemRandom },
+        now: now(),
+        companions: [{ name: NODE_COMPANION, bytes: encodeNode(keys.identity()) }],
+      })
+      const { last, digest } = await writeBackupFile(file, making)
+      return { file, entries: Number(last.index), digest: Buffer.from(digest).toString('hex') }
+    },
+  }
+}

@@ -1,0 +1,66 @@
+import type { MetricsAnswer } from '../../contract/answers.ts'
+import type { Needs } from '../ports/parts.ts'
+import type { Operation } from '../server/operator-server.ts'
+import { backupOperations } from './backup-operations.ts'
+import { bundleOperations } from './bundle-operation.ts'
+import { evictionOperations } from './eviction-operations.ts'
+import { metricsOf } from './health/metrics.ts'
+import { currentOverview } from './health/overview.ts'
+import { lockOperations } from './lock-operations.ts'
+import { clusterOperations, type OperationContext } from './operations.ts'
+import { operatorOperations } from './operator-operations.ts'
+import { reachOperations } from './reach-operations.ts'
+import { receiptOperations } from './receipt-operations.ts'
+import { recoveryOperations } from './recovery-operations.ts'
+import { roleOperations } from './role-operations.ts'
+import { rootOperations } from './root-operations.ts'
+import { rotationOperations } from './rotation-operations.ts'
+import { secretOperations } from './secret-operations.ts'
+import { taskOperations } from './task-operations.ts'
+
+/** What an unlocked manager does for operators. */
+export interface Operations {
+  /** By path, on the newest state of all managers. */
+  readonly find: (path: string) => Operation | undefined
+  /** By path, on what this manager has seen. */
+  readonly here: Readonly<Record<string, Operation>>
+}
+
+/** The signal ends what such an operation has begun. */
+export function operationsOf(context: Needs<'sleep'> & OperationContext, signal: AbortSignal): Operations {
+  const { store, conditions } = context
+  const cluster = clusterOperations(context)
+  const here: Record<string, Operation> = {
+    'cluster/overview': async () => await currentOverview(context),
+    metrics: (): MetricsAnswer => ({ text: metricsOf(context) }),
+    ...cluster,
+    ...lockOperations(context),
+    ...secretOperations(context),
+    ...receiptOperations(context),
+    ...rotationOperations(context),
+    ...reachOperations(context, cluster),
+    ...taskOperations(context),
+    ...rootOperations(context, signal),
+    ...bundleOperations(context),
+    ...recoveryOperations(context),
+    ...roleOperations(context),
+    ...evictionOperations(context),
+    ...operatorOperations(context),
+    ...backupOperations(context),
+  }
+  /** Whichever manager is asked, an operator sees what any of them has acknowledged. */
+  const fresh =
+    (path: string, operation: Operation): Operation =>
+    async (request) => {
+      // Metrics have to say that the log cannot be reached.
+      if (path !== 'metrics' || (await conditions.checkLog())) await store.upToDate()
+      return await operation(request)
+    }
+  return {
+    here,
+    find: (path) => {
+      const operation = Object.hasOwn(here, path) ? here[path] : undefined
+      return operation === undefined ? undefined : fresh(path, operation)
+    },
+  }
+}

@@ -1,0 +1,146 @@
+import type { SecretSummary } from '@leastwise/secrets'
+import { CONDITION_KINDS, type Condition, subjectOf } from '../../../contract/condition.ts'
+import { codeOf } from '../../../errors.ts'
+import type { Needs } from '../../ports/parts.ts'
+import type { Outside } from '../../secrets/sources/outside.ts'
+import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './find-conditions.ts'
+
+/** The one list of conditions of a manager. Each change of the list is announced once. */
+export interface ConditionBoard {
+  /** The conditions now, the gravest kind first. For the log it has the result of the last `checkLog`. */
+  readonly list: () => readonly Condition[]
+  /** The part of the list that is about one secret, without a pass over all nodes. */
+  readonly ofSecret: (secret: SecretSummary) => readonly Condition[]
+  /** Asks the log, and says whether it has answered in time. Never rejects. */
+  readonly checkLog: () => Promise<boolean>
+  /** Announces changes although no operator looks, until the signal fires. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+export interface ConditionParts
+  extends Needs<'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+  readonly outside: Pick<Outside, 'stale'>
+}
+
+/** An operator waits no longer for a log that is silent. The background has more time, so that load raises no alarm. */
+const OPERATOR_PATIENCE_MS = 2_000
+const BACKGROUND_PATIENCE_MS = 5_000
+/** The pause between a change and the next look. */
+const PAUSE_MS = 1_000
+/** A look passes over all nodes and secrets. In a large cluster the pause is so many times as long as a look takes. */
+const PAUSE_PER_LOOK = 50
+const LONGEST_PAUSE_MS = 15_000
+/** A later expiry is waited for in steps, because timers have a limit. */
+const LONGEST_SLEEP_MS = 86_400_000
+
+const keyOf = (condition: Condition): string => JSON.stringify(subjectOf(condition))
+
+/** Only these kinds begin by time. The instant of another kind may come from a manager whose clock is ahead. */
+const hasBegun = ({ kind, since }: Condition, now: number): boolean =>
+  since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
+
+function inOrder(a: readonly [string, Condition], b: readonly [string, Condition]): number {
+  return CONDITION_KINDS.indexOf(a[1].kind) - CONDITION_KINDS.indexOf(b[1].kind) || a[1].since - b[1].since
+}
+
+export function createConditionBoard(parts: ConditionParts): ConditionBoard {
+  const { store, engine, presence, outside, now, sleep, announce } = parts
+  const startedAt = now()
+  let standing: ReadonlyMap<string, Condition> = new Map()
+  let unreachable: Condition | null = null
+  /** When the next condition begins by time alone. */
+  let nextAt = Number.POSITIVE_INFINITY
+
+  const list = (): readonly Condition[] => {
+    const state = store.state()
+    // Without the log, a worker may be connected to another manager unseen.
+    const isKnown = (zone: Condition): boolean =>
+      (unreachable === null && presence.isCurrent()) || standing.has(keyOf(zone))
+    const found = [
+      ...(unreachable === null ? [] : [unreachable]),
+      ...zonesNotReady(parts, startedAt).filter(isKnown),
+      ...staleSecrets(state, outside.stale()),
+      ...expiringSecrets(state),
+      ...heldBackTasks(state),
+    ]
+    const [before, at] = [standing, now()]
+    const after: [string, Condition][] = []
+    nextAt = Number.POSITIVE_INFINITY
+    for (const condition of found) {
+      const key = keyOf(condition)
+      // A worker that joins a zone ends its condition when it is ready, and not before.
+      const since = condition.kind === 'zone-not-ready' ? (before.get(key)?.since ?? condition.since) : condition.since
+      if (hasBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
+      else nextAt = Math.min(nextAt, since)
+    }
+    const current = new Map(after.sort(inOrder))
+    standing = current
+    for (const [key, one] of before) if (!current.has(key)) announce({ event: 'condition-ended', ...subjectOf(one) })
+    for (const [key, { since: _, ...one }] of current)
+      if (!before.has(key)) announce({ event: 'condition-began', ...one })
+    return [...current.values()]
+  }
+
+  const ofSecret = (secret: SecretSummary): readonly Condition[] => {
+    const state = store.state()
+    return [
+      ...staleSecrets(state, sourcedSecret(secret) === null ? [] : outside.stale()),
+      ...expiringSecrets(state, [secret.id]),
+      ...heldBackTasks(state),
+    ].filter((one) => one.secretId === secret.id && hasBegun(one, now()))
+  }
+
+  const checkLog = async (patienceMs: number): Promise<boolean> => {
+    const over = new AbortController()
+    const since = now()
+    const asked = store.upToDate().then(
+      () => null,
+      (error: unknown) => ({ code: codeOf(error) ?? 'INTERNAL' }),
+    )
+    const silent = sleep(patienceMs, { signal: over.signal }).then(
+      () => ({ reason: 'no answer' }),
+      () => null,
+    )
+    const failure = await Promise.race([asked, silent])
+    over.abort()
+    unreachable = failure === null ? null : { kind: 'log-unreachable', ...failure, since: unreachable?.since ?? since }
+    return failure === null
+  }
+
+  const run = async (signal: AbortSignal): Promise<void> => {
+    let pauseMs = PAUSE_MS
+    let timer = new AbortController()
+    const look = (): void => {
+      signal.throwIfAborted()
+      const began = performance.now()
+      list()
+      pauseMs = Math.min(Math.max(PAUSE_MS, (performance.now() - began) * PAUSE_PER_LOOK), LONGEST_PAUSE_MS)
+      timer.abort()
+      timer = new AbortController()
+      if (nextAt === Number.POSITIVE_INFINITY) return
+      sleep(Math.min(Math.max(nextAt - now(), 1), LONGEST_SLEEP_MS), { signal: timer.signal })
+        .then(look)
+        .catch(() => undefined)
+    }
+    const follow = async (changes: AsyncIterable<unknown>): Promise<void> => {
+      for await (const _change of changes) {
+        await sleep(pauseMs, { signal })
+        look()
+      }
+    }
+    /** An outage of a shared log makes no change that could be watched, and the workers of other managers make none. */
+    async function* checks(): AsyncGenerator<boolean, void, void> {
+      for (;;) yield await checkLog(BACKGROUND_PATIENCE_MS)
+    }
+    const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal })] : [checks()]
+    try {
+      look()
+      await Promise.all(sources.map(follow))
+    } finally {
+      timer.abort()
+    }
+  }
+
+  return { list, ofSecret, checkLog: async () => await checkLog(OPERATOR_PATIENCE_MS), run }
+}

@@ -1,0 +1,84 @@
+import { listNodes } from '@leastwise/identity'
+import { changedSecrets, grantOf, inspectSecret, secretCatalogue, secretVersions } from '@leastwise/secrets'
+import type { Condition } from '../../../contract/condition.ts'
+import { valuesOf } from '../../../storage/shared-map.ts'
+import type { Needs } from '../../ports/parts.ts'
+import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import type { StaleSecret } from '../../secrets/sources/staleness.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { nodeStateOf } from '../node-answer.ts'
+
+/** A worker has so long to connect after it has joined, or after this manager has started. */
+const CONNECT_MS = 10_000
+
+const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
+  secretId,
+  secret: inspectSecret(secrets, secretId)?.name ?? '',
+})
+
+/** The zones without a ready worker. The condition begins in the future while a worker has time left to connect. */
+export function zonesNotReady(
+  parts: Needs<'nodeId' | 'now' | 'presence' | 'store'>,
+  startedAt: number,
+): readonly Condition[] {
+  const now = parts.now()
+  const ready = new Set<string | undefined>()
+  const others = new Map<string | undefined, number>()
+  for (const { nodeId, role, zone, admittedAt } of listNodes(parts.store.state().membership)) {
+    if (role !== 'worker' || ready.has(zone)) continue
+    const state = nodeStateOf(parts, nodeId)
+    if (state === 'ready') {
+      ready.add(zone)
+      continue
+    }
+    const since =
+      state === 'unknown'
+        ? Math.max(startedAt, admittedAt) + CONNECT_MS
+        : Math.min(now, parts.presence.seen(nodeId).heardAt ?? now)
+    others.set(zone, Math.max(others.get(zone) ?? since, since))
+  }
+  return [...others].flatMap(([zone, since]): readonly Condition[] => {
+    if (zone === undefined) return ready.size > 0 ? [] : [{ kind: 'zone-not-ready', since }]
+    return ready.has(zone) ? [] : [{ kind: 'zone-not-ready', zone, since }]
+  })
+}
+
+/** The secrets that do not follow their source, and the end of the lease of each. */
+export const staleSecrets = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
+  stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
+    const secret = inspectSecret(state.secrets, secretId)
+    const endsAt = secret === null ? undefined : sourcedSecret(secret)?.lease?.endsAt
+    return [
+      { kind: 'secret-stale', ...named(state, secretId), code, reason: cause, since },
+      ...(endsAt === undefined ? [] : [{ kind: 'secret-expired', ...named(state, secretId), since: endsAt } as const]),
+    ]
+  })
+
+/** The secrets whose current value has an expiry, past or future. Only an update sets one. */
+export const expiringSecrets = (
+  state: ClusterState,
+  ids: readonly string[] = changedSecrets(secretCatalogue.initial, state.secrets),
+): readonly Condition[] =>
+  ids.flatMap((secretId): readonly Condition[] => {
+    const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
+    if (current?.expiresAt === undefined) return []
+    const { valueVersion: version, expiresAt: since } = current
+    return [{ kind: 'secret-expired', ...named(state, secretId), version, since }]
+  })
+
+/** The living tasks whose node has refused a version that they are to have now. */
+export const heldBackTasks = (state: ClusterState): readonly Condition[] =>
+  [...valuesOf(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
+    const granted = grantOf(state.secrets, taskId)?.secretIds ?? []
+    return granted.flatMap((secretId): readonly Condition[] => {
+      const refusals = Object.hasOwn(secrets, secretId) ? secrets[secretId]?.refusals : undefined
+      if (refusals === undefined) return []
+      const wanted = secretVersions(state.secrets, secretId).filter(
+        (one) => one.state === 'current' || one.state === 'next',
+      )
+      const refusal = refusals.find(({ version }) => wanted.some(({ valueVersion }) => valueVersion === version))
+      if (refusal === undefined) return []
+      const { version, reason, at: since } = refusal
+      return [{ kind: 'task-held-back', ...named(state, secretId), version, taskId, nodeId, reason, since }]
+    })
+  })

@@ -1,0 +1,108 @@
+import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
+import { listSecrets, secretVersions } from '@leastwise/secrets'
+import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
+import { valuesOf } from '../../../storage/shared-map.ts'
+import { foundedCluster, rootOf } from '../../ca/issuing/issuing.ts'
+import { hasTwoHolders } from '../../nodes/two-holders.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
+import type { OperationContext } from '../operations.ts'
+import { rootStatus } from '../root-operations.ts'
+
+/** Nodes renew before four fifths of a certificate's life are over. */
+const RENEWED_BY = 0.2
+/** A root that ends sooner than this many lives of a certificate shortens the next ones. */
+const ROOT_LIVES = 2
+const SOME = 3
+
+/** What is wrong with these, or null if there are none. */
+function warning(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
+  if (all.length === 0) return []
+  return [{ kind, count: all.length, some: all.slice(0, SOME), ...(at === undefined ? {} : { at }) }]
+}
+
+/** By the tasks that are remembered, the ended ones too: a secret of a nightly job is in use. */
+function unusedSecrets({ secrets, tasks }: ClusterState): readonly string[] {
+  const used = new Set<string>()
+  for (const task of valuesOf(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
+  return listSecrets(secrets).flatMap(({ id, name }) => (used.has(id) ? [] : [name]))
+}
+
+const isRotating = (secrets: ClusterState['secrets'], id: string): boolean =>
+  secretVersions(secrets, id).some(({ state }) => state === 'next' || state === 'previous')
+
+function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: number): readonly Warning[] {
+  const { lifetimeMs } = foundedCluster(state)
+  const root = rootOf(state)
+  const ending = nodes
+    .flatMap(({ nodeId, notAfter }) =>
+      notAfter !== null && notAfter < now + lifetimeMs * RENEWED_BY ? [{ nodeId, notAfter }] : [],
+    )
+    .sort((a, b) => a.notAfter - b.notAfter)
+  const undecided = listRecoveryClaims(state.recoveries).filter(({ approvedUntil }) => approvedUntil === null)
+  const [duplicated, late] = [true, false].map((wanted) =>
+    undecided.flatMap(({ nodeId }) => (hasTwoHolders(state, nodeId) === wanted ? [nodeId] : [])),
+  )
+  return [
+    ...warning('nodes-duplicated', duplicated ?? []),
+    ...(root.notAfter < now + lifetimeMs * ROOT_LIVES ? warning('root-ending', [''], root.notAfter) : []),
+    ...warning(
+      'certificates-ending',
+      ending.map(({ nodeId }) => nodeId),
+      ending[0]?.notAfter,
+    ),
+    ...warning('nodes-waiting', late ?? []),
+    ...warning(
+      'secrets-rotating',
+      listSecrets(state.secrets).flatMap(({ id, name }) => (isRotating(state.secrets, id) ? [name] : [])),
+    ),
+    ...warning('secrets-unused', unusedSecrets(state)),
+  ]
+}
+
+/** Commands of release 0.2 read this condition as a warning. They cannot show other kinds. */
+async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
+  if (await conditions.checkLog()) return []
+  const log = conditions.list().filter(({ kind }) => kind === 'log-unreachable')
+  return warning(
+    'log-unreachable',
+    log.map(({ code, reason }) => code ?? reason ?? ''),
+  )
+}
+
+/** The overview of now, with whether anything can be changed and certificates be had. */
+export async function currentOverview(context: OperationContext): Promise<OverviewAnswer> {
+  const log = await logWarning(context)
+  const { requests: count, code } = context.issuing.putOff()
+  const signing: readonly Warning[] =
+    count === 0 ? [] : [{ kind: 'signing-delayed', count, some: code === null ? [] : [code] }]
+  const overview = overviewOf(context)
+  return { ...overview, warnings: [...log, ...signing, ...overview.warnings] }
+}
+
+/** The whole cluster at one look, as this manager knows it. */
+export function overviewOf(context: OperationContext): OverviewAnswer {
+  const state = context.store.state()
+  const now = context.now()
+  const nodes = listNodes(state.membership)
+  const workers = new Map<string, OverviewAnswer['workers'][number]>()
+  for (const { nodeId, role, zone = null } of nodes) {
+    if (role !== 'worker') continue
+    const at = { zone, state: nodeStateOf(context, nodeId) }
+    // Those of no zone come last.
+    const key = `${zone ?? '~'} ${at.state}`
+    workers.set(key, { ...at, count: (workers.get(key)?.count ?? 0) + 1 })
+  }
+  const rotation = rootStatus(context)
+  return {
+    at: now,
+    warnings: warningsOf(state, nodes, now),
+    rotation: rotation.phase === 'idle' ? null : rotation,
+    managers: nodes.flatMap((node) =>
+      node.role === 'manager'
+        ? [{ ...nodeAnswer(context, node), address: state.managers.get(node.nodeId)?.address ?? null }]
+        : [],
+    ),
+    workers: [...workers].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group),
+  }
+}

@@ -1,0 +1,28 @@
+import type { NodeRecord } from '@leastwise/identity'
+import type { NodeAnswer } from '../../contract/answers.ts'
+import { hasTwoHolders } from '../nodes/two-holders.ts'
+import type { OperationContext } from './operations.ts'
+
+type Context = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
+
+export function nodeStateOf({ nodeId: self, presence, store }: Context, nodeId: string): NodeAnswer['state'] {
+  if (hasTwoHolders(store.state(), nodeId)) return 'duplicated'
+  return nodeId === self ? 'ready' : (presence.get(nodeId) ?? 'unknown')
+}
+
+/** What this manager knows of a member. */
+export function nodeAnswer(context: Context, node: NodeRecord): NodeAnswer {
+  const { nodeId, role, status, serial, notAfter, admittedAt, zone } = node
+  return {
+    id: nodeId,
+    role,
+    state: nodeStateOf(context, nodeId),
+    certificate: status,
+    serial: serial ?? '-',
+    notAfter,
+    admittedAt,
+    thisManager: nodeId === context.nodeId,
+    ...(zone === undefined ? {} : { zone }),
+    ...context.presence.seen(nodeId),
+  }
+}

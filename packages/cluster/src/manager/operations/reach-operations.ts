@@ -1,0 +1,52 @@
+import { nodeOf } from '@leastwise/identity'
+import type { BlastRadiusAnswer, RadiusStep, SecretExplained } from '../../contract/answers.ts'
+import { text } from '../../contract/fields.ts'
+import { foundedCluster } from '../ca/issuing/issuing.ts'
+import { findNode } from '../nodes/find-node.ts'
+import type { Operation } from '../server/operator-server.ts'
+import { receiptsIn } from '../state/parts/receipt-book.ts'
+import type { OperationContext } from './operations.ts'
+import { stepsAfterTheft } from './reach/blast-radius.ts'
+import { readersOf } from './reach/explain-secret.ts'
+import { findSecret } from './secret-operations.ts'
+
+/** The changes after a theft that need nobody's decision, with the member of the request that names what is changed. */
+const CHANGES = { identity: ['node/rm', 'node'], token: ['token/revoke', 'token'] } as const
+
+/** Who can get at what. */
+export function reachOperations(
+  { store, keys, now, outside }: Pick<OperationContext, 'keys' | 'now' | 'outside' | 'store'>,
+  cluster: Readonly<Record<string, Operation>>,
+): Record<string, Operation> {
+  /** Also one that was thrown out, for as long as the receipts name it. */
+  const known = (given: string): string => {
+    const state = store.state()
+    if (nodeOf(state.membership, given) === null)
+      for (const { nodeId } of receiptsIn(state.receipts)) if (nodeId === given) return given
+    return findNode(state, given).nodeId
+  }
+  return {
+    'secret/explain': (request): SecretExplained => {
+      const state = store.state()
+      const secret = findSecret(state, text(request.body(), 'secret'))
+      return { name: secret.name, readers: readersOf(state, secret, outside.copiesOf(state, secret.id)) }
+    },
+    'node/blast-radius': async (request): Promise<BlastRadiusAnswer> => {
+      const body = request.body()
+      const nodeId = known(text(body, 'node'))
+      const state = store.state()
+      const facts = { node: nodeOf(state.membership, nodeId), locked: keys.locked(), now: now() }
+      const steps = stepsAfterTheft(state, nodeId, facts)
+      if (body['change'] !== true) return { id: nodeId, steps }
+      const after: RadiusStep[] = []
+      for (const step of steps) {
+        const [path, member] = step.kind === 'identity' || step.kind === 'token' ? CHANGES[step.kind] : [null, '']
+        if (path !== null) await cluster[path]?.({ ...request, body: () => ({ [member]: step.id }) })
+        // The removal of a manager that could read the key of the root starts a rotation.
+        const isRotating = foundedCluster(store.state()).rotation?.policy.isExposed === true
+        after.push(path === null && !(step.kind === 'root' && isRotating) ? step : { ...step, done: true })
+      }
+      return { id: nodeId, steps: after }
+    },
+  }
+}

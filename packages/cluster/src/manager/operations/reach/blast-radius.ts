@@ -1,0 +1,108 @@
+import type { NodeRecord } from '@leastwise/identity'
+import { listSecrets, secretVersions } from '@leastwise/secrets'
+import { listTokens } from '@leastwise/tokens'
+import type { RadiusStep } from '../../../contract/answers.ts'
+import { originOf } from '../../../contract/rotation-stage.ts'
+import { valuesOf } from '../../../storage/shared-map.ts'
+import { foundedCluster } from '../../ca/issuing/issuing.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { receiptsIn } from '../../state/parts/receipt-book.ts'
+import { hasEnded, tasksOn } from '../../state/parts/task-list.ts'
+
+interface ValidValues {
+  readonly has: (version: number) => boolean
+  /** When the first of them became one. */
+  readonly since: number
+}
+
+/** During a rotation two values are valid, and a rollback makes an earlier one valid again. */
+function validValues({ secrets }: ClusterState, id: string): ValidValues {
+  const versions = secretVersions(secrets, id)
+  const valid = new Set(
+    versions.flatMap(({ state, valueVersion }) =>
+      state === 'retired' || state === 'former' ? [] : originOf(versions, valueVersion),
+    ),
+  )
+  const createdAt = (version: number): number => versions.find((one) => one.valueVersion === version)?.createdAt ?? 0
+  return { has: (version) => valid.has(originOf(versions, version)), since: Math.min(...[...valid].map(createdAt)) }
+}
+
+/** Secrets whose present value came to a node, by id, with what brought it there. */
+function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
+  const reached = new Map<string, string>()
+  const noted = new Set<string>()
+  const known = new Map<string, ValidValues>()
+  const validOf = (secretId: string): ValidValues => {
+    const valid = known.get(secretId) ?? validValues(state, secretId)
+    known.set(secretId, valid)
+    return valid
+  }
+  for (const { taskId = '-', secretId, version, ...receipt } of receiptsIn(state.receipts)) {
+    if (receipt.nodeId !== nodeId) continue
+    // A node has received a value that it refuses, but the refusal does not say which value the task has.
+    if (receipt.state !== 'refused') noted.add(`${taskId} ${secretId}`)
+    // A value that was changed since is of no use.
+    if (validOf(secretId).has(version)) reached.set(secretId, `task ${taskId} had it`)
+  }
+  for (const task of valuesOf(tasksOn(state.tasks, nodeId)))
+    for (const { secretId, version } of task.secrets) {
+      // Until its end it was sent each new value, whatever its node has said of that.
+      const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
+      if (!hasEnded(task)) reached.set(secretId, `task ${task.id} has it`)
+      // Of tasks that are older than the receipts nobody knows which value they had.
+      else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
+    }
+  return reached
+}
+
+/**
+ * What has to be changed if whoever stole a node has all that was ever on it, the most urgent first.
+ *
+ * @param node - The node as a member; null when it was thrown out before.
+ */
+export function stepsAfterTheft(
+  state: ClusterState,
+  nodeId: string,
+  { node, locked, now }: { readonly node: NodeRecord | null; readonly locked: boolean; readonly now: number },
+): readonly RadiusStep[] {
+  const isManager = node?.role === 'manager'
+  const reached = reachedBy(state, nodeId)
+  const steps: RadiusStep[] = []
+  if (node !== null)
+    steps.push({
+      kind: 'identity',
+      id: nodeId,
+      why: isManager ? 'a thief of its key can act as this manager' : 'a thief of its key can act as this worker',
+      command: ['node', 'rm', nodeId],
+    })
+  if (isManager) {
+    const [{ privateKey }] = foundedCluster(state).roots
+    if (privateKey !== null)
+      steps.push({
+        kind: 'root',
+        id: 'root',
+        why: 'a manager can read its key in the log',
+        command: ['root', 'rotate'],
+      })
+    if (locked)
+      steps.push({
+        kind: 'lock',
+        id: 'unlock key',
+        why: 'its data opens what was locked with it',
+        command: ['autolock', 'rotate'],
+      })
+    for (const { id, role, state: life } of listTokens(state.tokens, now))
+      if (life === 'live')
+        steps.push({
+          kind: 'token',
+          id,
+          why: `the manager may have made it, to let in a ${role}`,
+          command: ['token', 'revoke', id],
+        })
+  }
+  for (const { id, name } of listSecrets(state.secrets)) {
+    const why = reached.get(id) ?? (isManager ? 'a manager can read every secret' : undefined)
+    if (why !== undefined) steps.push({ kind: 'secret', id: name, why, command: ['secret', 'update', name] })
+  }
+  return steps
+}

@@ -1,0 +1,63 @@
+import { listNodes, listOperators } from '@leastwise/identity'
+import { inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
+import type { SecretReader } from '../../../contract/answers.ts'
+import { usesOf } from '../../secrets/secret-uses.ts'
+import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { findTask } from '../../state/parts/task-list.ts'
+
+/** The tasks that have a secret. @param what - The secret in words. */
+function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): readonly SecretReader[] {
+  return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
+    const { files, templates, variables } = usesOf(findTask(tasks, taskId), id)
+    const uses = [
+      `as file ${files.join(', ') || '-'}`,
+      ...templates.map((name) => `in the template ${name}`),
+      ...variables.map((name) => `in the variable ${name}`),
+    ]
+    return { kind: 'task', id: taskId, nodeId, why: `it has ${what} ${uses.join(', ')}` }
+  })
+}
+
+/** The workers on which a task could get a secret, by zone. */
+function workersFor(state: ClusterState, { zones, services }: SecretSummary, what: string): readonly SecretReader[] {
+  const task = services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
+  const workers = new Map<string | null, number>()
+  for (const { role, zone = null } of listNodes(state.membership))
+    if (role === 'worker' && (zones === undefined || (zone !== null && zones.includes(zone))))
+      workers.set(zone, (workers.get(zone) ?? 0) + 1)
+  return [...workers].map(([zone, count]) => ({
+    ...({ kind: 'workers', count } as const),
+    ...(zone === null ? {} : { zone }),
+    why: `${task} that is started there can get ${what}`,
+  }))
+}
+
+/**
+ * Who can read a secret, and why: managers, tasks that have it, and workers and operators that could get it by a task.
+ *
+ * @param copies - The other secrets that follow the same value of a source.
+ */
+export function readersOf(
+  state: ClusterState,
+  secret: SecretDetails,
+  copies: readonly SourcedSecret[],
+): readonly SecretReader[] {
+  const inWords = ({ from, name, taskId }: SourcedSecret): string =>
+    `the same value from the source ${from}${taskId === null ? ` (secret ${name})` : ''}`
+  return [
+    ...listNodes(state.membership).flatMap(({ role, nodeId }) =>
+      role === 'manager'
+        ? [{ kind: 'manager', id: nodeId, why: 'a manager reads every secret while it is unlocked' } as const]
+        : [],
+    ),
+    ...tasksWith(state, secret.id, 'the secret'),
+    ...copies.flatMap((copy) => tasksWith(state, copy.id, inWords(copy))),
+    ...workersFor(state, secret, 'it'),
+    ...copies.flatMap((copy) => (copy.taskId === null ? workersFor(state, copy, inWords(copy)) : [])),
+    ...listOperators(state.operators).map(({ name }) => ({
+      ...({ kind: 'operator', id: name } as const),
+      why: 'an operator may start a task that prints it',
+    })),
+  ]
+}

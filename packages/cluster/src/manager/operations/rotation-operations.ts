@@ -1,0 +1,68 @@
+import { secretVersions } from '@leastwise/secrets'
+import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import { ClusterError } from '../../errors.ts'
+import type { Needs } from '../ports/parts.ts'
+import { rotationOf } from '../secrets/secret-holders.ts'
+import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
+import type { Operation, Parts } from '../server/operator-server.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { findSecret } from './secret-operations.ts'
+
+type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
+
+/** Each report of a task is a change, and each look at a rotation is one at all tasks of the secret: ten times as long as it takes. */
+const PAUSE_PER_TASK_MS = 0.05
+
+/** What `rotateSecret` asks for. */
+export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' | 'store'>): Record<string, Operation> {
+  const change = async (given: string, plan: (id: string, state: ClusterState) => readonly Catalogue[]) => {
+    await store.commit((state) =>
+      plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),
+    )
+    return {}
+  }
+  return {
+    'secret/rotation': (request): Parts => {
+      const { id, users } = findSecret(store.state(), text(request.body(), 'secret'))
+      const pauseMs = PAUSE_PER_TASK_MS * users.length
+      return async function* (signal) {
+        let said = ''
+        for await (const state of store.watch({ signal })) {
+          const rotation = rotationOf(state, id)
+          const saying = JSON.stringify(rotation)
+          if (saying !== said) yield rotation
+          said = saying
+          if (pauseMs >= 1) await sleep(pauseMs, { signal })
+        }
+      }
+    },
+    'secret/offer': async ({ query, bytes }) => {
+      try {
+        let version = 0
+        await change(query.get('secret') ?? '', (id, state) => {
+          checkOwnValue(findSecret(state, id))
+          const offered = rotationOf(state, id)
+          // Two operators at once would each make another value valid at the source.
+          if (offered !== null && String(offered.version) !== query.get('replaced'))
+            throw new ClusterError(
+              'ROTATION_UNFINISHED',
+              'somebody else is rotating the secret; wait for the end, or look at its versions',
+            )
+          version = (secretVersions(state.secrets, id)[0]?.valueVersion ?? 0) + 1
+          const update = { type: 'update', id, value: bytes, next: true, now: now() } as const
+          return offered?.step === 'offered'
+            ? [{ type: 'retire', id, valueVersion: offered.version, now: now() }, update]
+            : [update]
+        })
+        return { version }
+      } finally {
+        bytes.fill(0)
+      }
+    },
+    'secret/switch': async (request) => {
+      const body = request.body()
+      const valueVersion = wholeNumberOrNull(body, 'version') ?? 0
+      return await change(text(body, 'secret'), (id) => [{ type: 'switch', id, valueVersion, now: now() }])
+    },
+  }
+}

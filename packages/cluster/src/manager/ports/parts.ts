@@ -1,0 +1,37 @@
+import type { Clock, ClusterId } from '@leastwise/identity'
+import type { Announce } from '../../cli/output/announce.ts'
+import type { Issuing } from '../ca/issuing/issuing.ts'
+import type { OwnIdentity } from '../ca/issuing/own-identity.ts'
+import type { OwnIssuer } from '../ca/issuing/own-issuer.ts'
+import type { ManagerKeys } from '../keys/manager-keys.ts'
+import type { Engine } from '../log/engine.ts'
+import type { ConditionBoard } from '../operations/health/condition-board.ts'
+import type { Eraser } from '../secrets/eraser.ts'
+import type { PresenceBoard } from '../state/presence-board.ts'
+import type { Store } from '../state/store.ts'
+import type { RootSigner } from './root-signer.ts'
+
+/** The parts of a manager that serves. Each is made with those that it needs. */
+export interface ManagerParts extends Clock {
+  readonly nodeId: string
+  readonly clusterId: ClusterId
+  readonly store: Store
+  readonly engine: Engine
+  readonly eraser: Eraser
+  readonly conditions: ConditionBoard
+  readonly keys: ManagerKeys
+  /** This manager's own certificate. */
+  readonly identity: OwnIdentity
+  readonly issuing: Issuing
+  /** What this manager issues from beside the root; null for nothing. */
+  readonly own: OwnIssuer | null
+  /** Whoever has the key of a root that the log has not; null for nobody. */
+  readonly rootSigner: RootSigner | null
+  readonly presence: PresenceBoard
+  readonly announce: Announce
+  /** Judges every open connection anew and gives the number that was cut. */
+  readonly recheck: () => number
+}
+
+/** What one part needs of the others, by their names. */
+export type Needs<Name extends keyof ManagerParts> = Pick<ManagerParts, Name>

@@ -1,0 +1,39 @@
+import { systemRandom } from '@leastwise/identity/node'
+import { codeOf } from '../../errors.ts'
+import type { Needs } from '../ports/parts.ts'
+import { isChangeDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
+
+const LOOK_EVERY_MS = 60_000
+
+async function changeKeys({ store, now }: Needs<'now' | 'store'>): Promise<void> {
+  const { networkKeys, evictions } = store.state()
+  if (!isChangeDue(networkKeys, { evictions: evictions.sequence, now: now() })) return
+  const fresh = Array.from({ length: 3 }, () => systemRandom.bytes(NETWORK_KEY_BYTES))
+  await store.commit((state) => [
+    { part: 'networkKeys', command: { type: 'change', fresh, evictions: state.evictions.sequence, now: now() } },
+  ])
+}
+
+/**
+ * Changes the network keys for as long as the manager runs, if the cluster has any; with `isAsked` it gets them.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function keepChangingKeys(
+  {
+    store,
+    now,
+    sleep,
+    announce,
+    isAsked,
+  }: Needs<'announce' | 'now' | 'sleep' | 'store'> & { readonly isAsked: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    if (isAsked || store.state().networkKeys !== null)
+      await changeKeys({ store, now }).catch((error: unknown) => {
+        announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+      })
+    await sleep(LOOK_EVERY_MS, { signal })
+  }
+}

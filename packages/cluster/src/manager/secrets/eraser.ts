@@ -1,0 +1,98 @@
+import { ClusterError, codeOf } from '../../errors.ts'
+import type { Needs } from '../ports/parts.ts'
+
+/**
+ * Removes values that the state has dropped from the log, which still has the entries that brought them. Each erasure
+ * writes the whole state, so erasures have a budget, and one erasure serves all values that were dropped before it.
+ */
+export interface Eraser {
+  /** Erases now, whatever the budget says. @throws ClusterError `ERASING_DELAYED` */
+  readonly erase: () => Promise<void>
+  /** Erases now if a value waits and the budget allows it; otherwise `run` does. @throws ClusterError `ERASING_DELAYED` */
+  readonly eraseSoon: () => Promise<void>
+  /** Erases now if a value waits. A failure is announced. */
+  readonly flush: () => Promise<void>
+  /** Erases what `eraseSoon` has put off, before the manager ends. A failure is announced. */
+  readonly close: () => Promise<void>
+  /** Erases what no caller waits for, also what was left before this start, until the signal fires. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+/** Values that are dropped within this time share one erasure, unless a caller waits for it. */
+export const ERASE_AFTER_MS = 30_000
+/** Erasures may take so long in a row. After that they may take this share of the time. */
+const BUDGET_MS = 2_000
+const SHARE = 0.1
+/** An erasure counts as no longer than this, since the clock may have jumped meanwhile. */
+const LONGEST_MS = 30_000
+
+export function createEraser({
+  store,
+  engine,
+  now,
+  sleep,
+  announce,
+}: Needs<'announce' | 'engine' | 'now' | 'sleep' | 'store'>): Eraser {
+  const log = engine.source
+  /** The newest drop whose value has left the log. */
+  let erased: object | null = null
+  // A snapshot hides which values the entries before it have dropped.
+  let hasUnknown = log.firstIndex <= (log.snapshotAt?.index ?? 0n)
+  let isOwed = false
+  let budget = { ms: BUDGET_MS, at: now() }
+
+  const isDue = (): boolean => hasUnknown || (store.state().lastDrop ?? erased) !== erased
+  const leftMs = (): number => Math.min(BUDGET_MS, budget.ms + Math.abs(now() - budget.at) * SHARE)
+  const noteErased = (drop: object | null): void => {
+    erased = drop
+    hasUnknown = false
+    isOwed &&= isDue()
+  }
+  const eraseAll = async (): Promise<void> => {
+    const [{ lastDrop }, began] = [store.state(), now()]
+    await engine.erase({ snapshot: store.snapshot })
+    // Callers that share an erasure pay for it once.
+    const spentMs = Math.max(0, now() - Math.max(began, budget.at))
+    budget = { ms: leftMs() - Math.min(spentMs, LONGEST_MS), at: now() }
+    noteErased(lastDrop)
+  }
+  const erase = async (): Promise<void> => {
+    await eraseAll().catch((cause: unknown) => {
+      throw new ClusterError(
+        'ERASING_DELAYED',
+        `the change is made, but the log still holds the value (${codeOf(cause) ?? 'INTERNAL'}); the manager tries again`,
+        { cause },
+      )
+    })
+  }
+  const flush = async (): Promise<void> => {
+    if (!isDue()) return
+    await eraseAll().catch((error: unknown) => {
+      announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+    })
+  }
+  return {
+    erase,
+    flush,
+    eraseSoon: async () => {
+      if (!isDue()) return
+      if (leftMs() > 0) await erase()
+      else isOwed = true
+    },
+    close: async () => {
+      // Other managers erase in a shared log, which may be out of reach now.
+      if (isOwed && engine.kind === 'file') await flush()
+    },
+    run: async (signal) => {
+      for await (const _state of store.watch({ signal }))
+        while (isDue()) {
+          const [{ lastDrop }, erasedBefore, upTo] = [store.state(), erased, log.lastIndex]
+          await sleep(ERASE_AFTER_MS, { signal })
+          if (erased !== erasedBefore) continue
+          // Another manager or a regular snapshot may have removed the entries.
+          if (log.firstIndex > upTo) noteErased(lastDrop)
+          else if (leftMs() > 0) await flush()
+        }
+    },
+  }
+}

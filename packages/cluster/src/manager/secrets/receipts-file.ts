@@ -1,0 +1,142 @@
+import { type ClusterId, IdentityError, parseClusterId } from '@leastwise/identity'
+import { chainedHash, type Receipt } from '../../contract/receipt.ts'
+import { ClusterError } from '../../errors.ts'
+import { encodePlain } from '../../storage/plain-data.ts'
+import { json } from '../../system/print.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { managerBehind, signed } from '../keys/signed-statements.ts'
+import { type ReceiptBook, receiptsIn } from '../state/parts/receipt-book.ts'
+
+/** The first line of a file of receipts. */
+export interface ReceiptsHead {
+  readonly clusterId: string
+  /** The number of the first receipt. */
+  readonly first: number
+  /** The hash of the chain before it, in hexadecimal. */
+  readonly before: string
+}
+
+/** The last line of a file of receipts. */
+export interface ReceiptsSeal {
+  readonly signedAt: number
+  /** The number of the last receipt. */
+  readonly last: number
+  /** The hash of the chain up to it, in hexadecimal. */
+  readonly hash: string
+  /** Of the manager's node key, in Base64. */
+  readonly signature: string
+  /** The manager's certificates, PEM. */
+  readonly certificates: string
+}
+
+/** What a good file of receipts says of itself. */
+export interface ReceiptsCheck extends ReceiptsHead, Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'> {
+  /** Who signed it. */
+  readonly managerId: string
+}
+
+const LABEL = 'leastwise receipts v1'
+
+const statementOf = (
+  { clusterId, first, before }: ReceiptsHead,
+  { signedAt, last, hash }: Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'>,
+): Uint8Array => encodePlain([LABEL, { clusterId, first, before, signedAt, last, hash }])
+
+/** The lines of a file of receipts, signed by a manager. */
+export function* signedReceipts(
+  book: ReceiptBook,
+  {
+    clusterId,
+    identity,
+    now,
+  }: { readonly clusterId: string; readonly identity: ManagerIdentity; readonly now: number },
+): Generator<Receipt | ReceiptsHead | ReceiptsSeal, void, void> {
+  const head = { clusterId, first: book.first, before: book.before }
+  yield head
+  let hash = book.before
+  for (const receipt of receiptsIn(book)) {
+    hash = chainedHash(hash, JSON.stringify(receipt))
+    yield receipt
+  }
+  const chain = { signedAt: now, last: book.next - 1, hash }
+  const { signature, chain: certificates } = signed(statementOf(head, chain), identity)
+  yield { ...chain, signature: Buffer.from(signature).toString('base64'), certificates }
+}
+
+const altered = (what: string): ClusterError =>
+  new ClusterError('RECEIPTS_ALTERED', `${what}; this is not the file that a manager has written`)
+
+/** A line as it was written; whatever else says the same was written by somebody else. */
+function lineIn(text: string, number: number): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text)
+    const isAsWritten = JSON.stringify(value) === text || json(value) === text
+    if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
+  } catch {
+    // The refusal below says it.
+  }
+  throw altered(`line ${number} is damaged or was written anew`)
+}
+
+const textIn = (line: Readonly<Record<string, unknown>>, name: string): string => {
+  const value = line[name]
+  return typeof value === 'string' ? value : ''
+}
+
+function clusterIn(head: Readonly<Record<string, unknown>>): ClusterId {
+  try {
+    return parseClusterId(textIn(head, 'clusterId'))
+  } catch (error) {
+    if (error instanceof IdentityError) throw altered('the first line names no cluster')
+    throw error
+  }
+}
+
+/**
+ * Checks a file of receipts: every line, their chain, and the signature by a manager of the cluster whose root is in `trustBundle`.
+ *
+ * @param known - The hash of an earlier file, to which this one has to lead: a manager could sign another history.
+ * @throws ClusterError `RECEIPTS_ALTERED`
+ */
+export async function checkReceipts(text: string, trustBundle: string, known?: string): Promise<ReceiptsCheck> {
+  // Editors and Windows put marks and ends of lines of their own into files.
+  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
+  while (lines.at(-1) === '') lines.pop()
+  if (lines.length < 2) throw altered('there are no signed receipts in the file')
+  const [head = {}, ...rest] = lines.map((line, at) => lineIn(line, at + 1))
+  const seal = rest.pop() ?? {}
+  const [clusterId, first, before] = [clusterIn(head), Number(head['first']), textIn(head, 'before')]
+  let hash = before
+  let isKnown = known === undefined || known === before
+  for (const [at, receipt] of rest.entries()) {
+    if (receipt['number'] !== first + at) throw altered(`before line ${at + 2} a receipt is missing`)
+    hash = chainedHash(hash, JSON.stringify(receipt))
+    isKnown ||= known === hash
+  }
+  if (!isKnown)
+    throw new ClusterError(
+      'RECEIPTS_ALTERED',
+      'this history does not go on from the hash that you gave: it was changed, or that one is older than what is kept',
+    )
+  const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: textIn(seal, 'hash') }
+  if (chain.hash !== hash || chain.last !== first + rest.length - 1)
+    throw altered('a receipt was changed or is missing, or the end of the file')
+  const statement = Number.isSafeInteger(chain.signedAt) ? statementOf({ clusterId, first, before }, chain) : null
+  const manager =
+    statement === null
+      ? null
+      : await managerBehind(
+          {
+            statement,
+            signature: Buffer.from(textIn(seal, 'signature'), 'base64'),
+            chain: textIn(seal, 'certificates'),
+          },
+          { trustBundle, clusterId, now: chain.signedAt },
+        )
+  if (manager === null)
+    throw new ClusterError(
+      'RECEIPTS_ALTERED',
+      'no manager of this cluster has signed the file; if its root has changed since, name the former one with --root',
+    )
+  return { clusterId, first, before, ...chain, managerId: manager.nodeId }
+}

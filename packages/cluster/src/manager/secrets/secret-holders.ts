@@ -1,0 +1,111 @@
+import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
+import { originOf, type RotationStage, stageOf } from '../../contract/rotation-stage.ts'
+import { lookUp } from '../../storage/shared-map.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { holdingOf, type Refusal } from '../state/parts/holdings.ts'
+import { keyOf } from '../state/parts/receipt-book.ts'
+import { findTask } from '../state/parts/task-list.ts'
+import { usesOf } from './secret-uses.ts'
+
+/** A version of a secret, with the tasks that use the secret now. */
+export interface VersionHolders extends SecretVersion {
+  /** Ids of the tasks that are to have it. */
+  readonly granted: readonly string[]
+  /** Of those that have it, as their nodes say. */
+  readonly held: readonly string[]
+  /** Of those that have it and whose program was told. */
+  readonly taken: readonly string[]
+}
+
+interface User {
+  readonly taskId: string
+  readonly nodeId: string
+  /** The versions that it asked for by their numbers. */
+  readonly pins: readonly number[]
+  readonly follows: boolean
+  readonly has: (version: number) => 'held' | 'taken' | null
+  readonly refusals: readonly Refusal[]
+}
+
+/** The tasks that use a secret now. */
+function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User[] {
+  return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
+    const references = grantOf(secrets, taskId)?.references.filter(({ secretId }) => secretId === id) ?? []
+    const task = lookUp(receipts.tasks, taskId)
+    const held = [false, true].flatMap((pinned) => holdingOf(task, keyOf(id, pinned)).held)
+    return {
+      ...{ taskId, nodeId },
+      pins: references.flatMap(({ version }) => version ?? []),
+      follows: references.some(({ version }) => version === undefined),
+      refusals: holdingOf(task, keyOf(id, false)).refusals ?? [],
+      has: (version) => {
+        const ones = held.filter((one) => one.version === version)
+        return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
+      },
+    }
+  })
+}
+
+const VALID: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
+
+/** The versions of a secret, the newest first, with who is to have each, who has it, and who has taken it up. */
+export function versionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
+  const users = usersOf(state, id)
+  return secretVersions(state.secrets, id).map((version) => {
+    const { valueVersion } = version
+    const idsOf = (isMeant: (user: User) => boolean): readonly string[] =>
+      users.filter(isMeant).map(({ taskId }) => taskId)
+    return {
+      ...version,
+      granted: idsOf(({ pins, follows }) => pins.includes(valueVersion) || (follows && VALID.has(version.state))),
+      held: idsOf(({ has }) => has(valueVersion) !== null),
+      taken: idsOf(({ has }) => has(valueVersion) === 'taken'),
+    }
+  })
+}
+
+/** A task that a step of a rotation waits for. */
+export interface AwaitedReader {
+  readonly taskId: string
+  readonly nodeId: string
+  /** The task has the value and may be using it, but has not said so. */
+  readonly hasIt: boolean
+  /** The task has the other value in a variable, which cannot change while it runs. */
+  readonly inVariable?: true
+  /** Why the node holds the value back from the task. */
+  readonly refused?: string
+}
+
+/** A secret with two valid values. */
+export interface SecretRotation extends RotationStage {
+  readonly waitsFor: readonly AwaitedReader[]
+}
+
+/**
+ * Where the rotation of a secret stands; null if it is not being rotated. This follows from the versions and from the
+ * reports of nodes, so any manager can continue a rotation.
+ */
+export function rotationOf(state: ClusterState, id: string): SecretRotation | null {
+  const versions = secretVersions(state.secrets, id)
+  const stage = stageOf(versions)
+  if (stage === null) return null
+  const { step, version } = stage
+  const origin = originOf(versions, version)
+  const sameValue = versions.flatMap(({ valueVersion }) =>
+    originOf(versions, valueVersion) === origin ? valueVersion : [],
+  )
+  const waitsFor = usersOf(state, id).flatMap(
+    ({ taskId, nodeId, follows, has, refusals }): readonly AwaitedReader[] => {
+      if (!follows) return []
+      const waiting = { taskId, nodeId, hasIt: false }
+      const refusal = refusals.find((one) => one.version === version)
+      if (refusal !== undefined) return [{ ...waiting, refused: refusal.reason }]
+      if (has(version) === null) return [waiting]
+      if (step === 'offered' || has(version) === 'taken') return []
+      if (usesOf(findTask(state.tasks, taskId), id).variables.length === 0) return [{ ...waiting, hasIt: true }]
+      // When a rotation goes back, a variable from before it has the right value.
+      return sameValue.some((one) => has(one) === 'taken') ? [] : [{ ...waiting, inVariable: true }]
+    },
+  )
+  return { ...stage, waitsFor }
+}

@@ -1,0 +1,75 @@
+import { sourceFailed } from '../../../sources/source-failed.ts'
+import type { ClusterCommand } from '../../state/cluster-state.ts'
+import { keepLeases, type LeaseOptions } from './keep-leases.ts'
+import type { SourceClient } from './source-client.ts'
+import type { SourcedIndex } from './sourced-index.ts'
+import { isForNobody } from './sourced-secrets.ts'
+import type { StoredValues } from './stored-values.ts'
+
+// Limit (Secrets and tasks): time between two reads of a source of secrets | $ | a change waits for the next read
+const ROUND_MS = 30_000
+/** So many secrets of ended tasks are removed in one entry of the log. */
+const REMOVALS_PER_COMMIT = 1_000
+
+export interface FollowingOptions extends LeaseOptions {
+  readonly clients: readonly SourceClient[]
+  readonly index: SourcedIndex
+  readonly stored: StoredValues
+}
+
+/** Removes the secrets that were made for tasks which have ended. */
+async function removeEnded({ store, index, clientOf }: FollowingOptions): Promise<void> {
+  const ended = [...index(store.state()).all.values()].filter(
+    (secret) => clientOf(secret.from) !== null && isForNobody(store.state(), secret),
+  )
+  for (let at = 0; at < ended.length; at += REMOVALS_PER_COMMIT)
+    await store.commit((state) =>
+      ended
+        .slice(at, at + REMOVALS_PER_COMMIT)
+        .filter((secret) => isForNobody(state, secret))
+        .map(({ id }): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })),
+    )
+}
+
+async function reportMissingSources({ store, index, clientOf, staleness }: FollowingOptions): Promise<void> {
+  const error = sourceFailed('a manager was started without this source; start each manager with it')
+  await staleness.record(
+    [...index(store.state()).all.values()]
+      .filter((secret) => clientOf(secret.from) === null && !isForNobody(store.state(), secret))
+      .map(({ id }) => ({ id, error })),
+  )
+}
+
+/**
+ * Keeps secrets as they are at their sources: a changed value becomes the next version, credentials and leases are
+ * renewed, and what was made for one task is removed after its end. Each of these jobs has its own schedule, so none
+ * waits for another. Several managers may do this at once.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function followSources(options: FollowingOptions, signal: AbortSignal): Promise<void> {
+  const { clients, stored, limits, staleness, sleep } = options
+  const eachRound = async (job: () => Promise<void>): Promise<void> => {
+    for (;;) {
+      // The next round tries again.
+      const done = job().catch(() => undefined)
+      await Promise.all([sleep(ROUND_MS, { signal }), done])
+    }
+  }
+  const startReads = async (): Promise<void> => {
+    staleness.forgetRemoved()
+    // A group that is still being read is left out, and holds back no other.
+    for (const client of clients) if (client.kind === 'reading') stored.follow(client).catch(() => undefined)
+    await limits.locateAll()
+  }
+  await Promise.all([
+    eachRound(startReads),
+    eachRound(async () => {
+      await Promise.all([reportMissingSources(options), removeEnded(options)])
+    }),
+    ...clients.map(async (client) => {
+      await client.keepAccess()
+    }),
+    ...(clients.some(({ kind }) => kind === 'leasing') ? [keepLeases(options, signal)] : []),
+  ])
+}

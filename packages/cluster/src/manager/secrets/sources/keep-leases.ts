@@ -1,0 +1,178 @@
+import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
+import { asError, codeOf } from '../../../errors.ts'
+import type { Needs } from '../../ports/parts.ts'
+import type { ClusterCommand } from '../../state/cluster-state.ts'
+import { hasValue } from './commit-readings.ts'
+import type { LeasingClient, SourceClient } from './source-client.ts'
+import type { SourceLimits } from './source-limits.ts'
+import { type HeldLease, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import type { Staleness } from './staleness.ts'
+
+export interface LeaseOptions extends Needs<'now' | 'sleep' | 'store'> {
+  readonly clientOf: (from: string) => SourceClient | null
+  readonly limits: SourceLimits
+  readonly staleness: Staleness
+}
+
+const SHORTEST_PAUSE_MS = 100
+/** The clock is read again after this, since it may have been set. */
+const LONGEST_PAUSE_MS = 30_000
+/** Sources round lifetimes to seconds. */
+const ROUNDING_MS = 1_000
+
+/** Attempts come closer together towards the end of a lease, and move apart again after it. */
+function pauseAfterFailure(lease: HeldLease | null, now: number): number {
+  const leftMs = lease === null ? -Infinity : lease.endsAt - now
+  const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, ROUNDING_MS)
+  return Math.min(ms, LONGEST_PAUSE_MS)
+}
+
+/** Whether a renewal has given more time. At its maximum lifetime a lease gets none. */
+const isExtended = (before: HeldLease, after: HeldLease): boolean =>
+  after.endsAt - before.endsAt > Math.min(ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
+
+/** Gives a secret a new value with a new lease. The former lease runs out, since tasks may still use its value. */
+async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingClient, secret: SourcedSecret) {
+  const { id, from } = secret
+  const refusal = limits.refusalOf(store.state(), secret)
+  if (refusal !== null) throw refusal
+  const { value, lease } = await client.lease(from)
+  try {
+    await store.commit((state): readonly ClusterCommand[] => {
+      const present = sourcedById(state, id)
+      // Another manager may have been first.
+      if (present === null || present.lease?.id !== secret.lease?.id) return []
+      const labels = relabel(present, { lease }, now())
+      if (hasValue(state, id, value)) return labels
+      return [
+        ...labels,
+        value.expose((bytes) => ({ part: 'secrets', command: { type: 'update', id, value: bytes, now: now() } })),
+      ]
+    })
+  } finally {
+    value[Symbol.dispose]()
+    // A commit that failed may be in the log all the same. An unused lease that is not revoked expires.
+    void store
+      .upToDate()
+      .then(async () => {
+        if (sourcedById(store.state(), id)?.lease?.id !== lease.id) await client.revoke(lease.id)
+      })
+      .catch(() => undefined)
+  }
+}
+
+/**
+ * Keeps the lease of one secret alive, and revokes it when the secret is gone.
+ *
+ * @param rest - Waits, at most until the secret changes.
+ */
+async function keepLease(
+  options: LeaseOptions,
+  client: LeasingClient,
+  { id, lease: first }: SourcedSecret,
+  rest: (ms: number) => Promise<void>,
+): Promise<void> {
+  const { store, now, staleness } = options
+  /** Ahead of the label while the log does not take a renewal. */
+  let held = first
+  let isWriting = false
+  let hasFailed = false
+  let notBefore = -Infinity
+
+  /** The next renewal does not wait for the log. */
+  const writeLease = async (): Promise<void> => {
+    if (isWriting) return
+    isWriting = true
+    await store
+      .commit((state) => {
+        const [secret, lease] = [sourcedById(state, id), held]
+        if (secret === null || lease === null || secret.lease?.id !== lease.id) return []
+        return secret.lease.endsAt < lease.endsAt ? relabel(secret, { lease }, now()) : []
+      })
+      .catch(() => undefined)
+    isWriting = false
+  }
+
+  const renew = async (lease: HeldLease | null): Promise<boolean> => {
+    if (lease === null || lease.endsAt <= now()) return false
+    const longer = await client.renew(lease.id).catch((error: unknown) => {
+      // A source that refuses the renewal may still make a new lease.
+      if (codeOf(error) === 'SOURCE_FAILED') throw error
+      return null
+    })
+    if (longer === null || !isExtended(lease, longer)) return false
+    held = longer
+    void writeLease()
+    return true
+  }
+
+  for (let secret = sourcedById(store.state(), id); secret !== null; secret = sourcedById(store.state(), id)) {
+    const { lease } = secret
+    if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
+    const dueInMs = (held?.renewAt ?? -Infinity) - now()
+    // Another manager may have done the work.
+    if (dueInMs > 0 && (hasFailed || secret.failure !== null)) void staleness.record([{ id, error: null }])
+    if (dueInMs > 0) hasFailed = false
+    // A clock that was set back must not make the pause longer.
+    if (notBefore - now() > LONGEST_PAUSE_MS) notBefore = now()
+    const waitMs = isForNobody(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
+    if (waitMs > 0) {
+      await rest(Math.min(waitMs, LONGEST_PAUSE_MS))
+      continue
+    }
+    try {
+      if (!(await renew(held))) await replaceLease(options, client, secret)
+      notBefore = now() + SHORTEST_PAUSE_MS
+    } catch (error) {
+      hasFailed = true
+      notBefore = now() + pauseAfterFailure(held, now())
+      // This throws if the manager stops, which is no failure of the source.
+      await rest(0)
+      void staleness.record([{ id, error: asError(error) }])
+    }
+  }
+  while (held !== null && held.endsAt > now())
+    try {
+      await client.revoke(held.id)
+      return
+    } catch {
+      await rest(LONGEST_PAUSE_MS)
+    }
+}
+
+/**
+ * Keeps each lease on its own schedule, so none waits for another. Several managers may do this at once.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function keepLeases(options: LeaseOptions, signal: AbortSignal): Promise<void> {
+  const { store, sleep, clientOf } = options
+  /** By the id of a secret, what ends the wait of its keeper. */
+  const alarms = new Map<string, AbortController>()
+  const start = async (client: LeasingClient, secret: SourcedSecret): Promise<void> => {
+    const rest = async (ms: number): Promise<void> => {
+      signal.throwIfAborted()
+      const alarm = new AbortController()
+      alarms.set(secret.id, alarm)
+      if (ms > 0) await sleep(ms, { signal: alarm.signal }).catch(() => undefined)
+      signal.throwIfAborted()
+    }
+    alarms.set(secret.id, new AbortController())
+    await keepLease(options, client, secret, rest).catch(() => undefined)
+    alarms.delete(secret.id)
+  }
+  let before = secretCatalogue.initial
+  try {
+    for await (const state of store.watch({ signal })) {
+      for (const id of touchedSecrets(before, state.secrets)) {
+        alarms.get(id)?.abort()
+        const secret = alarms.has(id) ? null : sourcedById(state, id)
+        const client = secret === null ? null : clientOf(secret.from)
+        if (secret !== null && client?.kind === 'leasing') void start(client, secret)
+      }
+      before = state.secrets
+    }
+  } finally {
+    for (const alarm of alarms.values()) alarm.abort()
+  }
+}

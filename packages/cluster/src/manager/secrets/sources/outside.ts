@@ -1,0 +1,73 @@
+import { setMaxListeners } from 'node:events'
+import type { SecretSource } from '../../../sources/secret-source.ts'
+import { checkMember } from '../../../system/options.ts'
+import type { Needs } from '../../ports/parts.ts'
+import { followSources } from './follow-sources.ts'
+import { createSourceClient, type SourceClient } from './source-client.ts'
+import { createSourceLimits, type SourceLimits } from './source-limits.ts'
+import { createSourcedIndex } from './sourced-index.ts'
+import { createStaleness, type StaleSecret } from './staleness.ts'
+import { createStoredValues } from './stored-values.ts'
+import { createTaking, type Taking } from './take-values.ts'
+
+/** The sources of a manager, by the names that its host gave them. */
+export type Sources = Readonly<Record<string, SecretSource>>
+
+/** Where values of secrets come from that are kept elsewhere. A place is named `SOURCE:PATH`. */
+export interface Outside extends Taking, Pick<SourceLimits, 'copiesOf'> {
+  /** The secrets that do not follow their source now, sorted by name. */
+  readonly stale: () => readonly StaleSecret[]
+  /** Keeps secrets as they are at their sources until the manager stops. */
+  readonly follow: () => Promise<void>
+}
+
+/** @throws TypeError for what is no source. */
+export function checkSources(sources: Sources): void {
+  for (const [name, source] of Object.entries(sources)) {
+    if (!/^[a-z][a-z0-9-]{0,31}$/i.test(name))
+      throw new TypeError('openManager: the name of a source is a letter, and then up to 31 letters, digits and dashes')
+    const isLeasing = 'lease' in Object(source)
+    for (const member of isLeasing ? ['renew', 'revoke'] : ['read'])
+      checkMember('openManager', 'as sources what vaultSource and the like return', source, member)
+  }
+}
+
+/** @param stopped - Ends every request. */
+export function createOutside(
+  sources: Sources,
+  parts: Needs<'announce' | 'now' | 'sleep' | 'store'>,
+  stopped: AbortSignal,
+): Outside {
+  // Each request that is under way listens to it.
+  const stop = new AbortController()
+  const { signal } = stop
+  setMaxListeners(0, signal)
+  const end = (): void => {
+    stop.abort(stopped.reason)
+  }
+  if (stopped.aborted) end()
+  else stopped.addEventListener('abort', end, { once: true })
+
+  // A source that was given under two names is one source.
+  const clients = new Map<SecretSource, SourceClient>()
+  const byName = new Map<string, SourceClient>()
+  for (const [name, source] of Object.entries(sources)) {
+    const client = clients.get(source) ?? createSourceClient(name, source, parts, signal)
+    clients.set(source, client)
+    byName.set(name, client)
+  }
+  const clientOf = (from: string): SourceClient | null =>
+    byName.get(from.slice(0, Math.max(from.indexOf(':'), 0))) ?? null
+
+  const base = { ...parts, clientOf, index: createSourcedIndex() }
+  const shared = { ...base, limits: createSourceLimits(base), staleness: createStaleness(base) }
+  const options = { ...shared, stored: createStoredValues(shared, signal), clients: [...clients.values()] }
+  return {
+    ...createTaking(options),
+    copiesOf: shared.limits.copiesOf,
+    stale: shared.staleness.list,
+    follow: async () => {
+      await followSources(options, signal)
+    },
+  }
+}

@@ -1,0 +1,185 @@
+import type { Clock } from '@leastwise/secrets'
+import { asError } from '../../../errors.ts'
+import { retryAfterOf, sourceFailed } from '../../../sources/source-failed.ts'
+import { deadlineOf } from '../../../system/deadline.ts'
+import { sleepUntilWoken } from '../../../system/sleepers.ts'
+
+/** One request to a source. */
+export interface Request<Answer> {
+  readonly send: (signal: AbortSignal) => Promise<Answer>
+  /** Gets an answer that came after the deadline. */
+  readonly discard?: (answer: Answer) => void
+}
+
+/** Decides when the requests to one source are sent. */
+export interface Pace {
+  /**
+   * Sends a request in its turn, and again if the source is busy for a short time.
+   *
+   * @param key - Names what is asked for. The key with the oldest answer goes first, so a failing one goes last. Null
+   *   goes before all others, for a caller who waits.
+   */
+  readonly inTurn: <Answer>(key: string | null, request: Request<Answer>) => Promise<Answer>
+  /** Sends a request once, beside the queue. */
+  readonly atOnce: <Answer>(request: Request<Answer>) => Promise<Answer>
+  /** For so long the source has asked for no requests; 0 or less if it has not. */
+  readonly pauseMs: () => number
+}
+
+// Limit (Secrets and tasks): answer of a source of secrets | $ | `SOURCE_FAILED`
+const ANSWER_MS = 10_000
+/** So long a request waits for a busy source before it fails. */
+const PATIENCE_MS = 10_000
+// Limit (Secrets and tasks): pause that a source asks for by `Retry-After` | $ | the source is asked again
+const LONGEST_PAUSE_MS = 3_600_000
+/** The pauses for a busy source that names none. The last is shorter than the patience of the other requests. */
+const OWN_PAUSES_MS = [1_000, 2_000, 4_000] as const
+/** A request that takes longer gives up its place, so requests that hang do not hold back the others. */
+const PLACE_MS = 1_000
+/** The first request goes alone for so long, so a busy source gets one request and not a burst. */
+const FIRST_MS = 200
+const MAX_KEYS = 100_000
+
+interface Turn {
+  readonly key: string | null
+  /** Settles the request, or puts it back into the queue. */
+  readonly attempt: () => Promise<void>
+  readonly reject: (error: Error) => void
+  giveUpAt?: number
+}
+
+/** @param width - So many requests are under way at a time. */
+export function createPace(width: number, clock: Clock, signal: AbortSignal): Pace {
+  /** Requests without a key, in the order of their arrival. */
+  let urgent: Turn[] = []
+  /** Sorted so that the next turn is the last. */
+  let queue: Turn[] = []
+  /** Not yet sorted into the queue. */
+  let arrived: Turn[] = []
+  let pause: { readonly from: number; readonly until: number; readonly error: Error } | null = null
+  let busyCount = 0
+  let running = 0
+  let isPumping = false
+  let answers = 0
+  const answeredAs = new Map<string, number>()
+  const sleepers = new Set<() => void>()
+
+  // A clock that was set back must not make the pause longer.
+  const pauseMs = (): number => (pause === null || clock.now() < pause.from ? 0 : pause.until - clock.now())
+
+  const heed = (error: Error): void => {
+    const askedMs = retryAfterOf(error)
+    if (askedMs === null) return
+    // The requests of one burst count as one.
+    if (pauseMs() <= 0) busyCount += 1
+    const ms = askedMs > 0 ? Math.min(askedMs, LONGEST_PAUSE_MS) : (OWN_PAUSES_MS[busyCount - 1] ?? OWN_PAUSES_MS[2])
+    if (ms > pauseMs()) pause = { from: clock.now(), until: clock.now() + ms, error }
+  }
+
+  const atOnce = async <Answer>({ send, discard }: Request<Answer>): Promise<Answer> => {
+    signal.throwIfAborted()
+    using deadline = deadlineOf(signal, ANSWER_MS, clock)
+    const over = new Promise<null>((resolve) => {
+      deadline.signal.addEventListener('abort', () => {
+        resolve(null)
+      })
+    })
+    const sent = send(deadline.signal).then((answer) => ({ answer }))
+    // The wait ends in time, whatever the source does with its signal.
+    const first = await Promise.race([over, sent]).catch((error: unknown) => {
+      heed(asError(error))
+      throw error
+    })
+    if (first !== null) return first.answer
+    sent.then(({ answer }) => discard?.(answer)).catch(() => undefined)
+    signal.throwIfAborted()
+    throw sourceFailed(
+      `the source gave no answer within ${ANSWER_MS / 1000} seconds; check that it runs and can be reached`,
+    )
+  }
+
+  /** Fails the request if the pause outlasts its patience. */
+  const canWait = (turn: Turn): boolean => {
+    if (pause === null || pauseMs() <= 0) return true
+    turn.giveUpAt ??= clock.now() + PATIENCE_MS
+    if (pause.until <= turn.giveUpAt) return true
+    turn.reject(pause.error)
+    return false
+  }
+
+  const rankOf = ({ key }: Turn): number => answeredAs.get(key ?? '') ?? 0
+
+  const waiting = (): number => urgent.length + queue.length + arrived.length
+
+  const nextTurn = (): Turn | undefined => {
+    if (urgent.length > 0) return urgent.shift()
+    if (queue.length === 0)
+      queue = arrived
+        .splice(0)
+        .sort((a, b) => rankOf(a) - rankOf(b))
+        .reverse()
+    return queue.pop()
+  }
+
+  const occupyPlace = async (turn: Turn, ms: number): Promise<void> => {
+    running += 1
+    const done = new AbortController()
+    await Promise.race([turn.attempt(), clock.sleep(ms, { signal: done.signal })])
+    done.abort()
+    running -= 1
+    for (const wake of [...sleepers]) wake()
+  }
+
+  const pump = async (): Promise<void> => {
+    // The requests of one round arrive together.
+    await Promise.resolve()
+    for (let isFirst = running === 0; waiting() > 0; ) {
+      if (signal.aborted) {
+        for (const turn of [urgent, queue, arrived].flatMap((turns) => turns.splice(0)))
+          turn.reject(asError(signal.reason))
+      } else if (pauseMs() > 0) {
+        arrived = [...queue.splice(0).reverse(), ...arrived].filter(canWait)
+        urgent = urgent.filter(canWait)
+        if (waiting() > 0) await clock.sleep(pauseMs(), { signal }).catch(() => undefined)
+        isFirst = true
+      } else if (running >= width) await sleepUntilWoken(sleepers, signal)
+      else {
+        const turn = nextTurn()
+        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_MS)
+        else if (turn !== undefined) void occupyPlace(turn, PLACE_MS)
+        isFirst = false
+      }
+    }
+    isPumping = false
+  }
+
+  const enqueue = (turn: Turn): void => {
+    if (!canWait(turn)) return
+    if (turn.key === null) urgent.push(turn)
+    else arrived.push(turn)
+    if (isPumping) return
+    isPumping = true
+    void pump()
+  }
+
+  const inTurn = async <Answer>(key: string | null, request: Request<Answer>): Promise<Answer> =>
+    await new Promise<Answer>((resolve, reject) => {
+      const attempt = async (): Promise<void> => {
+        try {
+          resolve(await atOnce(request))
+          busyCount = 0
+        } catch (error) {
+          turn.giveUpAt ??= clock.now() + PATIENCE_MS
+          if (retryAfterOf(error) === null || clock.now() >= turn.giveUpAt) reject(asError(error))
+          else enqueue(turn)
+        }
+        if (answeredAs.size >= MAX_KEYS) answeredAs.clear()
+        answers += 1
+        if (key !== null) answeredAs.set(key, answers)
+      }
+      const turn: Turn = { key, attempt, reject }
+      enqueue(turn)
+    })
+
+  return { inTurn, atOnce, pauseMs }
+}

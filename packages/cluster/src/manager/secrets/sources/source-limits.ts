@@ -1,0 +1,121 @@
+import { nodeOf } from '@leastwise/identity'
+import { checkPlace, inspectSecret, type Reach, reachOf, SecretsError } from '@leastwise/secrets'
+import { asError } from '../../../errors.ts'
+import type { Needs } from '../../ports/parts.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { findTask } from '../../state/parts/task-list.ts'
+import type { SourceClient } from './source-client.ts'
+import type { SourcedIndex } from './sourced-index.ts'
+import type { SourcedSecret } from './sourced-secrets.ts'
+
+/** A task that is to get a value. */
+export interface Receiver {
+  readonly nodeId: string
+  readonly service?: string | undefined
+}
+
+/** Holds a task that names `SOURCE:PATH` to the zones and services of the secrets that follow the same location. */
+export interface SourceLimits {
+  /** Finds out where paths lead. `reachFor` needs those of the limited secrets, too. */
+  readonly locate: (froms: readonly string[], options: { readonly withLimited: boolean }) => Promise<void>
+  /** Finds out again where the paths of all secrets lead. Never rejects. */
+  readonly locateAll: () => Promise<void>
+  /**
+   * The limits of the first secret at this location that admits the task; none if no secret there has limits.
+   *
+   * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no limited secret there admits it.
+   */
+  readonly reachFor: (state: ClusterState, from: string, receiver: Receiver) => Reach
+  /** Why a secret that was made for a task gets no new value: a limit that came later. Null if it may get one. */
+  readonly refusalOf: (state: ClusterState, secret: SourcedSecret) => Error | null
+  /** The other secrets that follow the same stored value. */
+  readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
+}
+
+export interface LimitsOptions extends Needs<'now' | 'store'> {
+  readonly index: SourcedIndex
+  readonly clientOf: (from: string) => SourceClient | null
+}
+
+/** Many tasks may begin at once. */
+const LOCATION_MS = 1_000
+/** Longer than the creation of a secret waits for its source. */
+const UNUSED_MS = 60_000
+
+export function createSourceLimits({ store, now, index, clientOf }: LimitsOptions): SourceLimits {
+  const locations = new Map<string, { readonly location: string; readonly at: number }>()
+
+  const locateOne = async (from: string): Promise<void> => {
+    const [client, known, at] = [clientOf(from), locations.get(from), now()]
+    if (client === null || (known !== undefined && Math.abs(at - known.at) < LOCATION_MS)) return
+    try {
+      locations.set(from, { location: await client.locate(from), at })
+    } catch (error) {
+      // Tasks of other sources do not wait for this path again.
+      if (!locations.has(from)) locations.set(from, { location: client.normalize(from), at: -Infinity })
+      throw error
+    }
+  }
+
+  const spellingsOf = (from: string): readonly string[] => [
+    clientOf(from)?.normalize(from) ?? from,
+    locations.get(from)?.location ?? from,
+  ]
+
+  const atLocation = (from: string, secrets: Iterable<SourcedSecret>): readonly SourcedSecret[] => {
+    const own = spellingsOf(from)
+    return [...secrets].filter((secret) => spellingsOf(secret.from).some((spelling) => own.includes(spelling)))
+  }
+
+  const reachFor: SourceLimits['reachFor'] = (state, from, { nodeId, service }) => {
+    const zone = nodeOf(state.membership, nodeId)?.zone
+    const place = { ...(zone === undefined ? {} : { zone }), ...(service === undefined ? {} : { service }) }
+    let refusal: SecretsError | null = null
+    for (const secret of atLocation(from, index(state).limited.values()))
+      try {
+        checkPlace(secret, place)
+        return reachOf(secret)
+      } catch (error) {
+        if (!(error instanceof SecretsError)) throw error
+        const rule = `the limits of the secret ${secret.name} hold for its source, too`
+        refusal ??= new SecretsError(error.code, `${rule}: ${error.message}`)
+      }
+    if (refusal !== null) throw refusal
+    return {}
+  }
+
+  return {
+    reachFor,
+    locate: async (froms, { withLimited }) => {
+      const clients = new Set(froms.map(clientOf))
+      const limited = [...(withLimited ? index(store.state()).limited.values() : [])].map(({ from }) => from)
+      const own = new Set([...froms, ...limited.filter((from) => clients.has(clientOf(from)))])
+      // The failure of another source refuses no task.
+      const others = new Set(limited.filter((from) => !own.has(from) && !locations.has(from)))
+      await Promise.all([...[...own].map(locateOne), Promise.allSettled([...others].map(locateOne))])
+    },
+    locateAll: async () => {
+      const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
+      // A recent location may be that of a secret which is on its way into the log.
+      for (const [from, { at }] of locations) if (!froms.has(from) && now() - at > UNUSED_MS) locations.delete(from)
+      await Promise.allSettled([...froms].map(locateOne))
+    },
+    refusalOf: (state, { id, from, taskId }) => {
+      if (taskId === null) return null
+      try {
+        for (const user of inspectSecret(state.secrets, id)?.users ?? [])
+          reachFor(state, from, { nodeId: user.nodeId, service: findTask(state.tasks, user.taskId)?.service })
+        return null
+      } catch (error) {
+        return asError(error)
+      }
+    },
+    copiesOf: (state, id) => {
+      const { all } = index(state)
+      const from = all.get(id)?.from
+      // Each lease has a value of its own.
+      if (from === undefined || clientOf(from)?.kind === 'leasing') return []
+      return atLocation(from, all.values()).filter((secret) => secret.id !== id)
+    },
+  }
+}

@@ -1,0 +1,34 @@
+import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+
+/** The secrets of a state that come from a source, by id. The maps change with the next call of the index. */
+export interface SourcedSecrets {
+  readonly all: ReadonlyMap<string, SourcedSecret>
+  /** Those that were not made for one task. */
+  readonly named: ReadonlyMap<string, SourcedSecret>
+  /** The named ones that have zones or services. */
+  readonly limited: ReadonlyMap<string, SourcedSecret>
+}
+
+/** A call costs as much as has changed since the last one. */
+export type SourcedIndex = (state: Pick<ClusterState, 'secrets'>) => SourcedSecrets
+
+export function createSourcedIndex(): SourcedIndex {
+  const all = new Map<string, SourcedSecret>()
+  const named = new Map<string, SourcedSecret>()
+  const limited = new Map<string, SourcedSecret>()
+  let before = secretCatalogue.initial
+  return (state) => {
+    for (const id of touchedSecrets(before, state.secrets)) {
+      const secret = sourcedById(state, id)
+      if (secret === null) for (const secrets of [all, named, limited]) secrets.delete(id)
+      else all.set(id, secret)
+      if (secret?.taskId !== null) continue
+      named.set(id, secret)
+      if (secret.zones !== undefined || secret.services !== undefined) limited.set(id, secret)
+    }
+    before = state.secrets
+    return { all, named, limited }
+  }
+}

@@ -1,0 +1,20 @@
+import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets'
+import { ClusterError } from '../../../errors.ts'
+
+/** A reference whose value is at `SOURCE:PATH`, or, without it, in the secret that it names. */
+export interface SourcedReference extends Reference {
+  readonly from: string | null
+}
+
+const FROM = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
+/** Stands for it while the rest is read. */
+const NAME = parseSecretName('from-a-source')
+
+/** @throws SecretsError `REFERENCE_INVALID` and the like, ClusterError `USAGE`. */
+export function parseSourcedReference(text: string): SourcedReference {
+  const from = FROM.exec(text)?.[1] ?? null
+  const reference = parseReference(from === null ? text : text.replace(FROM, `source=${NAME}`))
+  if (from !== null && reference.target === NAME)
+    throw new ClusterError('USAGE', 'what comes from a source has no name of its own; add target=FILE')
+  return { ...reference, from }
+}

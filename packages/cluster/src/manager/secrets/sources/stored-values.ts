@@ -1,0 +1,174 @@
+import { once } from 'node:events'
+import type { Clock } from '@leastwise/secrets'
+import { wipeAll } from '../../../sources/grouped-source.ts'
+import { sourceFailed } from '../../../sources/source-failed.ts'
+import { deadlineOf } from '../../../system/deadline.ts'
+import type { Needs } from '../../ports/parts.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { type CommitOptions, createReadingsCommit, type GroupReading, hasValue } from './commit-readings.ts'
+import type { OutsideValue, ReadingClient, Readings, SourceClient } from './source-client.ts'
+import type { SourcedIndex } from './sourced-index.ts'
+import { isForNobody, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+
+/** Values that were read at one instant. */
+export interface TakenGroup {
+  /** In the order of the paths. */
+  readonly values: readonly OutsideValue[]
+  /** Whether the secrets that were read beside them still have the values of that instant. */
+  readonly fits: (state: ClusterState) => boolean
+}
+
+/** Values that sources store, as opposed to leases. */
+export interface StoredValues {
+  /** Reads each followed path of a source once, and commits what has changed. Never rejects. */
+  readonly follow: (client: ReadingClient) => Promise<void>
+  /**
+   * Reads paths of one group at one instant. The secrets `beside` are read with them. If one of these is out of date,
+   * its group is updated first, so old and new values do not meet in a task.
+   *
+   * @param mayReuse - Whether a read of the last second will do.
+   */
+  readonly take: (
+    client: ReadingClient,
+    froms: readonly string[],
+    options: { readonly beside: readonly SourcedSecret[]; readonly mayReuse: boolean },
+  ) => Promise<TakenGroup>
+}
+
+export interface StoredValuesOptions extends CommitOptions, Needs<'sleep'> {
+  readonly index: SourcedIndex
+  readonly clientOf: (from: string) => SourceClient | null
+}
+
+/** So long a round gathers answers for one commit. A slower answer goes into a later commit. */
+const GATHER_MS = 1_000
+/** Many tasks may begin at once. */
+const REUSE_MS = 1_000
+/** So often a round reads a group whose readings are overtaken by other changes. */
+const MAX_READS = 3
+
+const hasError = (readings: Readings): boolean => [...readings.values()].some((result) => result instanceof Error)
+
+/** Copies of the values, in the order of the paths; all of them or none. */
+function valuesOf(readings: Readings, froms: readonly string[]): readonly OutsideValue[] {
+  const values = froms.map((from) => {
+    const result = readings.get(from) ?? sourceFailed('the source gave no result')
+    if (result instanceof Error) throw result
+    return result
+  })
+  return values.map((value) => ({ value: value.clone(), lease: null }))
+}
+
+export function createStoredValues(options: StoredValuesOptions, signal: AbortSignal): StoredValues {
+  const { store, now, sleep, index, clientOf } = options
+  const clock: Clock = { now, sleep }
+  const commitReadings = createReadingsCommit(options)
+  /** The groups that a round has not finished. */
+  const underWay = new Set<string>()
+  const recent = new Map<string, { readonly readings: Promise<Readings>; readonly at: number }>()
+
+  const groupsOf = (client: ReadingClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
+    const [state, groups] = [store.state(), new Map<string, SourcedSecret[]>()]
+    for (const secret of index(state).all.values()) {
+      if (clientOf(secret.from) !== client || isForNobody(state, secret)) continue
+      const name = client.groupOf(secret.from)
+      const group = groups.get(name) ?? []
+      groups.set(name, group)
+      group.push(secret)
+    }
+    return groups
+  }
+
+  const readGroup = async (client: ReadingClient, secrets: readonly SourcedSecret[], more: readonly string[] = []) => {
+    const froms = [...more, ...secrets.map(({ from }) => from)]
+    const includes = (from: string): boolean =>
+      clientOf(from) === client && client.groupOf(from) === client.groupOf(froms[0] ?? '')
+    return { secrets, includes, readings: await client.read(froms, { isUrgent: more.length > 0 }) }
+  }
+
+  const followGroups = async (client: ReadingClient, isDue: (name: string) => boolean, read: number): Promise<void> => {
+    const groups = [...groupsOf(client)].filter(([name]) => isDue(name) && !underWay.has(name))
+    const answered = new Map<string, GroupReading>()
+    let open = groups.length
+    const allAnswered = new AbortController()
+    const flush = async (): Promise<void> => {
+      using gathering = deadlineOf(allAnswered.signal, GATHER_MS, clock)
+      if (!gathering.signal.aborted) await once(gathering.signal, 'abort')
+      const batch = new Map(answered)
+      answered.clear()
+      const overtaken = await commitReadings(signal.aborted ? [] : [...batch.values()])
+      for (const [name, group] of batch) {
+        wipeAll(group.readings.values())
+        underWay.delete(name)
+        if (!overtaken.has(group)) batch.delete(name)
+      }
+      if (batch.size > 0 && read < MAX_READS) await followGroups(client, (name) => batch.has(name), read + 1)
+    }
+    await Promise.all(
+      groups.map(async ([name, secrets]) => {
+        underWay.add(name)
+        answered.set(name, await readGroup(client, secrets))
+        open -= 1
+        if (open === 0) allAnswered.abort()
+        // The first answer of a batch commits it.
+        if (answered.size === 1) await flush()
+      }),
+    )
+  }
+
+  const readRecent = async (client: ReadingClient, froms: readonly string[]): Promise<Readings> => {
+    const key = JSON.stringify([...new Set(froms)].sort())
+    const known = recent.get(key)
+    if (known !== undefined && Math.abs(now() - known.at) < REUSE_MS) return await known.readings
+    const entry = { readings: client.read(froms, { isUrgent: true }), at: now() }
+    const forget = (): void => {
+      if (recent.get(key) === entry) recent.delete(key)
+    }
+    recent.set(key, entry)
+    const readings = await entry.readings
+    if (hasError(readings)) forget()
+    void sleep(REUSE_MS, { signal })
+      .catch(() => undefined)
+      .then(() => {
+        forget()
+        wipeAll(readings.values())
+      })
+    return readings
+  }
+
+  /** Notes now which of the secrets have the value that was read, since the readings are wiped later. */
+  const fitOf = (readings: Readings, beside: readonly SourcedSecret[]): TakenGroup['fits'] => {
+    const versions = beside.flatMap(({ id, from }) => {
+      const value = readings.get(from)
+      if (value === undefined || value instanceof Error) return []
+      return { id, version: hasValue(store.state(), id, value) ? sourcedById(store.state(), id)?.valueVersion : null }
+    })
+    return (state) => versions.every(({ id, version }) => sourcedById(state, id)?.valueVersion === version)
+  }
+
+  const take: StoredValues['take'] = async (client, froms, { beside, mayReuse }) => {
+    const all = [...froms, ...beside.map(({ from }) => from)]
+    const first = mayReuse ? await readRecent(client, all) : await client.read(all, { isUrgent: true })
+    try {
+      signal.throwIfAborted()
+      const fits = fitOf(first, beside)
+      if (fits(store.state())) return { values: valuesOf(first, froms), fits }
+    } finally {
+      if (!mayReuse) wipeAll(first.values())
+    }
+    const group = await readGroup(client, groupsOf(client).get(client.groupOf(froms[0] ?? '')) ?? [], froms)
+    try {
+      await commitReadings([group])
+      return { values: valuesOf(group.readings, froms), fits: fitOf(group.readings, beside) }
+    } finally {
+      wipeAll(group.readings.values())
+    }
+  }
+
+  return {
+    take,
+    follow: async (client) => {
+      await followGroups(client, () => true, 1)
+    },
+  }
+}

@@ -1,0 +1,53 @@
+import { inspectSecret, secretVersions } from '@leastwise/secrets'
+import type { SecretReport } from '@leastwise/swarm'
+import { lookUp } from '../../storage/shared-map.ts'
+import { ALL_SECRETS } from '../../worker/secrets/secret-reports.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { keyOf, type Reported } from '../state/parts/receipt-book.ts'
+import { findTask } from '../state/parts/task-list.ts'
+
+/** What the id of a secret in an assignment says; null for none of this task. */
+function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 'secretId'> | null {
+  const [secretId = '', own, ...more] = assigned.split('.')
+  return more.length > 0 || (own ?? taskId) !== taskId ? null : { secretId, pinned: own !== undefined }
+}
+
+/** The name of a secret that a task of this node has, or had when it was removed; null for any other. */
+function nameOf(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
+  const task = findTask(state.tasks, taskId)
+  if (task !== null)
+    return task.nodeId === nodeId ? (task.secrets.find((one) => one.secretId === secretId)?.name ?? null) : null
+  return lookUp(state.receipts.tasks, taskId)?.nodeId === nodeId
+    ? (inspectSecret(state.secrets, secretId)?.name ?? '')
+    : null
+}
+
+/** The reports, with one for each version that a task holds in the place of a report on all its secrets. */
+export const singleReports = ({ receipts }: ClusterState, reports: readonly SecretReport[]): readonly SecretReport[] =>
+  reports.flatMap((report) => {
+    if (report.secretId !== ALL_SECRETS || report.state !== 'wiped') return [report]
+    return Object.entries(lookUp(receipts.tasks, report.taskId)?.secrets ?? {}).flatMap(([key, { held }]) => {
+      const [id = ''] = key.split('.')
+      const secretId = key === keyOf(id, true) ? `${id}.${report.taskId}` : id
+      return held.map(({ version }) => ({ ...report, secretId, version }))
+    })
+  })
+
+/** What a node says of its own tasks, and of versions that there are. Everything else it says is passed over. */
+export function reportOrders(
+  state: ClusterState,
+  nodeId: string,
+  reports: readonly SecretReport[],
+  now: number,
+): readonly ClusterCommand[] {
+  return reports.flatMap(({ taskId, secretId: assigned, at: nodeAt, ...report }): readonly ClusterCommand[] => {
+    const parts = partsOf(taskId, assigned)
+    const secret = parts === null ? null : nameOf(state, taskId, parts.secretId, nodeId)
+    if (parts === null || secret === null) return []
+    const newest = secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? null
+    if (newest !== null && report.version > newest) return []
+    const isRemoved = newest === null || findTask(state.tasks, taskId) === null
+    const command = { type: 'report' as const, ...parts, ...report, secret, taskId, nodeId, nodeAt, isRemoved, now }
+    return [{ part: 'receipts', command }]
+  })
+}

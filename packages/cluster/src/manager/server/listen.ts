@@ -1,0 +1,73 @@
+import { type AddressInfo, createServer, type Server } from 'node:net'
+import { guardAddress } from '@leastwise/identity/node'
+import { asError, ClusterError, codeOf } from '../../errors.ts'
+import type { Address } from '../../system/address.ts'
+
+/** The address behind the name, if a manager may listen on it. */
+async function guarded(where: Address): Promise<string> {
+  try {
+    return await guardAddress(where)
+  } catch (error) {
+    const code = codeOf(error)
+    if (code === 'ADDRESS_EXPOSED') {
+      throw new ClusterError(
+        'ADDRESS_REFUSED',
+        'a manager does not listen where everybody can reach it; choose a loopback, private or link-local address, or say --dangerously-expose-manager-to-the-internet, in a program [dangerouslyExposeManagerToTheInternet]: true',
+      )
+    }
+    if (code === 'ADDRESS_UNKNOWN')
+      throw new ClusterError(
+        'ADDRESS_REFUSED',
+        `the host name ${where.host} has no address; correct it, or give an IP address`,
+      )
+    throw error
+  }
+}
+
+/** Connections that the system holds until we take them, up to a limit of its own. Whoever finds no room there tries again a second later: all nodes may come at once. */
+const BACKLOG = 4096
+
+/** Lets the server listen, or says in words why the machine does not allow it, or why a manager must not. */
+export async function listen(server: Server, where: Address): Promise<AddressInfo> {
+  const { port } = where
+  const host = await guarded(where)
+  return await new Promise((resolve, reject) => {
+    server.once('error', (error) => {
+      const code = codeOf(error)
+      if (code === 'EADDRINUSE')
+        reject(
+          new ClusterError(
+            'ADDRESS_IN_USE',
+            `port ${port} of ${host} is in use; stop the program that listens there, or choose another port`,
+          ),
+        )
+      else if (code === 'EACCES' || code === 'EADDRNOTAVAIL' || code === 'EAI_AGAIN' || code === 'ENOTFOUND') {
+        reject(
+          new ClusterError(
+            'ADDRESS_REFUSED',
+            `this machine cannot listen on ${host}:${port} (${code}); choose ${code === 'EACCES' ? 'a port above 1023' : 'one of its own addresses'}`,
+          ),
+        )
+      } else reject(asError(error))
+    })
+    server.listen(port, host, BACKLOG, () => {
+      resolve(server.address() as AddressInfo)
+    })
+  })
+}
+
+/** Proves that we may listen on all of them at once, before anything is made that a refusal would have to take back. */
+export async function proveAddresses([address, ...others]: readonly Address[]): Promise<void> {
+  if (address === undefined) return
+  const server = createServer()
+  await listen(server, address)
+  try {
+    await proveAddresses(others)
+  } finally {
+    await new Promise<void>((resolve) => {
+      server.close(() => {
+        resolve()
+      })
+    })
+  }
+}

@@ -1,0 +1,26 @@
+import { createServer } from 'node:tls'
+import { dangerouslyExposeManagerToTheInternet, type HotTls } from '@leastwise/identity/node'
+import { createSwarmServer, type SwarmServer, type SwarmServerOptions } from '@leastwise/swarm/node'
+import type { Address } from '../../system/address.ts'
+import { listen } from './listen.ts'
+
+/** Where nodes come in. */
+export interface NodeDoor extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+  readonly port: number
+}
+
+/** Opens the door of a manager: {@link openNodeDoor}, or one that leads nowhere out of this process. */
+export type OpenNodeDoor = (where: Address, options: SwarmServerOptions & { readonly tls: HotTls }) => Promise<NodeDoor>
+
+/** Listens for nodes on the network. */
+export const openNodeDoor: OpenNodeDoor = async (where, { tls, ...options }) => {
+  const swarm = createSwarmServer({
+    ...options,
+    ...(where[dangerouslyExposeManagerToTheInternet] === true ? { [dangerouslyExposeManagerToTheInternet]: true } : {}),
+  })
+  const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
+  tls.serve(server)
+  swarm.attach(server)
+  const { port } = await listen(server, where)
+  return { ...swarm, port }
+}

@@ -1,0 +1,112 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createServer, type Server } from 'node:https'
+import type { Socket } from 'node:net'
+import type { TlsOptions } from 'node:tls'
+import { DEFAULT_SERVER_LIMITS, shareConnections } from '@leastwise/swarm/node'
+import { publicFace } from '../../errors.ts'
+import { MAX_HEADER_BYTES } from './operator-server.ts'
+
+/** Options of {@link createOperatorPort}. */
+export interface OperatorPortOptions {
+  /** Gives the id of the operator behind a connection. Throws if the caller is no operator in good standing. */
+  readonly identify: (socket: Socket) => string
+  /** Called once for each connection that is refused. */
+  readonly onRefused: (address: string, code: string) => void
+  readonly onRequest: (operatorId: string, request: IncomingMessage, response: ServerResponse) => void
+  readonly times?: typeof TIMES
+}
+
+/** Operators are few, and each command has a connection of its own. */
+const CONNECTIONS = {
+  // Limit (Connections to a manager): connections to the port for operators | $ | a stranger goes
+  maxConnections: 1024,
+  // Limit (Connections to a manager): callers that are not known yet, from one address to the port for operators | $ | one makes room
+  maxConnectionsPerAddress: 512,
+  // Limit (Connections to a manager): connections of one operator | $ | the oldest goes
+  maxConnectionsPerPeer: 64,
+}
+
+const TIMES = {
+  handshakeMs: DEFAULT_SERVER_LIMITS.handshakeTimeoutMs,
+  firstCallMs: DEFAULT_SERVER_LIMITS.firstCallTimeoutMs,
+  // Limit (Connections to a manager): time for a request to arrive, from an operator | $ | the connection is closed
+  requestMs: 60_000,
+}
+
+/** Silence after which TCP asks whether the operator is still there, as on the port for nodes. */
+const KEEP_ALIVE_MS = 30_000
+
+/** Creates the HTTPS server for remote operators. It enforces the limits, and passes on only requests of operators. */
+export function createOperatorPort(
+  tls: TlsOptions,
+  { identify, onRefused, onRequest, times = TIMES }: OperatorPortOptions,
+): Server {
+  const server = createServer({
+    ...tls,
+    ALPNProtocols: ['http/1.1'],
+    maxHeaderSize: MAX_HEADER_BYTES,
+    handshakeTimeout: times.handshakeMs,
+    requestTimeout: times.requestMs,
+    // Node looks for late requests only this often.
+    connectionsCheckingInterval: Math.ceil(times.requestMs / 60),
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_MS,
+  })
+  shareConnections(server, { ...CONNECTIONS, nameOf: identify })
+  const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
+  const refused = new WeakSet<Socket>()
+
+  /** Gives the body of the refusal. */
+  const refuse = (socket: Socket, error: unknown): string => {
+    refused.add(socket)
+    // The HTTP parser gets nothing more. The rest is dropped, so that the caller can finish and read the refusal.
+    socket.removeAllListeners('data').on('data', () => undefined)
+    const face = publicFace(error)
+    onRefused(socket.remoteAddress ?? '', face.code)
+    return JSON.stringify({ error: face })
+  }
+
+  /** Nodes and removed operators pass the handshake. They must not fill the large header that operators may send. */
+  const limitStranger = (socket: Socket): void => {
+    let size = 0
+    socket.on('data', (chunk: Buffer) => {
+      size += chunk.length
+      if (size <= DEFAULT_SERVER_LIMITS.maxHeaderBytes || refused.has(socket)) return
+      try {
+        identify(socket)
+      } catch (error) {
+        const body = refuse(socket, error)
+        const head = `content-type: application/json\r\nconnection: close\r\ncontent-length: ${Buffer.byteLength(body)}`
+        socket.end(`HTTP/1.1 403 Forbidden\r\n${head}\r\n\r\n${body}`)
+      }
+    })
+  }
+
+  server.on('secureConnection', (socket) => {
+    const late = setTimeout(() => socket.destroy(), times.firstCallMs)
+    firstCalls.set(socket, late)
+    socket.once('close', () => {
+      clearTimeout(late)
+    })
+    try {
+      identify(socket)
+    } catch {
+      limitStranger(socket)
+    }
+  })
+  server.on('request', (request, response) => {
+    const { socket } = request
+    if (refused.has(socket)) return
+    let operatorId: string
+    try {
+      operatorId = identify(socket)
+    } catch (error) {
+      response.writeHead(403, { 'content-type': 'application/json', connection: 'close' })
+      response.end(refuse(socket, error), () => socket.destroy())
+      return
+    }
+    clearTimeout(firstCalls.get(socket))
+    onRequest(operatorId, request, response)
+  })
+  return server
+}

@@ -1,0 +1,125 @@
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { ClusterError, publicFace } from '../../errors.ts'
+import { listenAlone } from '../../system/listen-alone.ts'
+import { traceOf } from '../../system/print.ts'
+import { operatorSocket } from '../../system/socket-paths.ts'
+import { checkFields } from './request-fields.ts'
+
+/** One request of the operator, already read. */
+export interface OperatorRequest {
+  readonly query: URLSearchParams
+  readonly bytes: Uint8Array
+  /** The body as JSON object; throws `USAGE` if it is none. */
+  readonly body: () => Readonly<Record<string, unknown>>
+}
+
+/** Does what a request asks for, and gives the answer: plain data, or {@link Parts}. */
+export type Operation = (request: OperatorRequest) => unknown
+
+/** An answer that comes part by part, until it ends or the signal fires. No other answer is a function. */
+export type Parts = (signal: AbortSignal) => AsyncIterable<unknown> | Iterable<unknown>
+
+export const isInParts = (answer: unknown): answer is Parts => typeof answer === 'function'
+
+// Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
+const MAX_BODY_BYTES = 1024 * 1024
+/** The labels of a secret are in the address of its request, where a quote takes six characters: this is what all labels that a secret may have take there. */
+export const MAX_HEADER_BYTES = 2 * 1024 * 1024
+
+async function readBody(request: IncomingMessage): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let size = 0
+  // Without an iterator, which takes as long as all of the rest.
+  await new Promise<void>((resolve, reject) => {
+    request.on('data', (chunk: Buffer) => {
+      size += chunk.length
+      if (size <= MAX_BODY_BYTES) chunks.push(chunk)
+      else reject(new ClusterError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`))
+    })
+    request.once('end', resolve)
+    request.once('error', reject)
+  })
+  // What came may be a secret: there is to be one copy of it, which its receiver can wipe.
+  const body = new Uint8Array(size)
+  let at = 0
+  for (const chunk of chunks) {
+    body.set(chunk, at)
+    at += chunk.length
+    chunk.fill(0)
+  }
+  return body
+}
+
+function parseBody(bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>
+  } catch {
+    // Falls through to the one refusal: what was sent is not repeated.
+  }
+  throw new ClusterError('USAGE', 'the request is not a JSON object')
+}
+
+/** Sends each part as a line of its own, no faster than its reader takes them. */
+async function answerInParts(response: ServerResponse, parts: Parts): Promise<void> {
+  const gone = new AbortController()
+  response.once('close', () => {
+    gone.abort()
+  })
+  response.writeHead(200, { 'content-type': 'application/x-ndjson' })
+  response.flushHeaders()
+  try {
+    for await (const answer of parts(gone.signal))
+      if (!response.write(`${JSON.stringify({ answer })}\n`)) await once(response, 'drain', { signal: gone.signal })
+    response.end()
+  } catch (error) {
+    if (!gone.signal.aborted) response.end(`${JSON.stringify({ error: publicFace(error) })}\n`)
+  }
+}
+
+/** Runs the operation that a request names, and answers. */
+export async function answerOperator(
+  request: IncomingMessage,
+  response: ServerResponse,
+  find: (path: string) => Operation | undefined,
+): Promise<void> {
+  let status = 200
+  let text: string
+  try {
+    // Not as a URL, which not everything is that may stand there.
+    const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/su)
+    const operation = request.method === 'POST' ? find(path.slice(1)) : undefined
+    if (operation === undefined)
+      throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
+    const bytes = await readBody(request)
+    let parsed: ReturnType<typeof parseBody> | undefined
+    const asked = { query: new URLSearchParams(query), bytes, body: () => (parsed ??= parseBody(bytes)) }
+    checkFields(path.slice(1), asked.query, bytes.length === 0 ? () => ({}) : asked.body)
+    const answer = await operation(asked)
+    if (isInParts(answer)) {
+      await answerInParts(response, answer)
+      return
+    }
+    text = JSON.stringify({ answer })
+  } catch (error) {
+    const face = publicFace(error)
+    if (face.code === 'INTERNAL') process.stderr.write(`${traceOf(error)}\n`)
+    status = 400
+    text = JSON.stringify({ error: face })
+  }
+  response.writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) })
+  response.end(text)
+}
+
+/** Listens on the data directory's socket, which only its owner can reach; of several managers that start at once one gets it. */
+export async function serveOperator(
+  dataDirectory: string,
+  find: (path: string) => Operation | undefined,
+): Promise<Server> {
+  const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
+    void answerOperator(request, response, find)
+  })
+  if (await listenAlone(server, operatorSocket(dataDirectory))) return server
+  throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
+}

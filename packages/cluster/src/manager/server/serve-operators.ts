@@ -1,0 +1,103 @@
+import { TLSSocket } from 'node:tls'
+import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
+import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
+import type { Announce } from '../../cli/output/announce.ts'
+import { ClusterError } from '../../errors.ts'
+import { type Address, formatAddress } from '../../system/address.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import type { Store } from '../state/store.ts'
+import { askedBy } from './asking.ts'
+import { listen } from './listen.ts'
+import { createOperatorPort } from './operator-port.ts'
+import { answerOperator, isInParts, type Operation } from './operator-server.ts'
+
+/** What the endpoint for operators from afar works with. */
+export interface OperatorEndpointOptions {
+  readonly tls: HotTls
+  readonly trust: () => OperatorTrust
+  readonly store: Store
+  readonly announce: Announce
+}
+
+/** An endpoint that listens. */
+export interface OperatorEndpoint {
+  readonly address: string
+  readonly close: () => void
+}
+
+/** What names a file of the manager's machine: from afar it would be a way to write there. */
+const ON_THE_MACHINE: ReadonlySet<string> = new Set(['backup/create'])
+
+const onlyOnTheMachine = (): never => {
+  throw new ClusterError('OPERATOR_REFUSED', "this writes a file of the manager's machine; run the command there")
+}
+
+/**
+ * Serves operators from afar what the local socket serves: over TLS, to whoever shows the certificate of an operator that is in good standing at
+ * this very request. Nodes are refused, managers too.
+ */
+export async function serveOperators(
+  where: Address,
+  find: (path: string) => Operation | undefined,
+  { tls, trust, store, announce }: OperatorEndpointOptions,
+): Promise<OperatorEndpoint> {
+  const judge = (operator: OperatorIdentity, state: ClusterState): void => {
+    const { now } = trust()
+    if (now > operator.notAfter)
+      throw new IdentityError(
+        'PEER_EXPIRED',
+        `the certificate of the operator was valid until ${new Date(operator.notAfter).toISOString()}, and it is ${new Date(now).toISOString()}; get a new one`,
+      )
+    activeOperator(() => state.operators)(operator)
+  }
+  const operatorBehind = (socket: unknown): OperatorIdentity => {
+    if (!(socket instanceof TLSSocket)) throw new ClusterError('INTERNAL', 'a request came without TLS')
+    const operator = operatorOf(socket, trust())
+    judge(operator, store.state())
+    return operator
+  }
+  /** The body may have been kept back until the operator was removed. */
+  const judgedAgain =
+    (socket: unknown, operation: Operation): Operation =>
+    async (request) => {
+      const operator = operatorBehind(socket)
+      const answer = await askedBy(
+        (state) => {
+          judge(operator, state)
+        },
+        () => operation(request),
+      )
+      if (!isInParts(answer)) return answer
+      return async function* (signal: AbortSignal) {
+        for await (const part of answer(signal)) {
+          operatorBehind(socket)
+          yield part
+        }
+      }
+    }
+  const server = createOperatorPort(operatorServerOptions(tls.identity), {
+    identify: (socket) => operatorBehind(socket).operatorId,
+    onRefused: (from, code) => {
+      announce({ event: 'operator-refused', from, code })
+    },
+    onRequest: (operator, request, response) => {
+      const [path = ''] = (request.url ?? '').split('?')
+      announce({ event: 'operator-call', operator, path: path.slice(1) })
+      void answerOperator(request, response, (asked) => {
+        const operation = ON_THE_MACHINE.has(asked) ? onlyOnTheMachine : find(asked)
+        return operation === undefined ? undefined : judgedAgain(request.socket, operation)
+      })
+    },
+  })
+  // A renewed certificate of this manager, and another trust bundle, act on the next connection.
+  const leave = tls.serve(server)
+  const { port } = await listen(server, where)
+  return {
+    address: formatAddress({ host: where.host, port }),
+    close: () => {
+      leave()
+      server.close()
+      server.closeAllConnections()
+    },
+  }
+}

@@ -1,0 +1,322 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import {
+  changedNodes,
+  IdentityError,
+  isEvicted,
+  joinBundleAt,
+  joinBundlesOf,
+  type NodeId,
+  nodeOf,
+  parseCsr,
+  parseNodeId,
+  parseZone,
+  trustBundleOf,
+  verifyCsr,
+} from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import {
+  type Availability,
+  type CertificateStatus,
+  type IssuanceState,
+  type ManagerList,
+  type NodePresence,
+  type SessionUpdate,
+  SwarmError,
+  type SwarmManager,
+  type Waiting,
+} from '@leastwise/swarm'
+import {
+  createId,
+  findToken,
+  hashPublicKey,
+  hashTokenSecret,
+  parseJoinToken,
+  redemptionOf,
+  TokenError,
+  trustDigestOf,
+} from '@leastwise/tokens'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { WORKER_STOPS } from '../../contract/task-message.ts'
+import type { Follower } from '../../storage/follow.ts'
+import { foundedCluster } from '../ca/issuing/issuing.ts'
+import { formerRootsDrain } from '../ca/root/exposed-root.ts'
+import { createRecovering } from '../nodes/recovering.ts'
+import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
+import type { Needs } from '../ports/parts.ts'
+import { reportOrders, singleReports } from '../secrets/take-reports.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { wireKeys } from '../state/parts/network-ring.ts'
+import { findTask, hasEnded } from '../state/parts/task-list.ts'
+import type { PresenceBoard } from '../state/presence-board.ts'
+import { assignmentSets } from './assignment-sets.ts'
+
+const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
+const textOf = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
+
+/** So long a manager may take a session for alive whose node has gone to another one, and the others hear of its end. */
+const LONGEST_MOVE_MS = 25_000
+const LOOK_MS = 250
+
+export interface SwarmManagerOptions extends Needs<'announce' | 'issuing' | 'now' | 'store'> {
+  /** The addresses that nodes are told; never empty. */
+  readonly managers: () => ManagerList
+  readonly presence: Pick<PresenceBoard, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
+}
+
+/** Each may have a message of 3 KiB in the log. */
+const UPDATES_PER_ENTRY = 100
+
+const bundles = new WeakMap<ClusterState['authority'], Uint8Array>()
+
+/** What members trust; while the root rotates, both roots. */
+function bundleOf(state: ClusterState): Uint8Array {
+  const bundle = bundles.get(state.authority) ?? utf8(trustBundleOf(foundedCluster(state)))
+  bundles.set(state.authority, bundle)
+  return bundle
+}
+
+/** Where the node's certificate stands, or null for an unknown node. */
+function statusOf(state: ClusterState, nodeId: string): CertificateStatus | null {
+  const node = nodeOf(state.membership, nodeId)
+  if (node === null) return null
+  return {
+    state: node.status,
+    role: node.role,
+    csr: utf8(node.csr),
+    certificate: node.certificate === null ? null : utf8(node.certificate),
+    error: null,
+  }
+}
+
+/** What all sessions are told alike. */
+type CommonNews = Omit<SessionUpdate, 'availability' | 'certificate'>
+
+/** Gives the same object for as long as it says the same, so that thousands who were told it hold it once. */
+function createCommonNews(managers: () => ManagerList): (state: ClusterState) => CommonNews {
+  let last: { readonly said: string; readonly news: CommonNews } | null = null
+  return (state) => {
+    const news = {
+      managers: managers(),
+      trustBundle: bundleOf(state),
+      formerRootsDrain: formerRootsDrain(foundedCluster(state)),
+      ...(state.networkKeys === null ? {} : { networkKeys: wireKeys(state.networkKeys) }),
+    }
+    const times = news.networkKeys?.map(({ lamportTime }) => String(lamportTime))
+    const said = JSON.stringify([news.managers, times, news.formerRootsDrain])
+    if (last?.said !== said || Buffer.compare(last.news.trustBundle, news.trustBundle) !== 0) last = { said, news }
+    return last.news
+  }
+}
+
+/** What one session is told. */
+class SessionNews implements Follower<ClusterState, SessionUpdate> {
+  readonly name: string
+  readonly #commonNews: (state: ClusterState) => CommonNews
+  #common: CommonNews | null = null
+  #certificate: IssuanceState = 'pending'
+  #availability: Availability = 'active'
+
+  constructor(nodeId: string, commonNews: (state: ClusterState) => CommonNews) {
+    this.name = nodeId
+    this.#commonNews = commonNews
+  }
+  look(state: ClusterState): SessionUpdate | null {
+    const node = nodeOf(state.membership, this.name)
+    if (node === null)
+      throw isEvicted(state.membership, this.name)
+        ? new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
+        : new IdentityError('NODE_UNKNOWN', 'this node is not a member of the cluster')
+    checkOneHolder(state, this.name)
+    const { status: certificate, availability } = node
+    const common = this.#commonNews(state)
+    if (common === this.#common && certificate === this.#certificate && availability === this.#availability) return null
+    this.#common = common
+    this.#certificate = certificate
+    this.#availability = availability
+    return { certificate, availability, ...common }
+  }
+}
+
+/** The nodes to whose sessions a change is news. */
+const concerned = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
+  before.authority === after.authority &&
+  before.managers === after.managers &&
+  before.networkKeys === after.networkKeys &&
+  before.recoveries === after.recoveries
+    ? changedNodes(before.membership, after.membership)
+    : null
+
+/** This orchestrator's side of the node protocol: what each call means for the cluster's state. */
+export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
+  const { store, issuing, managers, presence, now, announce } = options
+  const commonNews = createCommonNews(managers)
+  const rival = async (nodeId: string): Promise<void> => {
+    const isKnown = hasTwoHolders(store.state(), nodeId)
+    const state = await store.commit((latest) => twoHoldersSeen(latest, nodeId, now()))
+    if (!isKnown && hasTwoHolders(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
+  }
+  /** A node that has moved is soon gone from the manager where it was. One that stays there has another holder. */
+  const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
+    for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += LOOK_MS) {
+      if (waitedMs >= LONGEST_MOVE_MS) await rival(nodeId)
+      await pause(LOOK_MS, undefined, { signal: options.signal })
+    }
+  }
+  const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
+    // Thrown out, a node loses its session a moment later.
+    if (nodeOf(store.state().membership, nodeId) === null) {
+      presence.forget(nodeId)
+      return
+    }
+    const before = presence.get(nodeId) ?? 'disconnected'
+    presence.set(nodeId, seen, heardAt)
+    if ((before === 'ready') !== (seen === 'ready'))
+      announce({ event: seen === 'ready' ? 'node-connected' : 'node-disconnected', nodeId })
+  }
+  return {
+    trustBundle: (wanted) => {
+      const authority = foundedCluster(store.state())
+      const bundles = joinBundlesOf(authority, now()).map(utf8)
+      const own = bundles.find((pem) => Buffer.from(trustDigestOf(pem, systemDigest)).toString('hex') === wanted)
+      return own ?? utf8(joinBundleAt(authority, now()))
+    },
+
+    enroll: async ({ csr, token, requestedRole, availability }) => {
+      const csrText = textOf(csr)
+      const request = parseCsr(csrText)
+      await verifyCsr(request, systemVerifier)
+      const parsed = parseJoinToken(token)
+      const digests = joinBundlesOf(foundedCluster(store.state()), now()).map((pem) =>
+        trustDigestOf(utf8(pem), systemDigest),
+      )
+      if (!digests.some((digest) => Buffer.compare(digest, parsed.trustDigest) === 0))
+        throw new TokenError('TOKEN_UNKNOWN', 'the join token belongs to another cluster')
+      const secretHash = hashTokenSecret(parsed.secret, systemDigest)
+      const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
+      const at = now()
+      let nodeId: NodeId = parseNodeId(createId(systemRandom))
+      await store.commit((state) => {
+        const before = redemptionOf(state.tokens, secretHash, publicKeyHash, at)
+        const granted = findToken(state.tokens, secretHash, at)
+        const role = before?.role ?? granted?.role
+        if (requestedRole === 'manager' && role === 'worker') {
+          throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
+        }
+        // A stock engine never says that it wants to be a manager. With this token it would become one, look for a Raft
+        // service that is not there and give up, and be left with a manager's certificate in its hands.
+        if (requestedRole === 'worker' && role === 'manager') {
+          throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
+        }
+        if (before !== null) {
+          nodeId = parseNodeId(before.nodeId)
+          // The token remembers its answers; a node that was thrown out since must not get in again by an old one.
+          if (isEvicted(state.membership, nodeId))
+            throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
+          return []
+        }
+        return [
+          { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
+          {
+            part: 'membership',
+            command: {
+              type: 'admit',
+              nodeId,
+              role: role ?? 'worker',
+              csr: csrText,
+              publicKeyHash,
+              availability,
+              ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
+              now: at,
+            },
+          },
+        ]
+      })
+      await issuing.issueOrRetry(nodeId, request)
+      return { nodeId }
+    },
+
+    renew: async ({ caller, csr }) => {
+      const csrText = textOf(csr)
+      const request = parseCsr(csrText)
+      await verifyCsr(request, systemVerifier)
+      const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
+      const asked = { nodeId: caller.nodeId, csr: csrText, publicKeyHash, by: caller, now: now() }
+      await store.commit((state) => {
+        checkOneHolder(state, caller.nodeId)
+        return [{ part: 'membership', command: { type: 'renew', ...asked } }]
+      })
+      await issuing.issueOrRetry(caller.nodeId, request)
+      return { nodeId: caller.nodeId }
+    },
+
+    certificateStatus: async (nodeId, _caller, { signal }) => {
+      for await (const state of store.watch({ signal })) {
+        const status = statusOf(state, nodeId)
+        if (status === null || status.state === 'issued' || status.state === 'failed' || status.state === 'rotate')
+          return status
+      }
+      return null
+    },
+
+    session: ({ nodeId }, { hostname, plugins }) => {
+      // Docker's engines name this driver; they reject whatever is no container.
+      const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
+      presence.named(nodeId, hostname, isEngine)
+      return store.follow(concerned, new SessionNews(nodeId, commonNews))
+    },
+
+    assignments: ({ nodeId }, options) =>
+      assignmentSets(store, nodeId, async () => {
+        await aloneHere(nodeId, options)
+        // Another manager may have thrown the node out, or taken a secret from it.
+        await store.upToDate()
+        checkOneHolder(store.state(), nodeId)
+      }),
+
+    taskStatus: async ({ nodeId }, updates) => {
+      // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.
+      if (updates.length === 0) await store.upToDate()
+      // The message of a complete task is the result of a function, which may say anything.
+      const isStopping = updates.some(({ state, message }) => message === WORKER_STOPS && state !== 'complete')
+      // A host that repeats a task at once must not be given this node.
+      if (isStopping) hear(nodeId, 'disconnected')
+      // What a thousand tasks have to say would not fit into one entry of a log in etcd.
+      for (let at = 0; at < updates.length; at += UPDATES_PER_ENTRY)
+        await store.commit((state) =>
+          updates.slice(at, at + UPDATES_PER_ENTRY).flatMap(({ taskId, state: reached, exitCode, message, error }) => {
+            const task = findTask(state.tasks, taskId)
+            if (task?.nodeId !== nodeId || hasEnded(task)) return []
+            const report = {
+              type: 'report',
+              id: taskId,
+              nodeId,
+              state: reached,
+              exitCode,
+              message: error === '' ? message : error,
+              now: now(),
+            } as const
+            // An ended task needs its secrets no more: the grant goes in the same entry.
+            const ended = hasEnded({ ...task, state: reached })
+            return ended
+              ? [
+                  { part: 'tasks' as const, command: report },
+                  { part: 'secrets' as const, command: { type: 'release' as const, taskId } },
+                ]
+              : [{ part: 'tasks' as const, command: report }]
+          }),
+        )
+    },
+
+    secretReports: async (nodeId, given) => {
+      const reports = singleReports(store.state(), given)
+      for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
+        await store.commit((state) => reportOrders(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
+    },
+
+    rival,
+
+    recovery: createRecovering({ store, issuing, now }),
+
+    presence: hear,
+  }
+}

@@ -1,0 +1,30 @@
+import type { ClusterState } from '../state/cluster-state.ts'
+import { followUntil } from '../state/follow-until.ts'
+import type { ManagerListCommand } from '../state/parts/manager-list.ts'
+import type { Store } from '../state/store.ts'
+
+const concerned = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+  before.managers === after.managers ? [] : null
+
+/**
+ * Says once more what this manager reads whenever another one says it for the first time: that one may have read the list in a snapshot of release 0.1,
+ * which leaves it out.
+ *
+ * @throws the reason of `signal`.
+ */
+export async function announceAgain(
+  store: Store,
+  own: ManagerListCommand & { readonly type: 'announce' },
+  signal: AbortSignal,
+): Promise<void> {
+  let known: ReadonlySet<string> | null = null
+  const follower = { name: '', look: ({ managers }: ClusterState) => ({ managers }) }
+  for await (const { managers } of followUntil(store, concerned, follower, signal)) {
+    const current = new Set([...managers].filter(([, { reads }]) => reads > 1).map(([nodeId]) => nodeId))
+    const before: ReadonlySet<string> = known ?? current
+    const isNew = [...current].some((nodeId) => !before.has(nodeId))
+    known = current
+    if (isNew) await store.commit(() => [{ part: 'managers', command: { ...own, again: true } }])
+  }
+  signal.throwIfAborted()
+}

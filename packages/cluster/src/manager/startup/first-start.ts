@@ -1,0 +1,69 @@
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
+import type { NewTokenAnswer } from '../../contract/answers.ts'
+import { ClusterError } from '../../errors.ts'
+import { type Address, formatAddress } from '../../system/address.ts'
+import { foundOutside } from '../ca/root/external-ca.ts'
+import { importOwnCa, makeRoot } from '../ca/root/new-root.ts'
+import type { KeyOutside } from '../ports/root-signer.ts'
+import { foundCluster } from './found.ts'
+import { type FoundingAuthority, foundOn } from './genesis.ts'
+import { EARLIEST_TIME } from './manager-clock.ts'
+import type { ManagerSettings } from './start-manager.ts'
+
+/** The managers of a cluster that is there, and what lets another one in. */
+export interface JoinAsManager {
+  readonly managers: readonly Address[]
+  readonly token: (need?: 'optional') => string
+}
+
+/** Where the cluster's state and its key are to be. */
+export interface FirstStartOptions
+  extends KeyOutside,
+    Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor'> {}
+
+/** The CA that the options found a cluster on; null for a new root whose key is in the log. */
+export async function authorityOf(
+  { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
+  now: number,
+): Promise<FoundingAuthority | null> {
+  // What the next root's key is to move to founds nothing.
+  if (externalCa !== null && externalCa.forNextRoot !== true) return await foundOutside(externalCa, { now, signal })
+  if (ownCa === null) return rootSigner === null ? null : await foundOn(await makeRoot(rootSigner, { now }))
+  const { certificates, privateKey } = ownCa
+  if (privateKey === null)
+    throw new ClusterError('USAGE', 'the key of your own CA is missing; name its file with --ca-key')
+  return await foundOn(await importOwnCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }))
+}
+
+/**
+ * Founds a cluster, or joins the one that is there.
+ *
+ * @returns the first join tokens of a new cluster.
+ */
+export async function firstStart(directory: string, options: FirstStartOptions): Promise<readonly NewTokenAnswer[]> {
+  const { shared, anchoring, join, tokensFor, signal } = options
+  if (join !== null) {
+    if (shared === null)
+      throw new ClusterError('USAGE', 'several managers need a common log in etcd; add --engine etcd and its options')
+    const [first = '', ...rest] = join.managers.map(formatAddress)
+    await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal })
+    return []
+  }
+  const now = Date.now()
+  if (now < EARLIEST_TIME)
+    throw new ClusterError(
+      'CLOCK_WRONG',
+      `the clock of this machine says ${new Date(now).toISOString()}, which is before this program was made; set it, and then found the cluster`,
+    )
+  const authority = await authorityOf(options, now)
+  try {
+    return await (shared?.found ?? foundCluster)(directory, {
+      ...{ now, signal, tokensFor },
+      ...(authority === null ? {} : { authority }),
+      ...(anchoring === null ? {} : { anchoring }),
+    })
+  } catch (error) {
+    await authority?.discard()
+    throw error
+  }
+}

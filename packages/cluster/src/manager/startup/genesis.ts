@@ -1,0 +1,113 @@
+import {
+  createCsr,
+  DEFAULT_LIFETIME_MS,
+  formatCertificateChain,
+  localAuthority,
+  openAuthority,
+  parseClusterId,
+  parseNodeId,
+  type SigningAuthority,
+} from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
+import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
+import type { NewTokenAnswer } from '../../contract/answers.ts'
+import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
+import { makeRoot, type NewRoot } from '../ca/root/new-root.ts'
+import { partsOf, system } from '../ca/root/root-at-hand.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { newToken } from '../nodes/tokens.ts'
+import type { ClusterCommand } from '../state/cluster-state.ts'
+
+/** A cluster that was not there before: nothing of it is kept yet. */
+export interface Genesis {
+  readonly clusterId: string
+  readonly nodeId: string
+  readonly identity: ManagerIdentity
+  /** What makes it durable. */
+  readonly orders: readonly ClusterCommand[]
+  /** One token for each role; they are kept nowhere, so show them now. */
+  readonly tokens: readonly NewTokenAnswer[]
+}
+
+/** What a cluster is founded on. */
+export interface FoundingAuthority extends Pick<NewRoot, 'discard' | 'root'> {
+  readonly signing: SigningAuthority
+}
+
+/** Founds a cluster on a root whose key is at hand. */
+export async function foundOn({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
+  try {
+    const authority = await openAuthority({ ...partsOf(root), signer }, system)
+    return { root, signing: localAuthority(authority, system), discard }
+  } catch (error) {
+    await discard()
+    throw error
+  }
+}
+
+/** How a new cluster is made. */
+export interface GenesisOptions {
+  /** Default is a new root of the cluster's own. */
+  readonly authority?: FoundingAuthority
+  readonly signal?: AbortSignal
+  /** For each of these roles there is a join token from the beginning, without an end. Both unless given. */
+  readonly tokensFor?: readonly Role[]
+}
+
+/** Makes the first manager's identity and its join tokens. */
+export async function newCluster(
+  now: number,
+  { authority, signal, tokensFor = ['worker', 'manager'] }: GenesisOptions = {},
+): Promise<Genesis> {
+  const { root, signing } = authority ?? (await foundOn(await makeRoot(null, { now })))
+  const clusterId = parseClusterId(createId(systemRandom))
+  const nodeId = parseNodeId(createId(systemRandom))
+  const key = createNodeKey()
+  const csr = await createCsr(key)
+  const certificate = await signing.issue(
+    csr,
+    { nodeId, role: 'manager', clusterId, lifetimeMs: DEFAULT_LIFETIME_MS },
+    { now, signal: signal ?? new AbortController().signal },
+  )
+  const trustBundle = root.certificate
+  const certificateChain = formatCertificateChain([certificate, ...signing.intermediates])
+  const bundle = new TextEncoder().encode(trustBundle)
+  const tokens = tokensFor.map((role) => newToken(bundle, { role, ttlMs: null, maxUses: null, overlapMs: null }, now))
+  return {
+    clusterId,
+    nodeId,
+    identity: { privateKey: exportPrivateKey(key), certificateChain, trustBundle },
+    tokens: tokens.map(({ answer }) => answer),
+    orders: [
+      {
+        part: 'authority',
+        command: { type: 'found', clusterId, ...root, lifetimeMs: DEFAULT_LIFETIME_MS, now },
+      },
+      {
+        part: 'membership',
+        command: {
+          type: 'admit',
+          nodeId,
+          role: 'manager',
+          csr: csr.pem,
+          publicKeyHash: hashPublicKey(csr.publicKey, systemDigest),
+          now,
+        },
+      },
+      {
+        part: 'membership',
+        command: {
+          type: 'record-certificate',
+          nodeId,
+          csr: csr.pem,
+          certificate: certificateChain,
+          serial: certificate.serial,
+          notAfter: certificate.notAfter,
+          fingerprint: fingerprintOf(certificate),
+          now,
+        },
+      },
+      ...tokens.map(({ order }) => order),
+    ],
+  }
+}

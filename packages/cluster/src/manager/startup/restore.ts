@@ -1,0 +1,131 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { openKeyFile } from '@leastwise/identity/node'
+import { type KeyStore, type SealedLog, verifyBackup } from '@leastwise/raftlog'
+import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
+import { etcdClient } from '@leastwise/raftlog-etcd/node'
+import { type Given, textOf } from '../../cli/flags/command.ts'
+import { usingEtcd } from '../../cli/flags/etcd-flags.ts'
+import { ClusterError } from '../../errors.ts'
+import { wrapperOf } from '../../storage/lock-wrapper.ts'
+import { encodePlain } from '../../storage/plain-data.ts'
+import { prepareDataDirectory } from '../../system/data-directory.ts'
+import { RING } from '../keys/manager-keys.ts'
+import { decodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
+import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
+import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
+import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
+import { decide } from '../state/cluster-state.ts'
+import { openStore } from '../state/store.ts'
+import type { EtcdLogOptions } from './etcd-log.ts'
+import { isFounded, makeState } from './found.ts'
+
+export interface Restored {
+  readonly clusterId: string
+  readonly nodeId: string
+  /** Index of the last entry of the log. */
+  readonly entries: number
+}
+
+export interface RestoreOptions {
+  readonly unlockKey: Uint8Array
+  /** The digest that was noted when the backup was made, so that no other one passes for it; null if nobody noted it. */
+  readonly digest: Uint8Array | null
+  /** Where the log is to be; null for the data directory. */
+  readonly etcd: EtcdLogOptions | null
+  readonly signal: AbortSignal
+}
+
+/**
+ * What `backup` printed, as it is given to `restore`: in capitals or small letters, in groups with blanks, colons or hyphens
+ * between them, in quotes.
+ */
+export function digestIn(given: Given): Uint8Array | null {
+  const text = textOf(given, 'digest')
+  if (text === undefined) return null
+  const digits = text.replaceAll(/[\s:"'`\u200b-]/g, '').replace(/^0x/i, '')
+  if (!/^[0-9a-f]{64}$/i.test(digits))
+    throw new ClusterError('USAGE', 'the digest does not have 64 hexadecimal digits; copy it as backup printed it')
+  return Uint8Array.from(Buffer.from(digits, 'hex'))
+}
+
+/** Nodes have heard of evictions that the backup does not know, under numbers that must not be given again. */
+async function leaveNumbersOut(log: SealedLog): Promise<void> {
+  const { state } = await openStore(log)
+  await log.append([encodePlain(decide(state(), [{ part: 'evictions', command: { type: 'restored' } }]))])
+}
+
+/**
+ * Makes a manager out of a backup, in a data directory that holds none. It is locked, under the unlock key of the backup, and has
+ * its log in the directory or in an etcd that holds no cluster, wherever the log of the original was.
+ *
+ * The backup is proven to its last byte before anything gets its final name.
+ *
+ * @throws {@link ClusterError} `ALREADY_FOUNDED`, `CLUSTER_EXISTS`
+ */
+export async function restoreManager(
+  dataDirectory: string,
+  file: string,
+  { unlockKey, digest: noted, etcd: settings, signal }: RestoreOptions,
+): Promise<Restored> {
+  const wrapper = wrapperOf(unlockKey)
+  const takeBack = prepareDataDirectory(dataDirectory)
+  try {
+    if (isFounded(dataDirectory))
+      throw new ClusterError(
+        'ALREADY_FOUNDED',
+        'there is a manager in the data directory already; restore into another directory',
+      )
+    await using etcd = settings === null ? null : usingEtcd(() => etcdClient(settings))
+    if (etcd !== null) await refuseSecondCluster(etcd, { signal })
+    const verified = await verifyBackup(readBackupFile(file), {
+      ...{ suite: nodeCipherSuite, wrapper, signal },
+      ...(noted === null ? {} : { digest: noted }),
+    })
+    const { clusterId, logId, last } = verified.header
+    // The file is read a second time: it must still be the one that was verified.
+    const { digest } = verified
+    await makeState(dataDirectory, async (founding) => {
+      let ring: Uint8Array | null = null
+      const keys: KeyStore = {
+        load: () => Promise.resolve(ring),
+        save: (bytes) => {
+          ring = Uint8Array.from(bytes)
+          return Promise.resolve()
+        },
+      }
+      const directory = join(founding, 'log')
+      const place = { directory, clusterId, logId, keys, wrapper }
+      const { companions } = await restoreLog(readBackupFile(file), {
+        ...place,
+        backupWrapper: wrapper,
+        digest,
+        signal,
+      })
+      const node = companions.find(({ name }) => name === NODE_COMPANION)
+      const identity = decodeNode(node?.bytes ?? new Uint8Array(0))
+      const save = async (companion: Readonly<Record<string, Uint8Array>>): Promise<void> => {
+        await (await openKeyFile(join(founding, 'node.key'))).save({ ...identity, companion }, wrapper)
+      }
+      const log = await openLog(place)
+      const own = await (async () => {
+        await leaveNumbersOut(log)
+        return etcd === null ? null : await moveIntoEtcd(log, { etcd, clusterId, nodeId: logId, signal })
+      })().finally(log.close)
+      if (etcd === null || own === null) {
+        const kept = await keys.load()
+        if (kept === null) throw new ClusterError('INTERNAL', 'the restored log has no keys')
+        await save({ [RING]: kept })
+        return
+      }
+      rmSync(directory, { recursive: true })
+      await save({ [MEMBERSHIP]: await encodeMembership(own, wrapper) })
+      // Last, as when a cluster is founded: what a crash leaves before it stands in nobody's way.
+      await claimCluster(etcd, clusterId, { signal })
+    })
+    return { clusterId, nodeId: logId, entries: Number(last.index) }
+  } catch (error) {
+    takeBack()
+    throw error
+  }
+}

@@ -1,0 +1,247 @@
+import { rmSync } from 'node:fs'
+import { resolve } from 'node:path'
+import type { TrustDomain } from '@leastwise/identity'
+import type { Anchoring } from '@leastwise/raftlog'
+import type { Role } from '@leastwise/tokens'
+import type { CommandName } from '../../cli/flags/command.ts'
+import type { OwnCa } from '../../cli/flags/own-ca-flags.ts'
+import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { ManagerAnnouncement, ManagerEvent } from '../../contract/events.ts'
+import type { IssueFrom } from '../../contract/issue-from.ts'
+import { checkUnusedToken } from '../../contract/unused-token.ts'
+import { asError, ClusterError, codeOf } from '../../errors.ts'
+import { createEventStream } from '../../events/event-stream.ts'
+import { wrapperOf } from '../../storage/lock-wrapper.ts'
+import { type Address, formatAddress } from '../../system/address.ts'
+import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
+import { operatorSocket } from '../../system/socket-paths.ts'
+import type { RootPlace } from '../ca/root/root-place.ts'
+import type { LocalRootSigner } from '../ports/root-signer.ts'
+import type { Sources } from '../secrets/sources/outside.ts'
+import type { ConnectionLimits } from '../server/connection-limits.ts'
+import { proveAddresses } from '../server/listen.ts'
+import { type Operation, serveOperator } from '../server/operator-server.ts'
+import { publicMetadata } from '../server/public-metadata.ts'
+import { firstStart, type JoinAsManager } from './first-start.ts'
+import { isFounded } from './found.ts'
+import { type Serving, serveCluster } from './serve.ts'
+import type { SharedLog } from './shared-log.ts'
+import { eventOperation, statusOf, statusOperation } from './status.ts'
+import { isLocked, openManager } from './unlocking.ts'
+
+/** How a manager is started, by a host's program or from the command line. */
+export interface ManagerSettings {
+  readonly directory: string
+  readonly listen: Address
+  /** For operators from afar; null for none. */
+  readonly operatorListen: Address | null
+  /** Null for the address on which it listens. */
+  readonly advertise: Address | null
+  /** Null for the log in the data directory. */
+  readonly shared: SharedLog | null
+  /** What remembers how far the log in the data directory had come; null for nothing. */
+  readonly anchoring: Anchoring | null
+  /** Null for a root whose key is in the log. */
+  readonly root: RootPlace | null
+  /** A CA to found the cluster on; null for one of its own making. */
+  readonly ownCa: OwnCa | null
+  readonly issueFrom: IssueFrom
+  /** Where secrets are kept outside of the cluster. */
+  readonly sources: Sources
+  readonly trustDomain: TrustDomain | null
+  /** Gives the cluster a ring of network keys, if it has none. */
+  readonly networkKeys: boolean
+  /** The operators' `trust/public`, for nodes that have no other source of it; null for none. */
+  readonly trustPublic: string | null
+  readonly limits: ConnectionLimits
+  /** Null to found a cluster at the first start. */
+  readonly join: JoinAsManager | null
+  /** For each of these roles a new cluster has a join token without an end. */
+  readonly tokensFor: readonly Role[]
+  /** Told of these tokens, which are kept nowhere. */
+  readonly onToken: (token: NewTokenAnswer) => void
+  /** Asked when the state is there: the unlock key; null to open without one; `wait` for a manager that stays locked until an operator unlocks it. */
+  readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
+  /** What its operator is told to call. */
+  readonly command: CommandName
+  readonly onEvent?: (event: ManagerEvent) => void
+  /** Stops the start, and the manager when it runs. */
+  readonly signal: AbortSignal
+}
+
+/** A manager that runs until it is closed. */
+export interface RunningManager {
+  /** Null while it is locked. */
+  readonly serving: () => Serving | null
+  /** Resolves when it is closed: with what ended it, or null. */
+  readonly ended: Promise<Error | null>
+  /** Fires when it begins to end. */
+  readonly signal: AbortSignal
+  readonly close: () => Promise<void>
+}
+
+/** Opens the manager in a directory, and founds its cluster or joins one the first time. */
+export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
+  const { directory, listen, operatorListen, root, trustPublic } = settings
+  const metadata = trustPublic === null ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
+  // Before anything is made: a socket that cannot be made later.
+  operatorSocket(directory)
+  const takeBack = prepareDataDirectory(directory)
+  const stopped = new AbortController()
+  const { signal } = stopped
+  const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent)
+  const { announce } = events
+  let serving: Serving | null = null
+  let isStarting = true
+  let failure: Error | null = null
+  let rootSigner: LocalRootSigner | null = null
+  const externalCa = root?.kind === 'external-ca' ? root.settings : null
+
+  const condition = (): 'locked' | 'starting' => (isStarting ? 'starting' : 'locked')
+  let hadIdentity = true
+  const open = async (unlockKey: Uint8Array | null): Promise<void> => {
+    const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
+    const { shared, anchoring, advertise, issueFrom, networkKeys, sources, trustDomain, limits } = settings
+    const opened = await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal })
+    let opening: Serving
+    const fail = (error: unknown): void => {
+      failure ??= asError(error)
+      announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+      // What cannot keep its state, or was thrown out, lets nobody in.
+      close().catch(() => undefined)
+    }
+    try {
+      opening = await serveCluster(opened, {
+        ...{
+          listen,
+          advertise,
+          externalCa,
+          rootSigner,
+          issueFrom,
+          networkKeys,
+          sources,
+          trustDomain,
+          limits,
+          events,
+          ...metadata,
+        },
+        fail,
+      })
+    } catch (error) {
+      await opened.engine.close()
+      throw error
+    }
+    let operatorAddress: string | null = null
+    try {
+      if (settings.join !== null && hadIdentity) {
+        const { managers, token } = settings.join
+        await checkUnusedToken({
+          ...{ announce, signal, refuse: fail, clock: opening.clock, clusterId: opening.clusterId },
+          ...{ token: () => token('optional'), addresses: managers.map(formatAddress) },
+          trustBundle: Buffer.from(opened.keys.identity().trustBundle),
+        })
+      }
+      if (operatorListen !== null) operatorAddress = await opening.serveOperators(operatorListen, find)
+      signal.throwIfAborted()
+    } catch (error) {
+      await opening.close()
+      throw failure ?? error
+    }
+    serving = opening
+    const { clusterId, nodeId, address } = opening
+    announce({
+      event: 'ready',
+      ...{ clusterId, nodeId, address },
+      ...(operatorAddress === null ? {} : { operatorAddress }),
+      autolock: opened.keys.locked(),
+      ...(opened.engine.repairedBytes === null ? {} : { repaired: opened.engine.repairedBytes }),
+    })
+  }
+
+  let unlocking: Promise<void> | null = null
+  const always: Readonly<Record<string, Operation>> = {
+    status: statusOperation(() => serving, condition),
+    events: eventOperation(events),
+    unlock: async ({ bytes }) => {
+      const isOpen = (): boolean => serving !== null
+      if (isOpen()) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
+      // One attempt at a time: the log can be opened only once.
+      const before = unlocking
+      const attempt = (async () => {
+        await before?.catch(() => undefined)
+        if (!isOpen()) await open(bytes)
+      })()
+      unlocking = attempt
+      await attempt
+      return statusOf(serving, condition())
+    },
+  }
+  const find = (path: string): Operation | undefined => {
+    if (Object.hasOwn(always, path)) return always[path]
+    if (serving !== null) return serving.operations.find(path)
+    return () => {
+      if (isStarting) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
+      throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${settings.command} unlock`)
+    }
+  }
+
+  let begun: Promise<void> | null = null
+  let tellEnd = (_: Error | null): void => undefined
+  const ended = new Promise<Error | null>((resolve) => {
+    tellEnd = resolve
+  })
+  // The operator's socket first: it keeps a second manager out of this directory from the first moment on.
+  const operator = await serveOperator(directory, find).catch((error: unknown) => {
+    takeBack()
+    throw describeSystemError(error, directory)
+  })
+  const end = async (): Promise<void> => {
+    stopped.abort()
+    operator.close()
+    operator.closeAllConnections()
+    rmSync(operatorSocket(directory), { force: true })
+    try {
+      await serving?.close()
+      serving = null
+      await rootSigner?.[Symbol.asyncDispose]()
+    } finally {
+      events.close()
+      tellEnd(failure)
+    }
+  }
+  // Once: by a second time another manager may have the socket.
+  const close = async (): Promise<void> => {
+    begun ??= end()
+    await begun
+  }
+  const stop = (): void => {
+    stopped.abort()
+    if (!isStarting) close().catch(() => undefined)
+  }
+  settings.signal.addEventListener('abort', stop)
+  try {
+    settings.signal.throwIfAborted()
+    if (root?.kind === 'signer') rootSigner = await root.open()
+    hadIdentity = isFounded(directory)
+    if (!hadIdentity) {
+      // A key that is refused is so before there is a cluster.
+      settings.unlockKey(false)
+      await proveAddresses(operatorListen === null ? [listen] : [listen, operatorListen])
+      const { shared, anchoring, join, ownCa, tokensFor } = settings
+      const tokens = await firstStart(directory, {
+        ...{ shared, anchoring, join, tokensFor, externalCa, rootSigner, ownCa, signal },
+      })
+      tokens.forEach(settings.onToken)
+    }
+    const unlockKey = settings.unlockKey(await isLocked(directory))
+    if (unlockKey === 'wait') announce({ event: 'locked', data: directory })
+    else await open(unlockKey)
+    isStarting = false
+    if (signal.aborted) await close()
+  } catch (error) {
+    await close()
+    takeBack()
+    throw describeSystemError(error, directory)
+  }
+  return { serving: () => serving, ended, signal, close }
+}

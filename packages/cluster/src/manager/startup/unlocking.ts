@@ -1,0 +1,82 @@
+import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
+import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
+import type { DerivedKeyWrapper } from '@leastwise/raftlog'
+import { openLog } from '@leastwise/raftlog/node'
+import { throwWithWayOut } from '../../cli/flags/anchor-flags.ts'
+import { ClusterError } from '../../errors.ts'
+import { managerKeys, openSealed } from '../keys/manager-keys.ts'
+import { fileEngine } from '../log/engine.ts'
+import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
+import type { Needs } from '../ports/parts.ts'
+import { statePlaces } from './found.ts'
+import type { ManagerSettings } from './start-manager.ts'
+
+/** What an unlocked manager works on. */
+export interface Opened extends Needs<'engine' | 'keys' | 'nodeId'> {
+  readonly clusterId: string
+}
+
+const noKeyFile = (): ClusterError =>
+  new ClusterError('JOURNAL_UNREADABLE', 'the data directory has no key file; restore it from a backup')
+
+export async function isLocked(dataDirectory: string): Promise<boolean> {
+  const facts = await (await openKeyFile(statePlaces(dataDirectory).keyFile)).inspect()
+  if (facts === null) throw noKeyFile()
+  return facts.locked
+}
+
+export function namesIn(content: KeyFileContent): { readonly clusterId: string; readonly nodeId: string } {
+  const leaf = content.certificateChain === null ? undefined : parseCertificateChain(content.certificateChain)[0]
+  if (leaf === undefined)
+    throw new ClusterError('JOURNAL_UNREADABLE', 'the key file holds no certificate; restore it from a backup')
+  return parseNodeSubject(leaf.subject)
+}
+
+/** How to open a manager's state. */
+export interface OpenOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
+  /** Null when there is no lock. It forgets the unlock key once everything is open and wrapped anew. */
+  readonly wrapper: DerivedKeyWrapper | null
+  readonly now: () => number
+}
+
+/** Opens key file and log. */
+export async function openManager(
+  dataDirectory: string,
+  { wrapper, shared, anchoring, now, signal }: OpenOptions,
+): Promise<Opened> {
+  const places = statePlaces(dataDirectory)
+  const file = await openKeyFile(places.keyFile)
+  const used = wrapper ?? clearWrapper
+  const content = await file.load(used)
+  if (content === null) throw noKeyFile()
+  const { clusterId, nodeId } = namesIn(content)
+  const keys = managerKeys({ file, wrapper: used, content, sealed: await openSealed(content, used) })
+  const bytes = keys.companion(MEMBERSHIP)
+  if ((bytes !== null) !== (shared !== null)) {
+    throw new ClusterError(
+      'ENGINE_DIFFERS',
+      bytes === null
+        ? 'this manager has its log in its data directory; start it without --engine etcd'
+        : 'this manager has its log in etcd; start it with --engine etcd and the addresses',
+    )
+  }
+  if (bytes === null || shared === null) {
+    const log = await openLog({
+      ...{ directory: places.log, clusterId, logId: nodeId, keys: keys.keyStore, wrapper: used },
+      ...(anchoring === null ? {} : { anchoring }),
+    }).catch(throwWithWayOut)
+    if (wrapper !== null) {
+      try {
+        // One write wraps all that the key file holds with a key that opens nothing else.
+        await log.rewrap(wrapper)
+      } catch (error) {
+        await log.close()
+        throw error
+      }
+      wrapper.forget()
+    }
+    return { clusterId, nodeId, keys, engine: fileEngine(log, keys) }
+  }
+  const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
+  return { clusterId, nodeId, keys, engine }
+}

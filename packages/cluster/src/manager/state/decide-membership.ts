@@ -1,0 +1,107 @@
+import {
+  type Eviction,
+  type EvictionBook,
+  type EvictionEvent,
+  evictionBook,
+  evictionFromOperator,
+  evictionsFrom,
+  findEviction,
+  IdentityError,
+  type LiveCertificate,
+  listNodes,
+  listOperators,
+  MAX_EVICTIONS,
+  type MembershipCommand,
+  type MembershipEvent,
+  membership,
+  type OperatorCommand,
+  operators,
+} from '@leastwise/identity'
+import { codeOf } from '../../errors.ts'
+import type { ClusterEvent, ClusterState } from './cluster-state.ts'
+
+type Parts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
+
+const instantOf = (event: MembershipEvent, now: number): number =>
+  event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
+
+/**
+ * Refuses a certificate whose number another one has: they would be evicted together.
+ *
+ * @param others - Certificates of the other kind: of operators for that of a node, and the other way round.
+ * @throws IdentityError `ISSUED_SERIAL_REPEATED`
+ */
+function checkNumber(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
+  for (const other of others)
+    if (other.serial === serial)
+      throw new IdentityError(
+        'ISSUED_SERIAL_REPEATED',
+        'a node and an operator would have certificates with one serial number; see that the ca never gives a number twice',
+      )
+  const target = { kind: 'certificate', serial, issuerKeyId: null, reason: 'unspecified', at: 0, until: 0 } as const
+  if (findEviction(book, target) === null) return
+  throw new IdentityError(
+    'ISSUED_SERIAL_REPEATED',
+    'the certificate has the serial number of one that was evicted; see that the ca never gives a number twice, also after a restore',
+  )
+}
+
+/** Only what takes a right away may fill the second half of the list. */
+const MAX_SUPERSEDED = MAX_EVICTIONS / 2
+
+function listed(book: EvictionBook, event: MembershipEvent, evictions: readonly Eviction[]): readonly EvictionEvent[] {
+  const isRenewal = event.type === 'certificate-recorded' && event.inUse !== true
+  if (isRenewal && evictions.length > 0 && book.size >= MAX_SUPERSEDED)
+    throw new IdentityError(
+      'EVICTIONS_FULL',
+      'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
+    )
+  // A full list keeps nobody in: managers go by the membership, and the node itself matters more than its numbers.
+  for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
+    try {
+      return evictionBook.decide(book, { type: 'add', evictions: some })
+    } catch (error) {
+      if (codeOf(error) !== 'EVICTIONS_FULL') throw error
+    }
+  return []
+}
+
+/** Decides about the membership, and enters in the book of evictions what follows from it: in the same entry of the log. */
+export function decideMembership(parts: Parts, command: MembershipCommand, now: number): readonly ClusterEvent[] {
+  const changes: ClusterEvent[] = []
+  let { membership: members, evictions: book } = parts
+  for (const event of membership.decide(members, command)) {
+    if (command.type === 'record-certificate')
+      checkNumber(
+        book,
+        command.serial,
+        listOperators(parts.operators).flatMap((each) => each.certificates),
+      )
+    const evictions = evictionsFrom(members, event, instantOf(event, now))
+    members = membership.evolve(members, event)
+    changes.push({ part: 'membership', event })
+    for (const added of listed(book, event, evictions)) {
+      book = evictionBook.evolve(book, added)
+      changes.push({ part: 'evictions', event: added })
+    }
+  }
+  return changes
+}
+
+/** Decides about operators, and enters in the book of evictions what follows from it: in the same entry of the log. */
+export function decideOperators(parts: Parts, command: OperatorCommand): readonly ClusterEvent[] {
+  const events = operators.decide(parts.operators, command)
+  if (command.type === 'record-certificate' && events.length > 0)
+    checkNumber(
+      parts.evictions,
+      command.serial,
+      listNodes(parts.membership).flatMap((node) => node.certificates),
+    )
+  const evictions = events.map(evictionFromOperator).filter((eviction) => eviction !== null)
+  return [
+    ...events.map((event) => ({ part: 'operators', event }) as const),
+    ...evictionBook
+      .decide(parts.evictions, { type: 'add', evictions })
+      .map((event) => ({ part: 'evictions', event }) as const),
+  ]
+}

@@ -1,0 +1,21 @@
+import { nodeOf } from '@leastwise/identity'
+import type { ClusterCommand, ClusterState } from './cluster-state.ts'
+import { withdrawIntermediates } from './withdraw-intermediates.ts'
+
+/** What throws a node out: its membership, its living tasks and what they were granted, and what it has issued. */
+export function evictionOrders(
+  state: ClusterState,
+  nodeId: string,
+  reason: string,
+  now: number,
+): readonly ClusterCommand[] {
+  const node = nodeOf(state.membership, nodeId)
+  if (node === null) return []
+  return [
+    ...withdrawIntermediates(state, nodeId, now),
+    { part: 'membership', command: { type: 'evict', nodeId: node.nodeId, reason, now } },
+    { part: 'tasks', command: { type: 'forget-node', nodeId, now } },
+    { part: 'managers', command: { type: 'withdraw', nodeId } },
+    { part: 'recoveries', command: { type: 'forget-recovery', nodeId } },
+  ]
+}

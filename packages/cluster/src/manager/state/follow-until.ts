@@ -1,0 +1,23 @@
+import type { Concerned, Follower } from '../../storage/follow.ts'
+import type { ClusterState } from './cluster-state.ts'
+import type { Store } from './store.ts'
+
+/** What a follower of the state has to say, until the signal fires. */
+export async function* followUntil<Value>(
+  store: Pick<Store, 'follow'>,
+  concerned: Concerned<ClusterState>,
+  follower: Follower<ClusterState, Value>,
+  signal: AbortSignal,
+): AsyncGenerator<Value, void, void> {
+  if (signal.aborted) return
+  const changes = store.follow(concerned, follower)
+  const end = (): void => {
+    void changes.return?.()
+  }
+  signal.addEventListener('abort', end)
+  try {
+    for await (const value of changes) yield value
+  } finally {
+    signal.removeEventListener('abort', end)
+  }
+}

@@ -1,0 +1,21 @@
+import { inspectSecret } from '@leastwise/secrets'
+import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
+
+type Noted = Extract<ClusterCommand, { readonly part: 'receipts' }>
+
+/** What is to be noted of events that let somebody have a version. @param state - After them. */
+export const grantOrders = ({ secrets }: ClusterState, events: readonly ClusterEvent[]): readonly Noted[] =>
+  events.flatMap((change): readonly Noted[] => {
+    if (change.part === 'tasks' && change.event.type === 'task-created') {
+      const { id: taskId, nodeId, createdAt: now, secrets: references } = change.event.task
+      return references.map(({ secretId, name: secret, version: pinned }) => {
+        const version = pinned ?? inspectSecret(secrets, secretId)?.valueVersion ?? 1
+        const what = { secretId, secret, version, pinned: pinned !== undefined }
+        return { part: 'receipts', command: { type: 'grant', ...what, taskId, nodeId, now } }
+      })
+    }
+    if (change.part !== 'secrets' || change.event.type !== 'value-updated') return []
+    const { id: secretId, valueVersion: version, at: now } = change.event
+    const secret = inspectSecret(secrets, secretId)?.name ?? ''
+    return [{ part: 'receipts', command: { type: 'grant', secretId, secret, version, pinned: false, now } }]
+  })

@@ -1,0 +1,39 @@
+import { emptySharedMap, lookUp, type SharedMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
+
+/** The tasks that have ended, in that order: to find those that ended first takes no look at the others. */
+export interface EndedTasks {
+  readonly places: SharedMap<number>
+  readonly ids: SharedMap<string>
+  /** No task has a place before this one. */
+  readonly first: number
+  readonly next: number
+}
+
+export const noEndedTasks: EndedTasks = { places: emptySharedMap(), ids: emptySharedMap(), first: 0, next: 0 }
+
+/** The same when it is among them. */
+export function withEnded(ended: EndedTasks, id: string): EndedTasks {
+  const { places, ids, first, next } = ended
+  if (lookUp(places, id) !== null) return ended
+  return { places: withEntry(places, id, next), ids: withEntry(ids, String(next), id), first, next: next + 1 }
+}
+
+/** The same when it is not among them. */
+export function withoutEnded(ended: EndedTasks, id: string): EndedTasks {
+  const place = lookUp(ended.places, id)
+  if (place === null) return ended
+  const places = withoutEntry(ended.places, id)
+  if (places.size === 0) return noEndedTasks
+  const ids = withoutEntry(ended.ids, String(place))
+  let { first } = ended
+  while (lookUp(ids, String(first)) === null) first += 1
+  return { ...ended, places, ids, first }
+}
+
+/** The first to have ended come first. */
+export function* endedIds({ ids, first, next }: EndedTasks): Generator<string, void, void> {
+  for (let place = first; place < next; place += 1) {
+    const id = lookUp(ids, String(place))
+    if (id !== null) yield id
+  }
+}

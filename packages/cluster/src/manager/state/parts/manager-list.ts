@@ -1,0 +1,63 @@
+import { ClusterError } from '../../../errors.ts'
+import { EVENT_GENERATION } from '../event-kinds.ts'
+
+/** What a manager says of itself. */
+export interface ListedManager {
+  /** Where nodes can reach it. */
+  readonly address: string
+  /** The generation of events that it reads. Release 0.1 does not say it, and reads the first. */
+  readonly reads: number
+}
+
+/** By node id. */
+export type Managers = ReadonlyMap<string, ListedManager>
+
+export type ManagerListCommand =
+  | {
+      readonly type: 'announce'
+      readonly nodeId: string
+      readonly address: string
+      /** Also when the list has it: another manager may have read it from a snapshot of release 0.1, in which `reads` is missing. */
+      readonly again?: boolean
+    }
+  | { readonly type: 'withdraw'; readonly nodeId: string }
+
+export type ManagerListEvent =
+  | { readonly type: 'manager-announced'; readonly nodeId: string; readonly address: string; readonly reads?: number }
+  | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
+
+/** More managers than that make a majority slower, not safer; a session message to a node holds as many. */
+// Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
+export const MAX_MANAGERS = 64
+
+/** The managers of the cluster and their addresses. */
+export const managerList = {
+  initial: new Map<string, ListedManager>() as Managers,
+
+  decide(managers: Managers, command: ManagerListCommand): readonly ManagerListEvent[] {
+    switch (command.type) {
+      case 'announce': {
+        const { nodeId, address, again = false } = command
+        const before = managers.get(nodeId)
+        if (before?.address === address && before.reads === EVENT_GENERATION && !again) return []
+        if (before === undefined && managers.size >= MAX_MANAGERS)
+          throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
+        return [{ type: 'manager-announced', nodeId, address, reads: EVENT_GENERATION }]
+      }
+      case 'withdraw':
+        return managers.has(command.nodeId) ? [{ type: 'manager-withdrawn', nodeId: command.nodeId }] : []
+    }
+  },
+
+  evolve(managers: Managers, event: ManagerListEvent): Managers {
+    const next = new Map(managers)
+    if (event.type === 'manager-announced') next.set(event.nodeId, { address: event.address, reads: event.reads ?? 1 })
+    else next.delete(event.nodeId)
+    return next
+  },
+}
+
+export function* managerEvents(managers: Managers): Generator<ManagerListEvent, void, void> {
+  for (const [nodeId, { address, reads }] of managers)
+    yield { type: 'manager-announced', nodeId, address, ...(reads === 1 ? {} : { reads }) }
+}

@@ -1,0 +1,219 @@
+import type { SecretReportState } from '@leastwise/swarm'
+import { chainedHash, NO_CHAIN, type Receipt } from '../../../contract/receipt.ts'
+import {
+  emptySharedMap,
+  lookUp,
+  type SharedMap,
+  valuesOf,
+  withEntry,
+  withoutEntry,
+} from '../../../storage/shared-map.ts'
+import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
+import { afterReport, holdingOf, holdsAnything, isNews, refusesAnything, type TaskHoldings } from './holdings.ts'
+import type { TaskEvent } from './task-list.ts'
+
+/** The record of who got what, and what each task has now. */
+export interface ReceiptBook {
+  /** By their numbers. */
+  readonly receipts: SharedMap<Receipt>
+  /** The number of the oldest one that is kept, and of the next one. */
+  readonly first: number
+  readonly next: number
+  /** The hash of the chain before the oldest one. */
+  readonly before: string
+  readonly tasks: SharedMap<TaskHoldings>
+  /** The entries of `tasks` that have a refusal. */
+  readonly refusing: SharedMap<TaskHoldings>
+  /** Tasks that are remembered no more and still have something. */
+  readonly gone: EndedTasks
+}
+
+/** Somebody is to have a version. */
+interface Granted {
+  readonly type: 'grant'
+  readonly secretId: string
+  readonly secret: string
+  readonly version: number
+  readonly pinned: boolean
+  /** Left out for all tasks that have the secret. */
+  readonly taskId?: string
+  readonly nodeId?: string
+  readonly now: number
+}
+
+/** What a node says of a secret that its task references. */
+export interface Reported extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
+  readonly type: 'report'
+  readonly state: SecretReportState
+  readonly pinned: boolean
+  readonly nodeAt: number
+  readonly reason: string
+  /** The task is remembered no more. */
+  readonly isRemoved: boolean
+  readonly now: number
+}
+
+export type ReceiptCommand = Granted | Reported
+
+export type ReceiptEvent =
+  | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
+  /** These two in snapshots only. */
+  | {
+      readonly type: 'receipts-kept'
+      readonly first: number
+      readonly before: string
+      readonly receipts: readonly Receipt[]
+    }
+  | { readonly type: 'holdings-kept'; readonly holdings: TaskHoldings; readonly isGone: boolean }
+
+/** So many receipts are kept. Whoever needs more exports them. */
+// Limit (Secrets and tasks): receipts of secrets | $ | the oldest is forgotten
+export const MAX_RECEIPTS = 50_000
+/** So many tasks are waited for that were removed and have not wiped everything. */
+const MAX_GONE = 10_000
+const MAX_REASON_CHARS = 200
+/** Receipts in one event of a snapshot. */
+const KEPT_AT_ONCE = 1000
+
+/** A task may have a secret more than once: pinned to a version, and the present one. */
+export const keyOf = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
+
+function withReceipt(book: ReceiptBook, receipt: Receipt): ReceiptBook {
+  const { next, first } = book
+  const longer = { ...book, receipts: withEntry(book.receipts, String(next), receipt), next: next + 1 }
+  const oldest = lookUp(longer.receipts, String(first))
+  if (next - first < MAX_RECEIPTS || oldest === null) return longer
+  return {
+    ...longer,
+    receipts: withoutEntry(longer.receipts, String(first)),
+    first: first + 1,
+    before: chainedHash(book.before, JSON.stringify(oldest)),
+  }
+}
+
+const isGone = ({ gone }: ReceiptBook, taskId: string): boolean => lookUp(gone.places, taskId) !== null
+
+function withoutTask(book: ReceiptBook, taskId: string): ReceiptBook {
+  const [tasks, refusing] = [withoutEntry(book.tasks, taskId), withoutEntry(book.refusing, taskId)]
+  return { ...book, tasks, refusing, gone: withoutEnded(book.gone, taskId) }
+}
+
+const withTask = (book: ReceiptBook, task: TaskHoldings): ReceiptBook => ({
+  ...book,
+  tasks: withEntry(book.tasks, task.taskId, task),
+  refusing: refusesAnything(task)
+    ? withEntry(book.refusing, task.taskId, task)
+    : withoutEntry(book.refusing, task.taskId),
+})
+
+function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): ReceiptBook {
+  const { taskId, nodeId, state } = receipt
+  if (state === 'granted' || taskId === undefined || nodeId === undefined) return book
+  const before = lookUp(book.tasks, taskId)
+  const [mine, key] = [
+    before?.nodeId === nodeId ? before : { taskId, nodeId, secrets: {} },
+    keyOf(receipt.secretId, receipt.pinned === true),
+  ]
+  const holding = afterReport(holdingOf(mine, key), state, receipt)
+  const task = { ...mine, secrets: { ...mine.secrets, [key]: holding } }
+  if (isGone(book, taskId) && !holdsAnything(task)) return withoutTask(book, taskId)
+  return withTask(book, task)
+}
+
+/** A task is remembered no more. What it still has is kept until its node says that it was wiped. */
+function withoutRecord(book: ReceiptBook, taskId: string): ReceiptBook {
+  const holdings = lookUp(book.tasks, taskId)
+  if (holdings === null) return book
+  if (!holdsAnything(holdings)) return withoutTask(book, taskId)
+  const gone = withEnded(book.gone, taskId)
+  const [oldest] = gone.places.size > MAX_GONE ? endedIds(gone) : []
+  return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
+}
+
+/** What the end of tasks changes. */
+export function afterTaskEvent(book: ReceiptBook, event: TaskEvent, ofNode: () => Iterable<string>): ReceiptBook {
+  switch (event.type) {
+    case 'task-removed':
+      return withoutRecord(book, event.id)
+    case 'ended-forgotten':
+      return event.ids.reduce(withoutRecord, book)
+    case 'node-forgotten': {
+      const left = [...endedIds(book.gone)].filter((id) => lookUp(book.tasks, id)?.nodeId === event.nodeId)
+      return [...ofNode(), ...left].reduce(withoutTask, book)
+    }
+    case 'history-set':
+    case 'task-created':
+    case 'task-reported':
+      return book
+  }
+}
+
+export const receiptBook = {
+  initial: {
+    receipts: emptySharedMap(),
+    first: 1,
+    next: 1,
+    before: NO_CHAIN,
+    tasks: emptySharedMap(),
+    refusing: emptySharedMap(),
+    gone: noEndedTasks,
+  } satisfies ReceiptBook as ReceiptBook,
+
+  decide(book: ReceiptBook, command: ReceiptCommand): readonly ReceiptEvent[] {
+    const { type, now: at, secretId, secret, version, pinned, taskId, nodeId } = command
+    const what = { secretId, secret, version, ...(pinned ? { pinned } : {}) }
+    const who = { ...(taskId === undefined ? {} : { taskId }), ...(nodeId === undefined ? {} : { nodeId }) }
+    if (type === 'grant') return [{ type: 'receipt-noted', receipt: { at, state: 'granted', ...what, ...who } }]
+    const { state, nodeAt, reason } = command
+    const holdings = lookUp(book.tasks, command.taskId)
+    const holding = holdingOf(holdings?.nodeId === nodeId ? holdings : null, keyOf(secretId, pinned))
+    // Of a task that was removed only this is waited for.
+    if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
+    if (!isNews(holding, state, version)) return []
+    const why = reason === '' ? {} : { reason: reason.slice(0, MAX_REASON_CHARS) }
+    return [{ type: 'receipt-noted', receipt: { at, state, ...what, ...who, nodeAt, ...why } }]
+  },
+
+  evolve(book: ReceiptBook, event: ReceiptEvent): ReceiptBook {
+    switch (event.type) {
+      case 'receipt-noted':
+        return withHoldings(withReceipt(book, { number: book.next, ...event.receipt }), event.receipt)
+      case 'receipts-kept': {
+        const { first, before, receipts } = event
+        const from = book.next === 1 ? { ...book, first, before, next: first } : book
+        return receipts.reduce(withReceipt, from)
+      }
+      case 'holdings-kept': {
+        const gone = event.isGone ? withEnded(book.gone, event.holdings.taskId) : book.gone
+        return { ...withTask(book, event.holdings), gone }
+      }
+    }
+  },
+}
+
+/** The oldest first. */
+export function* receiptsIn({ receipts, first, next }: ReceiptBook): Generator<Receipt, void, void> {
+  for (let number = first; number < next; number += 1) {
+    const receipt = lookUp(receipts, String(number))
+    if (receipt !== null) yield receipt
+  }
+}
+
+/** The fewest events that lead to the book. */
+export function* receiptEvents(book: ReceiptBook): Generator<ReceiptEvent, void, void> {
+  const { first, before } = book
+  let receipts: Receipt[] = []
+  for (const receipt of receiptsIn(book)) {
+    receipts.push(receipt)
+    if (receipts.length < KEPT_AT_ONCE && receipt.number < book.next - 1) continue
+    // Only the first of them begins the chain.
+    yield { type: 'receipts-kept', first, before, receipts }
+    receipts = []
+  }
+  for (const holdings of valuesOf(book.tasks))
+    if (!isGone(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
+  for (const id of endedIds(book.gone)) {
+    const holdings = lookUp(book.tasks, id)
+    if (holdings !== null) yield { type: 'holdings-kept', holdings, isGone: true }
+  }
+}

@@ -1,0 +1,41 @@
+import { setImmediate } from 'node:timers/promises'
+import type { SealedLog, Snapshot } from '@leastwise/raftlog'
+import { type LogStore, openLogStore } from '../../storage/log-store.ts'
+import { writeList } from '../../storage/plain-data.ts'
+import { type ClusterCommand, type ClusterState, decide, emptyCluster, evolve, historyOf } from './cluster-state.ts'
+import { afterEntry, inSnapshot } from './validate-events.ts'
+
+/** The cluster's state and the only way to change it. */
+export type Store = LogStore<ClusterState, ClusterCommand>
+
+/** So much of a snapshot is written before somebody else has a turn. */
+const BYTES_PER_TURN = 1024 * 1024
+
+/** The state as the log keeps it. */
+export async function snapshotOf(state: ClusterState, index: bigint, term: bigint): Promise<Snapshot> {
+  const list = writeList(state.storedBytes)
+  let inTurn = 0
+  for (const event of historyOf(state)) {
+    inTurn += list.add(event)
+    if (inTurn < BYTES_PER_TURN) continue
+    inTurn = 0
+    await setImmediate()
+  }
+  return { index, term, data: list.end() }
+}
+
+/** @param onBroken - is told once, when a write failed: from then on the store gives what is durable and takes nothing more. */
+export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<Store> =>
+  await openLogStore(
+    log,
+    {
+      initial: emptyCluster,
+      decide,
+      evolve,
+      replay: (state, entry) => afterEntry(state, entry).state,
+      restore: inSnapshot,
+      snapshotOf,
+      sizeOf: ({ storedBytes }) => storedBytes,
+    },
+    onBroken,
+  )

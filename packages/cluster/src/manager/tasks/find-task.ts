@@ -1,0 +1,21 @@
+import { ClusterError } from '../../errors.ts'
+import { valuesOf } from '../../storage/shared-map.ts'
+import { MIN_PREFIX_CHARS } from '../nodes/find-node.ts'
+import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
+
+/**
+ * The task that an operator means by an id or by the beginning of one.
+ *
+ * @throws ClusterError `NOT_FOUND`
+ */
+export function taskMeant(tasks: TaskList, given: string): TaskRecord {
+  const exact = findTask(tasks, given)
+  if (exact !== null) return exact
+  const found: TaskRecord[] = []
+  if (given.length >= MIN_PREFIX_CHARS)
+    for (const task of valuesOf(tasks.byId)) if (task.id.startsWith(given)) found.push(task)
+  const [task, ...others] = found
+  if (task === undefined) throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
+  if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several ids begin with this; give more of the id')
+  return task
+}

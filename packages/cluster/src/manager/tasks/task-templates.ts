@@ -1,0 +1,133 @@
+import {
+  checkFiles,
+  DEFAULT_FILE_MODE,
+  filesOf,
+  parseTemplate,
+  SecretsError,
+  type Template,
+  type TemplateFormat,
+} from '@leastwise/secrets'
+import { ClusterError } from '../../errors.ts'
+
+/** The formats that are meant where nobody names one, by the ends of file names. */
+const BY_ENDING: ReadonlyMap<string, TemplateFormat> = new Map(
+  Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'cnf', sh: 'shell' } as const),
+)
+/** Such as `.env`, `shop.env` and `.env.production`. */
+const ENV_FILE = /(?:^|\.)env(?:$|[._-])/i
+const FORMATS: readonly TemplateFormat[] = ['cnf', 'configparser', 'env', 'ini', 'json', 'none', 'shell', 'url', 'yaml']
+
+const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as TemplateFormat)
+
+/** Whether a command has a shell read a file, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. */
+const sources = (command: readonly string[], file: string): boolean =>
+  [...command.join('\n').matchAll(/(?<![^\s;&|({])(?:\.|source)[ \t]+([^\s;&|)]+)/g)].some(
+    ([, path = '']) => path.replace(/["']/g, '').split('/').at(-1) === file,
+  )
+
+function formatOf(file: string, command: readonly string[]): TemplateFormat | undefined {
+  const format = BY_ENDING.get(file.split('.').at(-1)?.toLowerCase() ?? '')
+  if (format !== undefined || !ENV_FILE.test(file)) return format
+  return sources(command, file) ? 'shell' : 'env'
+}
+
+/** Parses a template, and names it in a refusal. */
+async function parseNamed(name: string, text: string, format: TemplateFormat): Promise<Template> {
+  return await parseTemplate(text, format).catch((error: unknown) => {
+    throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
+  })
+}
+
+function checkSecrets(template: Template, what: string, secretFiles: readonly string[]): void {
+  const unknown = filesOf(template).find((name) => !secretFiles.includes(name))
+  if (unknown !== undefined)
+    throw new ClusterError(
+      'TASK_INVALID',
+      `${what} wants the secret in the file ${unknown}, which the task does not have; it has ${secretFiles.join(', ') || 'none'}`,
+    )
+}
+
+/**
+ * Reads the templates of a task that is to run.
+ *
+ * @param given - The field of an operator's request: texts and formats by the names of files.
+ * @param secretFiles - The names of the files that the task's secrets have.
+ * @param command - That of the task, which may tell who reads a file.
+ * @throws ClusterError `TASK_INVALID` when one names a file that the task does not have; what `parseTemplate` throws.
+ */
+export async function templatesOf(
+  given: unknown,
+  secretFiles: readonly string[],
+  command: readonly string[],
+): Promise<{ readonly templates?: Readonly<Record<string, Template>> }> {
+  const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
+  if (entries.length === 0) return {}
+  const owner = { uid: null, gid: null, mode: DEFAULT_FILE_MODE }
+  checkFiles(
+    'task',
+    [...secretFiles, ...entries.map(([file]) => file)].map((name) => ({ name, ...owner })),
+  )
+  const templates: (readonly [string, Template])[] = []
+  for (const [file, one] of entries) {
+    const { text, format = formatOf(file, command) } = Object(one) as Readonly<Record<string, unknown>>
+    if (typeof text !== 'string' || !isFormat(format))
+      throw new ClusterError(
+        'USAGE',
+        `the template ${file} needs a format, which its name does not tell; give one of ${FORMATS.join(', ')}`,
+      )
+    const template = await parseNamed(file, text, format)
+    checkSecrets(template, `the template ${file}`, secretFiles)
+    templates.push([file, template])
+  }
+  return { templates: Object.fromEntries(templates) }
+}
+
+// Programs get no others from a shell, and ours are the worker's to set.
+const VARIABLE = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
+const IS_SECRET = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
+const RUN_SECRETS = '/run/secrets/'
+
+/** What would leave a program without its secret, or with two. */
+function checkVariable(name: string, value: unknown, names: readonly string[], secretFiles: readonly string[]): string {
+  const refuse = (why: string): ClusterError => new ClusterError('TASK_INVALID', `the variable ${name} ${why}`)
+  if (!VARIABLE.test(name) || typeof value !== 'string' || value.includes('\0'))
+    throw new ClusterError(
+      'TASK_INVALID',
+      'the name or the value of a variable is wrong; a name has letters, digits and underscores, and does not begin with LEASTWISE_ or a digit, and a value is a text without zero bytes',
+    )
+  const twice = [`${name}_FILE`, `${name}__FILE`].find((other) => names.includes(other))
+  if (twice !== undefined) throw refuse(`is set, and ${twice} as well; programs take one of the two, so leave one out`)
+  const file = secretFiles.find((one) => one.toUpperCase().replace(/[^A-Z0-9]/g, '_') === name)
+  if (file !== undefined && IS_SECRET.test(name) && !value.includes('{{'))
+    throw refuse(
+      `is set, and the task has the secret file ${file} as well; set ${name}_FILE=${RUN_SECRETS}${file} instead`,
+    )
+  const path = value.startsWith(RUN_SECRETS) ? value.slice(RUN_SECRETS.length) : null
+  if (path !== null && !secretFiles.includes(path))
+    throw refuse(`names a file that the task does not have; it has ${secretFiles.join(', ') || 'none'}`)
+  return value
+}
+
+/**
+ * Reads the variables of a task that is to run; secrets stand in them as in templates.
+ *
+ * @param given - The field of an operator's request: texts by names.
+ * @param files - The names of the files that the task's secrets have, and of those that templates make.
+ * @throws ClusterError `TASK_INVALID` when one is certainly a mistake; what `parseTemplate` throws.
+ */
+export async function environmentOf(
+  given: unknown,
+  files: { readonly secrets: readonly string[]; readonly templates: readonly string[] },
+): Promise<{ readonly env?: Readonly<Record<string, Template>> }> {
+  const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
+  if (entries.length === 0) return {}
+  const names = entries.map(([name]) => name)
+  const env: (readonly [string, Template])[] = []
+  for (const [name, one] of entries) {
+    const value = checkVariable(name, one, names, [...files.secrets, ...files.templates])
+    const template = value.includes('{{') ? await parseNamed(name, value, 'none') : [value]
+    checkSecrets(template, `the variable ${name}`, files.secrets)
+    env.push([name, template])
+  }
+  return { env: Object.fromEntries(env) }
+}

@@ -1,0 +1,88 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { AwaitedTask, TaskProgress } from '../../contract/answers.ts'
+import { ClusterError, codeOf } from '../../errors.ts'
+import { hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts'
+import { linesOf, outputToItsEnd, type TaskLine, type TaskLinesOptions } from './task-lines.ts'
+import { watchTask } from './watch-task.ts'
+
+/** Between two tries to read from a node that refuses at once. */
+const AGAIN_MS = 1_000
+/** How often the node of a task is looked at. */
+const LOOK_MS = 1_000
+/** Between the instants of two outputs of a task, in milliseconds. */
+const TICK_MS = 0.001
+
+/** Options of {@link taskToItsEnd}. */
+export interface TaskToItsEndOptions extends TaskLinesOptions {
+  readonly answerOf: (task: TaskRecord) => AwaitedTask
+  readonly now: () => number
+}
+
+/**
+ * What a task prints, as it comes, and the task itself: at first, whenever its node goes away or comes back, and at last as it has ended. A node that is away is waited for.
+ *
+ * @throws ClusterError `NOT_FOUND` if the task or its node is removed before its end.
+ */
+export async function* taskToItsEnd(
+  { store, logs, answerOf, now: clock }: TaskToItsEndOptions,
+  id: string,
+  signal: AbortSignal,
+): AsyncGenerator<TaskLine | TaskProgress, void, void> {
+  const taskOnce = async (isSo: (task: TaskRecord) => boolean): Promise<TaskRecord> => {
+    for await (const task of watchTask(store, id, signal)) {
+      if (task === null || task.state === 'orphaned') break
+      if (isSo(task)) return task
+    }
+    signal.throwIfAborted()
+    throw new ClusterError('NOT_FOUND', `the task ${id} was removed before it had ended`)
+  }
+  const now = async (): Promise<TaskRecord> => await taskOnce(() => true)
+  const gap = (): TaskLine => ({ stream: 'stderr', at: clock(), text: '', missed: true })
+
+  const first = answerOf(await now())
+  let isAway = first.nodeState !== undefined
+  let look: Promise<null> | null = null
+  /** Gives what is waited for, and tells meanwhile of the node. */
+  const telling = async function* <T extends object>(waiting: Promise<T>): AsyncGenerator<TaskProgress, T, void> {
+    for (;;) {
+      look ??= pause(LOOK_MS, null, { signal })
+      const come = await Promise.race([waiting, look])
+      if (come !== null) return come
+      look = null
+      const record = await now()
+      const task = answerOf(record)
+      if (hasEnded(record) || isAway === (task.nodeState !== undefined)) continue
+      isAway = !isAway
+      yield { task, hasEnded: false, ...(isAway ? {} : { isBack: true }) }
+    }
+  }
+
+  // The end is told once, behind everything that the task has printed.
+  if (!hasEnded(await now())) yield { task: first, hasEnded: false }
+  const { nodeId, state } = yield* telling(taskOnce(hasBegun))
+  let [since, isRead] = [0, state === 'rejected']
+  while (!isRead) {
+    try {
+      const outputs = outputToItsEnd({ store, logs }, { id, nodeId }, { since, signal })
+      for (;;) {
+        const { value: output, done } = yield* telling(outputs.next())
+        if (done === true) break
+        since = output.at + TICK_MS
+        for (const { missed, ...line } of linesOf(output)) {
+          // Not among what somebody may be writing to a file.
+          if (missed === true) yield gap()
+          yield line
+        }
+      }
+      isRead = true
+    } catch (error) {
+      signal.throwIfAborted()
+      // A worker that was started anew has forgotten it, and says how the task has ended.
+      if (codeOf(error) === 'OUTPUT_FORGOTTEN' || hasEnded(await now())) {
+        yield gap()
+        isRead = true
+      } else yield* telling(pause(AGAIN_MS, {}, { signal }))
+    }
+  }
+  yield { task: answerOf(yield* telling(taskOnce(hasEnded))), hasEnded: true }
+}

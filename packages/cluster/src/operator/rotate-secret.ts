@@ -1,0 +1,212 @@
+import type { Clock } from '@leastwise/identity'
+import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretAnswer } from '../contract/answers.ts'
+import { type RotationStage, stageOf, undoneVersion } from '../contract/rotation-stage.ts'
+import { ClusterError } from '../errors.ts'
+import type { AwaitedReader, SecretRotation } from '../manager/secrets/secret-holders.ts'
+import type { OperatorCall } from './client.ts'
+
+/** What a rotation asks of a manager, in this process or of one elsewhere. */
+export interface RotationCalls {
+  /** The newest first. */
+  readonly versions: () => Promise<readonly SecretVersion[]>
+  /** Where the rotation stands, now and after each change, until the signal fires; null while there is none. */
+  readonly follow: (signal: AbortSignal) => AsyncIterable<SecretRotation | null>
+  /** Gives tasks another value beside the one that they use, in place of the version that was offered before; says which version it is. */
+  readonly offer: (value: Uint8Array, replaced: number | null) => Promise<number>
+  /** Lets tasks use the version that was offered. */
+  readonly switchTo: (version: number) => Promise<void>
+  /** Lets them use the value of an earlier one again; says which version has it now. */
+  readonly backTo: (version: number) => Promise<number>
+  /** Erases one that they are not to use. */
+  readonly withdraw: (version: number) => Promise<void>
+}
+
+/** The same of the operations of a manager. */
+export function rotationCalls(
+  secret: string,
+  ask: (call: OperatorCall) => Promise<unknown>,
+  follow: (call: OperatorCall, signal: AbortSignal) => AsyncIterable<unknown>,
+): RotationCalls {
+  const tell = async (call: OperatorCall): Promise<void> => {
+    await ask(call)
+  }
+  return {
+    versions: async () => (await ask({ path: 'secret/versions', body: { secret } })) as readonly SecretVersion[],
+    follow: (signal) =>
+      follow({ path: 'secret/rotation', body: { secret } }, signal) as AsyncIterable<SecretRotation | null>,
+    offer: async (value, replaced) => {
+      const query = { secret, ...(replaced === null ? {} : { replaced: String(replaced) }) }
+      return ((await ask({ path: 'secret/offer', query, body: value })) as { readonly version: number }).version
+    },
+    switchTo: async (version) => {
+      await tell({ path: 'secret/switch', body: { secret, version } })
+    },
+    backTo: async (version) => {
+      const answer = await ask({ path: 'secret/rollback', body: { secret, to: version } })
+      return (answer as SecretAnswer).valueVersion
+    },
+    withdraw: async (version) => {
+      await tell({ path: 'secret/retire', body: { secret, version } })
+    },
+  }
+}
+
+export interface RotateOptions {
+  /**
+   * Gives the new value, and the function that makes it valid at its source beside the former one. Called once, and
+   * only by a rotation that has to offer a value. If it rejects, nothing has changed.
+   */
+  readonly prepare: () => Promise<{ readonly value: Uint8Array; readonly change: () => Promise<void> }>
+  /** For a rotation that has stopped: continue in its direction, or go back to the former value. */
+  readonly unfinished: 'back' | 'continue' | null
+  readonly clock: Pick<Clock, 'sleep'>
+  readonly signal: AbortSignal
+}
+
+/** How a rotation has ended. */
+export interface RotationEnd {
+  /** The value that tasks have now. The other one is erased. */
+  readonly value: 'former' | 'new'
+  /** Ids of the tasks that have the value and did not say that they use it. Only `continue` ends with any. */
+  readonly unconfirmed: readonly string[]
+}
+
+/** A step is given up when no task gets any further for so long. */
+const PATIENCE_MS = 60_000
+const SOME = 3
+
+function troubleOf(
+  { hasIt, inVariable, refused }: AwaitedReader,
+  isBack: boolean,
+): readonly [what: string, remedy: string] {
+  const [wanted, other] = isBack ? ['former', 'new'] : ['new', 'former']
+  if (refused !== undefined)
+    return [`are held back from the ${wanted} value (${refused})`, 'Remove the cause, or the tasks']
+  if (inVariable === true) return [`have the ${other} value in a variable`, 'Replace them by new tasks']
+  if (hasIt) return [`have the ${wanted} value and do not say that they use it`, 'Make sure that they do, or end them']
+  return [`do not get the ${wanted} value`, 'See to their nodes, or remove the tasks']
+}
+
+function stopped({ waitsFor, isBack }: SecretRotation): ClusterError {
+  const groups = new Map<string, { readonly remedy: string; readonly names: string[] }>()
+  for (const task of waitsFor) {
+    const [what, remedy] = troubleOf(task, isBack)
+    const group = groups.get(what) ?? { remedy, names: [] }
+    groups.set(what, group)
+    group.names.push(`${task.taskId} on node ${task.nodeId}`)
+  }
+  const shown = [...groups].slice(0, SOME)
+  const facts = shown.map(([what, { names }]) => {
+    const more = names.length > SOME ? ` and ${names.length - SOME} more` : ''
+    return `these tasks ${what}: ${names.slice(0, SOME).join(', ')}${more}`
+  })
+  const remedies = new Set(shown.map(([, { remedy }]) => remedy))
+  const next = isBack ? 'continue the rotation, which goes back' : 'rotate it again, to continue or to go back'
+  return new ClusterError(
+    'ROTATION_STOPPED',
+    `${facts.join('; ')}; both values stay valid. ${[...remedies].join('. ')}; then ${next}`,
+  )
+}
+
+interface UntilAllOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
+  /** Counts a task that has the value as one that uses it. */
+  readonly trusting?: boolean
+}
+
+/** Waits until a step has reached all tasks, and yields its progress. The result lists the tasks that were trusted. */
+async function* untilAll(
+  calls: RotationCalls,
+  { step, version, isBack, clock, signal, trusting = false }: UntilAllOptions,
+): AsyncGenerator<SecretRotation, SecretRotation, void> {
+  const over = new AbortController()
+  const giveUp = (): void => {
+    over.abort()
+  }
+  let last: SecretRotation | null = null
+  let timer = new AbortController()
+  try {
+    for await (const heard of calls.follow(AbortSignal.any([signal, over.signal]))) {
+      if (heard?.step !== step || heard.version !== version)
+        throw new ClusterError(
+          'ROTATION_STOPPED',
+          'another call has changed the secret meanwhile; look at its versions',
+        )
+      // Managers of release 0.2 do not say the direction.
+      const now = { ...heard, isBack, waitsFor: heard.waitsFor.filter((task) => !(trusting && task.hasIt)) }
+      if (now.waitsFor.length === 0) return heard
+      if (last === null || now.waitsFor.length < last.waitsFor.length) {
+        timer.abort()
+        timer = new AbortController()
+        clock.sleep(PATIENCE_MS, { signal: timer.signal }).then(giveUp, () => undefined)
+        yield now
+      }
+      last = now
+    }
+  } catch (error) {
+    signal.throwIfAborted()
+    if (!over.signal.aborted || last === null) throw error
+  } finally {
+    timer.abort()
+    over.abort()
+  }
+  signal.throwIfAborted()
+  throw last === null
+    ? new ClusterError('ROTATION_STOPPED', 'the manager has ended; continue when it is back')
+    : stopped(last)
+}
+
+/** Offers a new value, makes it valid at its source and switches to it. The result is its version. */
+async function* switchForward(
+  calls: RotationCalls,
+  { prepare, clock, signal }: RotateOptions,
+  replaced: number | null,
+): AsyncGenerator<SecretRotation, number, void> {
+  const { value, change } = await prepare()
+  const version = await calls.offer(value, replaced)
+  yield* untilAll(calls, { step: 'offered', version, isBack: false, clock, signal })
+  await change()
+  await calls.switchTo(version)
+  return version
+}
+
+/**
+ * Replaces a value while tasks use it: all tasks get the new one beside the old one, the source accepts it, all tasks
+ * take it up, and the old one is erased. Wherever that stops, both values stay valid. The manager's log holds the step
+ * and the direction, so each call can be repeated.
+ *
+ * @throws ClusterError `ROTATION_STOPPED`, `ROTATION_UNFINISHED`, `NOT_FOUND`, or what `prepare` and `change` throw.
+ */
+export async function* rotateSecret(
+  calls: RotationCalls,
+  options: RotateOptions,
+): AsyncGenerator<SecretRotation, RotationEnd, void> {
+  const { unfinished, clock, signal } = options
+  signal.throwIfAborted()
+  const versions = await calls.versions()
+  const before = stageOf(versions)
+  if (unfinished === 'back' && before?.step !== 'switched') {
+    // No task uses the new value. An earlier call may have withdrawn it already.
+    const offered = before?.version ?? undoneVersion(versions)
+    if (offered !== null) {
+      await calls.withdraw(offered)
+      return { value: 'former', unconfirmed: [] }
+    }
+  }
+  if (before === null && unfinished !== null)
+    throw new ClusterError('NOT_FOUND', 'no rotation of this secret has stopped; look at its versions, or begin one')
+  if (before !== null && unfinished === null)
+    throw new ClusterError(
+      'ROTATION_UNFINISHED',
+      'an earlier rotation of the secret has not ended; rotate it again, to continue or to go back',
+    )
+  const isBack = unfinished === 'back' || before?.isBack === true
+  let version: number
+  if (before?.step !== 'switched') version = yield* switchForward(calls, options, before?.version ?? null)
+  else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
+  // Some programs never report. An operator who continues was told which ones, and has seen to them.
+  const trusting = unfinished === 'continue' && before?.step === 'switched'
+  const { former, waitsFor } = yield* untilAll(calls, { step: 'switched', version, isBack, clock, signal, trusting })
+  await calls.withdraw(former)
+  return { value: isBack ? 'former' : 'new', unconfirmed: waitsFor.map(({ taskId }) => taskId) }
+}

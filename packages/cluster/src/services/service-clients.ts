@@ -1,0 +1,193 @@
+import type { ClientRequest } from 'node:http'
+import type { Agent } from 'node:https'
+import { allowRoles, type PeerIdentity, parseZone, type Role } from '@leastwise/identity'
+import {
+  type ClosableDispatcher,
+  type Connector,
+  type DialOptions,
+  type DialSettings,
+  type HotAgentOptions,
+  type HotGrpcOptions,
+  type HotTls,
+  hotAgent,
+  hotDispatcher,
+  hotGrpcChannel,
+} from '@leastwise/identity/node'
+import { ClusterError } from '../errors.ts'
+import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
+import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-tls.ts'
+
+/** What each client of one callee uses. */
+interface Caller {
+  readonly hot: HotTls
+  readonly servername: `swarm-${Role}`
+  readonly agent: Agent
+  /** By the module that made them. */
+  readonly dispatchers: WeakMap<
+    object,
+    ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
+  >
+}
+
+/** A {@link Callee} of either kind. */
+interface Named {
+  readonly zone?: string
+  readonly role?: Role
+}
+
+type Target = Omit<HotGrpcOptions, 'servername'>
+
+/** What agents of Node have, and their types do not say. */
+interface AskedAgent {
+  addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
+}
+
+/** How an agent tells a request that it gets no connection. */
+interface WaitingRequest {
+  onSocket: (socket: undefined, error: Error) => void
+}
+
+/** In TLS 1.3 a client hears of its refusal by the end of the connection alone. */
+function nameHangUp(request: ClientRequest): void {
+  let isAnswered = false
+  request.once('response', () => {
+    isAnswered = true
+  })
+  request.once('upgrade', () => {
+    isAnswered = true
+  })
+  request.prependOnceListener('error', (error: NodeJS.ErrnoException) => {
+    if (isAnswered || request.reusedSocket || (error.code !== 'ECONNRESET' && error.code !== 'EPIPE')) return
+    // Node gives the same code when the program itself has given up the request, as after a timeout.
+    if (error.syscall === undefined && request.socket?.readableEnded !== true) return
+    error.code = 'PEER_HUNG_UP'
+    error.message =
+      'the peer ended the connection before it answered; it has probably refused the identity of this node'
+  })
+}
+
+/** TLS itself refuses a node of another role, by its name. Here its error gets the code that one of another zone has. */
+function nameWrongRole(hot: HotTls, role: Role): void {
+  const { dial } = hot
+  Object.assign(hot, {
+    dial: (where: DialOptions) =>
+      dial(where).prependOnceListener('error', (error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return
+        error.code = 'PEER_WRONG_ZONE'
+        error.message = `the peer is no ${role}; nothing was sent to it`
+      }),
+  })
+}
+
+/** The options that say who we are and whom we trust. The identity of the node decides that. */
+const OF_IDENTITY = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
+
+function checkSettings(call: string, name: string, settings: unknown): void {
+  checkArgument(call, name, settings, 'an object')
+  const taken = OF_IDENTITY.find((option) => Reflect.get(settings as object, option) !== undefined)
+  if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
+}
+
+/**
+ * The clients of {@link ServiceTls}.
+ *
+ * @param guardedBy - Gives the identity for connections whose peer `check` does not refuse.
+ * @param ended - Why no requests are made any more; null as long as they are.
+ */
+export function createServiceClients(
+  guardedBy: (check: (peer: PeerIdentity | null) => void) => HotTls,
+  ended: () => Error | null,
+): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
+  /** One for each callee, however often it is asked for. */
+  const callers = new Map<string, Caller>()
+
+  const agentOf = (hot: HotTls, options: HotAgentOptions): Agent => {
+    const { agent } = hotAgent(hot, options)
+    const asked = agent as unknown as AskedAgent
+    const addRequest = asked.addRequest.bind(agent)
+    asked.addRequest = (request, ...rest) => {
+      const reason = ended()
+      if (reason === null) {
+        nameHangUp(request)
+        addRequest(request, ...rest)
+      } else (request as unknown as WaitingRequest).onSocket(undefined, reason)
+    }
+    return agent
+  }
+
+  const dispatcherOf = <Dispatcher extends ClosableDispatcher>(
+    undici: UndiciModule<Dispatcher>,
+    { hot, servername }: Caller,
+    { connect: settings = {}, ...options }: DispatcherOptions,
+  ): Dispatcher => {
+    checkSettings('tls.dispatcher', 'connect', settings)
+    const open = (connect: Connector) =>
+      new undici.Agent({
+        ...options,
+        connect: (target, done) => {
+          const reason = ended()
+          if (reason === null) connect(target, done)
+          else done(reason, null)
+        },
+      })
+    // `undici` gives these to its own connector only.
+    const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
+    const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
+    return hotDispatcher(hot, open, {
+      servername,
+      protocols: allowH2 === true ? ['http/1.1', 'h2'] : ['http/1.1'],
+      connect: { ...(connect as DialSettings), ...settings },
+    }).dispatcher
+  }
+
+  const callerOf = (call: string, { zone: given, role: named }: Named): Caller => {
+    if (given === undefined && named === undefined)
+      throw new TypeError(`${call}: give the zone or the role of the node that has to answer`)
+    const zone = given === undefined ? null : parseZone(given)
+    const role = named ?? 'worker'
+    const name = `${role} ${zone ?? ''}`
+    const known = callers.get(name)
+    if (known !== undefined) return known
+    const hot = guardedBy((peer) => {
+      if (peer !== null) allowRoles(role)(peer)
+      if (peer === null || (zone !== null && peer.zone !== zone))
+        throw new ClusterError('PEER_WRONG_ZONE', `the peer is not of the zone ${zone ?? ''}; nothing was sent to it`)
+    })
+    nameWrongRole(hot, role)
+    const servername = `swarm-${role}` as const
+    const caller = { hot, servername, agent: agentOf(hot, { servername }), dispatchers: new WeakMap() }
+    callers.set(name, caller)
+    return caller
+  }
+
+  return {
+    agent: (callee, options) => {
+      const { hot, servername, agent } = callerOf('tls.agent', knownOptions<Named>('tls.agent', callee, NAMES))
+      if (options === undefined) return agent
+      checkSettings('tls.agent', 'options', options)
+      return agentOf(hot, { ...options, servername })
+    },
+    dispatcher: (undici, callee, options) => {
+      checkMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
+      const caller = callerOf('tls.dispatcher', knownOptions<Named>('tls.dispatcher', callee, NAMES))
+      if (options !== undefined) {
+        checkSettings('tls.dispatcher', 'options', options)
+        return dispatcherOf(undici, caller, options)
+      }
+      const known = caller.dispatchers.get(undici)
+      const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
+      const shared = isUsable ? known : dispatcherOf(undici, caller, {})
+      caller.dispatchers.set(undici, shared)
+      return shared as InstanceType<typeof undici.Agent>
+    },
+    grpcChannel: (grpc, options) => {
+      checkMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
+      const names = { target: 'a text', channel: 'an object?', ...NAMES } as const
+      const { target, channel = {}, ...callee } = knownOptions<Target & Named>('tls.grpcChannel', options, names)
+      const { hot, servername } = callerOf('tls.grpcChannel', callee)
+      return hotGrpcChannel(hot, grpc, { target, channel, servername })
+    },
+  }
+}
+
+const NAMES = { role: "'worker' or 'manager'?", zone: 'a text?' } as const

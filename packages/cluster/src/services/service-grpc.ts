@@ -1,0 +1,75 @@
+import { createServer, type Server, type TLSSocket } from 'node:tls'
+import type { GrpcInjector, HotTls } from '@leastwise/identity/node'
+import { checkMember } from '../system/options.ts'
+import type { Admission, Connection, Peer, ServiceTls } from './service-tls.ts'
+
+/** What is used of a server of `@grpc/grpc-js`. */
+export interface GrpcServer {
+  createConnectionInjector: (credentials: never) => GrpcInjector
+}
+
+/** What is used of the module `@grpc/grpc-js` for servers; pass the module itself. */
+export interface GrpcServerModule {
+  readonly ServerCredentials: { readonly createInsecure: () => unknown }
+}
+
+/** A call, as a server of `@grpc/grpc-js` gives it to its handlers. */
+export interface GrpcCall {
+  getAuthContext: () => { readonly sslPeerCertificate?: { readonly fingerprint256: string } | undefined }
+}
+
+export interface GrpcService extends Pick<ServiceTls, 'serveGrpc'> {
+  readonly peerOf: (call: GrpcCall) => Peer | null
+}
+
+/** gRPC on connections that `tls` has secured and admitted. */
+export function createGrpcService(
+  tls: Pick<ServiceTls, 'serverOptions'> & {
+    readonly serve: (server: Server, options: Admission) => HotTls
+    readonly peerOf: (connection: Connection) => Peer | null
+  },
+): GrpcService {
+  /** The open connections by the certificate of their peer, which is all that gRPC shows of them to its handlers. */
+  const connections = new Map<string, Set<TLSSocket>>()
+  const remember = (socket: TLSSocket): void => {
+    const shown = (socket.getPeerCertificate() as { fingerprint256?: string }).fingerprint256
+    if (shown === undefined) return
+    const same = connections.get(shown) ?? new Set()
+    connections.set(shown, same.add(socket))
+    socket.once('close', () => {
+      same.delete(socket)
+      if (same.size === 0) connections.delete(shown)
+    })
+  }
+  return {
+    peerOf: (call) => {
+      const [socket] = connections.get(call.getAuthContext().sslPeerCertificate?.fingerprint256 ?? '') ?? []
+      return socket === undefined ? null : tls.peerOf(socket)
+    },
+    serveGrpc: (grpc, service, options) => {
+      checkMember('tls.serveGrpc', 'the module @grpc/grpc-js itself', grpc, 'ServerCredentials')
+      checkMember('tls.serveGrpc', 'a server of gRPC', service, 'createConnectionInjector')
+      const finishers = new Set<() => void>()
+      const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
+        if (socket.destroyed) return
+        remember(socket)
+        // TLS is there already. Each connection has its own injector, since gRPC drains no single connection of one.
+        const injector = service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
+        const finish = (): void => {
+          if (finishers.delete(finish)) injector.destroy()
+        }
+        finishers.add(finish)
+        injector.injectConnection(socket)
+        hot.finishWith(socket.once('close', finish), finish)
+      })
+      const hot = tls.serve(server, options)
+      const close = server.close.bind(server)
+      // Clients of gRPC keep their connections open, for which the server would wait.
+      server.close = (closed) => {
+        for (const finish of finishers) finish()
+        return close(closed)
+      }
+      return server
+    },
+  }
+}

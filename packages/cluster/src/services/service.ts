@@ -1,0 +1,38 @@
+import type { ServerResponse } from 'node:http'
+import { createServer } from 'node:https'
+import { guardedListen } from '@leastwise/identity/node'
+import { shareConnections } from '@leastwise/swarm/node'
+import type { AnnounceNode } from '../cli/output/announce.ts'
+import { type Address, formatAddress } from '../system/address.ts'
+import type { ServiceTls } from './service-tls.ts'
+
+/** Each request that is under way has one. */
+const CONNECTIONS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }
+
+function answer(response: ServerResponse, status: number, body: unknown): void {
+  response.writeHead(status, { 'content-type': 'application/json' })
+  response.end(`${JSON.stringify(body)}\n`)
+}
+
+/**
+ * A service of this node for the other nodes of its cluster: it says who asks. A host has its own in its place.
+ *
+ * @returns what ends it.
+ */
+export async function serveNodes(
+  where: Address,
+  { tls, announce }: { readonly tls: ServiceTls; readonly announce: AnnounceNode },
+): Promise<() => void> {
+  const server = createServer(tls.serverOptions(), (request, response) => {
+    const peer = tls.peerOf(request)
+    if (peer !== null) answer(response, 200, { nodeId: peer.nodeId, role: peer.role })
+  })
+  shareConnections(server, { ...CONNECTIONS, nameOf: (socket) => tls.peerOf(socket)?.nodeId ?? '' })
+  tls.serve(server, { admit: (peer) => peer !== null })
+  const { port } = await guardedListen(server, where)
+  announce({ event: 'serving', address: formatAddress({ host: where.host, port }) })
+  return () => {
+    server.close()
+    server.closeAllConnections()
+  }
+}

@@ -1,0 +1,223 @@
+import { asError, ClusterError } from '../../errors.ts'
+import { decodePlain, encodePlain } from '../plain-data.ts'
+import { History, type OwnRecord, versionField } from './history.ts'
+import { Loan, SMALL_BYTES } from './loan.ts'
+import { type Origin, Replica } from './replica.ts'
+import type { Rules } from './rules.ts'
+import { encodeState, type StateText } from './state-text.ts'
+
+/** A snapshot holds 1 GiB. Secrets and tasks take up to 640 MiB of it, and the members of the cluster the rest. */
+// Limit (The log): all states of a host in a manager, or the state of a journal | $ | `STATE_TOO_LARGE`
+export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
+
+/** A checkpoint is due when `evolve` has run this many times as long as the last checkpoint took. */
+const EVOLVE_PER_CHECKPOINT = 32
+
+/** About how fast a state is encoded. It stands in until the first checkpoint has been measured. */
+const BYTES_PER_MS = 20_000
+
+/** So many small states that are no checkpoints stay encoded, for the commits that are under way. */
+const MAX_REMEMBERED = 1024
+
+/** Options of {@link OwnState}. */
+export interface OwnStateOptions {
+  readonly rules: Rules
+  /** Names the state in messages. */
+  readonly name: string
+  /** Called when a checkpoint could not be stored. The events are kept in its place. */
+  readonly onNotKept?: () => void
+}
+
+/** An event as every later replay will see it. Getters and proxies are read here, and never again. */
+function storedForm(call: string, event: unknown): unknown {
+  try {
+    const stored = (decodePlain(encodePlain({ event })) as { readonly event?: unknown }).event
+    encodeState(stored)
+    return stored
+  } catch (error) {
+    const reason =
+      error instanceof TypeError ? error.message : 'this event cannot be kept; give plain data without cycles'
+    throw new TypeError(`${call}: ${reason}`, { cause: error })
+  }
+}
+
+/**
+ * Computes a host's own state from its {@link History}, for a manager or a journal.
+ *
+ * One replica is seen by `evolve` alone. New events are tried on it, and checkpoints are made of it. All other code of
+ * the host gets a {@link Loan}. A checkpoint keeps every detail, so its moment changes the cost and never a result.
+ */
+export class OwnState {
+  readonly #origin: Origin
+  readonly #replica: Replica
+  readonly #onNotKept: () => void
+  #isEvolving = false
+  /** About the last attempt at a checkpoint. */
+  #last: { readonly size: number; readonly historyBytes: number; readonly tookMs: number }
+  #evolvedMs = 0
+
+  constructor({ rules, name, onNotKept = () => undefined }: OwnStateOptions) {
+    this.#origin = { rules, name, encoded: new Map(), failed: new WeakMap() }
+    this.#replica = new Replica(this.#origin)
+    this.#onNotKept = onNotKept
+    this.#last = { size: rules.current.initial.bytes, historyBytes: 0, tookMs: 0 }
+  }
+
+  /** @throws TypeError while `evolve` runs. It runs several times for one event, so it must not call back. */
+  checkNotEvolving(call: string): void {
+    if (this.#isEvolving) throw new TypeError(`${call}: evolve cannot use its own state; only return the next state`)
+  }
+
+  /** Makes a function that gives the state after a history to one kind of borrower. */
+  lend(call: string): (history: History) => { readonly value: unknown; readonly isShared: boolean } {
+    const loan = new Loan(new Replica(this.#origin), {
+      size: () => this.#last.size,
+      encodedAt: (history) => this.#known(history) ?? (this.#isPast(history) ? null : this.#encodeAt(history)),
+    })
+    return (history) => this.#evolving(call, () => ({ value: loan.valueAt(history), isShared: loan.isShared }))
+  }
+
+  /**
+   * Tries new events, and gives their records.
+   *
+   * @param room - The most that the history may take in a snapshot afterwards, in bytes.
+   * @throws what `evolve` throws; TypeError for a value that cannot be stored; ClusterError `STATE_TOO_LARGE`.
+   */
+  accept(
+    call: string,
+    before: History,
+    events: readonly unknown[],
+    room: number,
+  ): { readonly records: readonly OwnRecord[]; readonly after: History } {
+    const version = versionField(this.#origin.rules.current.version)
+    const records = Array.from(
+      events,
+      (event) => ({ type: 'host-recorded', event: storedForm(call, event), ...version }) as const,
+    )
+    if (records.length === 0) return { records, after: before }
+    return this.#evolving(call, () => {
+      this.#catchUp(before)
+      const wasStorable = this.#known(before)?.flaw === null
+      let after = before
+      this.#timed(() => {
+        for (const record of records) {
+          const next = after.after(record)
+          this.#replica.tryEvent(after, next)
+          after = next
+        }
+      })
+      const flaw = this.#isDue(after) || after.bytes > room ? this.#checkpoint(after, room) : null
+      if (after.bytes > room && after.bytes > before.bytes)
+        throw new ClusterError(
+          'STATE_TOO_LARGE',
+          `${this.#origin.name} would take more than ${room} bytes in the log; remove data from it first`,
+        )
+      // In a large state an earlier event may have brought the flaw, and this one is not to blame.
+      if (flaw !== null && wasStorable) throw new TypeError(`${call}: in the next state, ${flaw}`)
+      if (flaw !== null) this.#onNotKept()
+      return { records, after }
+    })
+  }
+
+  /**
+   * Applies the events that this process has not written, and makes a checkpoint if one is due.
+   *
+   * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
+   */
+  follow(history: History): void {
+    if (this.#isPast(history)) return
+    this.#evolving('follow', () => {
+      this.#catchUp(history)
+    })
+  }
+
+  /** Makes a checkpoint at this history, if its state can be stored. */
+  fold(history: History): void {
+    if (history.before === null) return
+    this.#evolving('fold', () =>
+      this.#checkpoint(history, MAX_STATE_BYTES, this.#isPast(history) ? new Replica(this.#origin) : this.#replica),
+    )
+  }
+
+  #evolving<Result>(call: string, work: () => Result): Result {
+    this.checkNotEvolving(call)
+    this.#isEvolving = true
+    try {
+      return work()
+    } finally {
+      this.#isEvolving = false
+    }
+  }
+
+  #timed(work: () => void): void {
+    const began = performance.now()
+    work()
+    this.#evolvedMs += performance.now() - began
+  }
+
+  /** Whether events after this history have been tried already. */
+  #isPast(history: History): boolean {
+    const { at } = this.#replica
+    return at !== null && at.length > history.length
+  }
+
+  #known(history: History): StateText | null {
+    const { encoded, rules } = this.#origin
+    if (history === History.EMPTY) return rules.current.initial
+    if (history.version === rules.current.version && history.checkpoint?.flaw === null) return history.checkpoint
+    return encoded.get(history) ?? null
+  }
+
+  #catchUp(history: History): void {
+    if (this.#replica.at === history) return
+    this.#timed(() => this.#replica.valueAt(history))
+    const known = this.#known(history)
+    if (known !== null) this.#last = { ...this.#last, size: known.bytes, historyBytes: history.bytes }
+    else if (this.#isDue(history) && this.#checkpoint(history, MAX_STATE_BYTES) !== null) this.#onNotKept()
+  }
+
+  /** A checkpoint costs as much as the state is large. The events since the last one pay for it, in bytes or in time. */
+  #isDue({ bytes }: History): boolean {
+    const { size, historyBytes, tookMs } = this.#last
+    return (
+      size <= SMALL_BYTES ||
+      bytes - historyBytes >= size ||
+      this.#evolvedMs > EVOLVE_PER_CHECKPOINT * Math.max(1, tookMs, size / BYTES_PER_MS)
+    )
+  }
+
+  #remember(history: History, state: StateText): void {
+    const { encoded } = this.#origin
+    if (state.bytes > SMALL_BYTES) encoded.clear()
+    encoded.set(history, state)
+    const [oldest = history] = encoded.keys()
+    if (encoded.size > MAX_REMEMBERED) encoded.delete(oldest)
+  }
+
+  #encodeAt(history: History): StateText | null {
+    if (this.#checkpoint(history, MAX_STATE_BYTES) !== null) this.#onNotKept()
+    return this.#known(history)
+  }
+
+  /** @returns why the state cannot be stored, or null. */
+  #checkpoint(history: History, room: number, replica: Replica = this.#replica): string | null {
+    const value = replica.valueAt(history)
+    const began = performance.now()
+    let [size, flaw]: [number, string | null] = [Math.max(history.bytes, SMALL_BYTES + 1), null]
+    try {
+      const state = encodeState(value)
+      size = state.bytes
+      flaw = state.flaw ?? (size > room ? `more than ${room} bytes cannot be kept; remove data from it` : null)
+      // A lower version may still write, and could not read this checkpoint.
+      if (flaw === null && history.version === this.#origin.rules.current.version) history.fold(state)
+      else this.#remember(history, state)
+      // `evolve` may have returned a constant of the host, which the next event must not change.
+      if (size <= SMALL_BYTES) replica.forget()
+    } catch (error) {
+      flaw = asError(error).message
+    }
+    this.#last = { size, historyBytes: history.bytes, tookMs: performance.now() - began }
+    this.#evolvedMs = 0
+    return flaw
+  }
+}

@@ -1,0 +1,135 @@
+import { ClusterError } from '../../errors.ts'
+import type { History } from './history.ts'
+import type { Rule, Rules } from './rules.ts'
+import { decodeState, type StateText } from './state-text.ts'
+
+/** What the replicas of one state have in common. */
+export interface Origin {
+  readonly rules: Rules
+  /** Names the state in messages. */
+  readonly name: string
+  /** Recent encoded states that are no checkpoints: they cannot be stored, or were migrated. The oldest comes first. */
+  readonly encoded: Map<History, StateText>
+  /** Stored events on which `evolve` has failed, with the error. */
+  readonly failed: WeakMap<History, unknown>
+}
+
+const AGAIN = Symbol('again')
+
+/** One live copy of a host's state. `evolve` may change it in place, so it only moves forward, or is built anew. */
+export class Replica {
+  readonly #origin: Origin
+  #held: { readonly at: History; readonly value: unknown } | null = null
+
+  constructor(origin: Origin) {
+    this.#origin = origin
+  }
+
+  /** Null if it holds no value. */
+  get at(): History | null {
+    return this.#held?.at ?? null
+  }
+
+  forget(): void {
+    this.#held = null
+  }
+
+  /**
+   * The state after a stored history, in the current version.
+   *
+   * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
+   */
+  valueAt(history: History): unknown {
+    if (this.#held?.at === history) return this.#held.value
+    const { name, rules } = this.#origin
+    if (history.version > rules.current.version)
+      throw new ClusterError(
+        'STATE_TOO_NEW',
+        `${name} has version ${history.version}, and this program knows version ${rules.current.version}; update the program`,
+      )
+    try {
+      let value = this.#replay(history)
+      while (value === AGAIN) value = this.#replay(history)
+      this.#held = { at: history, value }
+      return value
+    } catch (error) {
+      throw new ClusterError(
+        'STATE_UNREADABLE',
+        `${name} cannot be computed from what is stored; correct evolve or migrate, or give recover`,
+        { cause: error },
+      )
+    }
+  }
+
+  /** Applies a new event. It throws what `evolve` throws. */
+  tryEvent(before: History, after: History): void {
+    const value = this.valueAt(before)
+    this.#held = null
+    this.#held = { at: after, value: this.#origin.rules.current.evolve(value, decodeState(after.event)) }
+  }
+
+  #ruleFor(version: number): Rule {
+    const { all, current } = this.#origin.rules
+    return all.find((rule) => rule.version >= version) ?? current
+  }
+
+  #migrate(state: unknown, from: number, to: Rule): unknown {
+    let [value, version] = [state, from]
+    for (const rule of this.#origin.rules.all) {
+      if (rule.version <= version || rule.version > to.version) continue
+      if (rule.migrate !== null) value = rule.migrate(value, version)
+      version = rule.version
+    }
+    return value
+  }
+
+  /** The state and its version at a checkpoint, or before the first event. */
+  #stored(start: History, first: History | undefined): readonly [unknown, number] {
+    const { current } = this.#origin.rules
+    const rule = first === undefined ? current : this.#ruleFor(first.version)
+    if (start.checkpoint === null) return [decodeState(rule.initial.text), rule.version]
+    const value = decodeState(start.checkpoint.text)
+    if (value !== undefined) return [value, start.version]
+    // Release 0.2 kept what `evolve` returned, also nothing.
+    const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')
+    const recover = rule.recover ?? current.recover
+    if (recover === null) throw error
+    return [recover(decodeState(rule.initial.text), undefined, error), rule.version]
+  }
+
+  #replay(history: History): unknown {
+    const { rules, encoded, failed } = this.#origin
+    const held = this.#held
+    this.#held = null
+    // A state that was migrated cannot take further events of the version before.
+    const isUsable = (next: History | undefined): boolean =>
+      next === undefined || this.#ruleFor(next.version) === rules.current
+    const { start, steps } = history.since((at, next) => (at === held?.at || encoded.has(at)) && isUsable(next))
+    const begin = (): readonly [unknown, number] => {
+      const text = encoded.get(start)?.text
+      if (!isUsable(steps[0])) return this.#stored(start, steps[0])
+      if (start === held?.at) return [held.value, rules.current.version]
+      return text === undefined ? this.#stored(start, steps[0]) : [decodeState(text), rules.current.version]
+    }
+    let [value, version] = begin()
+    for (const step of steps) {
+      const rule = this.#ruleFor(step.version)
+      const recover = rule.recover ?? rules.current.recover
+      value = this.#migrate(value, version, rule)
+      version = rule.version
+      if (recover !== null && failed.has(step)) {
+        value = recover(value, decodeState(step.event), failed.get(step))
+        continue
+      }
+      try {
+        value = rule.evolve(value, decodeState(step.event))
+      } catch (error) {
+        if (recover === null) throw error
+        // `evolve` may have changed a part of the state, and `recover` gets the state before the event.
+        failed.set(step, error)
+        return AGAIN
+      }
+    }
+    return this.#migrate(value, version, rules.current)
+  }
+}

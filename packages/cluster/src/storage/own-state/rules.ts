@@ -1,0 +1,92 @@
+import { asError } from '../../errors.ts'
+import { checkArgument } from '../../system/options.ts'
+import { FIRST_VERSION } from './history.ts'
+import { encodeState, type StateText } from './state-text.ts'
+
+/** How a state of your own changes from one release of your program to the next. */
+export interface Versioned<State = unknown, Event = never> {
+  /**
+   * 1 unless given. Raise it when you add a kind of event or change the shape of the state. After the first event of a
+   * version, lower versions refuse the state with `STATE_TOO_NEW`, and keep all of its events.
+   */
+  readonly version?: number
+  /** Converts a state of a lower version. Without it, that state is taken as it is. */
+  readonly migrate?: (state: never, version: number) => State
+  /**
+   * The decider of the version before. It applies the stored events of its version, and `migrate` converts the result.
+   * Without it, `evolve` applies the events of lower versions, too.
+   */
+  readonly previous?: Versioned & {
+    readonly initial: unknown
+    readonly evolve: (state: never, event: never) => unknown
+  }
+  /**
+   * Takes the place of `evolve` for a stored event on which that throws or returns nothing. Return `state` to skip the
+   * event. New events on which `evolve` fails are still refused.
+   */
+  readonly recover?: (state: State, event: Event, error: unknown) => State
+}
+
+/** One version of a host's decider. Its functions throw if they get no state from the host. */
+export interface Rule {
+  readonly version: number
+  readonly initial: StateText
+  readonly evolve: (state: unknown, event: unknown) => unknown
+  readonly migrate: ((state: unknown, version: number) => unknown) | null
+  readonly recover: ((state: unknown, event: unknown, error: unknown) => unknown) | null
+}
+
+/** The versions of a decider. */
+export interface Rules {
+  readonly current: Rule
+  /** The lowest version first. */
+  readonly all: readonly Rule[]
+}
+
+/** A promise that the host has returned by mistake must not end the process when it rejects. */
+export function isPromise(value: unknown): boolean {
+  if (value instanceof Promise) value.catch(() => undefined)
+  return value instanceof Promise
+}
+
+function ruleOf(call: string, given: Readonly<Record<string, unknown>>): Rule {
+  const functionOf = (name: string): ((...values: readonly unknown[]) => unknown) => {
+    const host = given[name]
+    checkArgument(call, name, host, 'a function')
+    return (...values) => {
+      const state: unknown = Reflect.apply(host as () => unknown, given, values)
+      if (state === undefined || isPromise(state))
+        throw new TypeError(`${call}: ${name} has to return the next state, and not a promise`)
+      return state
+    }
+  }
+  const { version = FIRST_VERSION, initial, migrate, recover } = given
+  checkArgument(call, 'version', version, 'a whole number from 1 up')
+  const functions = {
+    evolve: functionOf('evolve'),
+    migrate: migrate === undefined ? null : functionOf('migrate'),
+    recover: recover === undefined ? null : functionOf('recover'),
+  }
+  try {
+    return { version: Number(version), initial: encodeState(initial), ...functions }
+  } catch (error) {
+    throw new TypeError(`${call}: initial: ${asError(error).message}`, { cause: error })
+  }
+}
+
+/**
+ * Validates a decider and copies its initial state.
+ *
+ * @throws TypeError that begins with `call`.
+ */
+export function rulesOf(call: string, decider: unknown): Rules {
+  checkArgument(call, 'the decider', decider, 'an object')
+  const given = decider as Readonly<Record<string, unknown>>
+  const current = ruleOf(call, given)
+  const { previous } = given
+  if (previous === undefined) return { current, all: [current] }
+  checkArgument(call, 'previous', previous, 'an object')
+  const { version = FIRST_VERSION } = previous as Versioned
+  if (version >= current.version) throw new TypeError(`${call}: previous has to have a lower version`)
+  return { current, all: [...rulesOf(call, previous).all, current] }
+}

@@ -1,0 +1,221 @@
+import { asError, ClusterError } from '../errors.ts'
+
+/**
+ * Values of packages and hosts (events, states) as bytes: JSON in which bytes, maps, sets, dates and big integers carry a tag.
+ *
+ * Only authenticated bytes out of the sealed log come back in, still every shape is checked.
+ */
+
+type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
+
+const BYTES = '$bytes'
+const MAP = '$map'
+const SET = '$set'
+const BIG = '$big'
+const PLAIN = '$plain'
+const TAGS: ReadonlySet<string> = new Set([BYTES, MAP, SET, BIG, PLAIN])
+
+function dateText(date: Date): string {
+  if (Number.isNaN(date.getTime())) throw new TypeError('an invalid date cannot be kept')
+  return date.toISOString()
+}
+
+function toJson(value: unknown): Json {
+  if (value === null || typeof value === 'boolean' || typeof value === 'string') return value
+  if (typeof value === 'number') {
+    if (!Number.isFinite(value)) throw new TypeError(`${value} cannot be kept; give a finite number`)
+    return value
+  }
+  if (typeof value === 'bigint') return { [BIG]: value.toString() }
+  // An object is never a text, so this tag says which of the two it is.
+  if (value instanceof Date) return { [PLAIN]: dateText(value) }
+  if (value instanceof Uint8Array) return { [BYTES]: Buffer.from(value).toString('base64') }
+  if (value instanceof Map) return { [MAP]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
+  if (value instanceof Set) return { [SET]: [...value].map(toJson) }
+  if (Array.isArray(value)) return value.map(toJson)
+  if (
+    typeof value === 'object' &&
+    (Object.getPrototypeOf(value) === Object.prototype || Object.getPrototypeOf(value) === null)
+  ) {
+    const entries = Object.entries(value).filter(([, item]) => item !== undefined)
+    const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
+    // An object of the user's whose only key looks like a tag must not come back as something else.
+    return entries.some(([key]) => TAGS.has(key)) ? { [PLAIN]: object } : object
+  }
+  throw new TypeError(
+    `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give texts, numbers, lists and plain objects`,
+  )
+}
+
+/** Whether JSON says the value as it is: most events consist of texts and numbers alone, and need no copy with tags. */
+function isJson(value: unknown): boolean {
+  if (typeof value !== 'object')
+    return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)
+  if (value === null) return true
+  if (Array.isArray(value)) return value.every(isJson) && !value.includes(undefined)
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype !== Object.prototype && prototype !== null) return false
+  for (const key of Object.keys(value)) {
+    const item = (value as Readonly<Record<string, unknown>>)[key]
+    if (TAGS.has(key) || !(item === undefined || isJson(item))) return false
+  }
+  return true
+}
+
+const textOf = (value: unknown): string => JSON.stringify(isJson(value) ? value : toJson(value))
+
+const unreadable = (): ClusterError =>
+  new ClusterError(
+    'JOURNAL_UNREADABLE',
+    'a journal record has a shape that this version does not know; use the version that wrote it',
+  )
+
+function plainObject(json: Readonly<Record<string, Json>>): unknown {
+  return Object.fromEntries(Object.entries(json).map(([key, item]) => [key, fromJson(item)]))
+}
+
+function untag(tag: string, item: Json): unknown {
+  if (tag === BYTES && typeof item === 'string') return new Uint8Array(Buffer.from(item, 'base64'))
+  if (tag === BIG && typeof item === 'string' && /^-?\d+$/.test(item)) return BigInt(item)
+  if (tag === SET && Array.isArray(item)) return new Set(item.map(fromJson))
+  if (tag === PLAIN && typeof item === 'string') return new Date(item)
+  if (tag === PLAIN && typeof item === 'object' && item !== null && !Array.isArray(item)) return plainObject(item)
+  if (tag === MAP && Array.isArray(item)) {
+    return new Map(
+      item.map((pair) => {
+        if (!Array.isArray(pair) || pair.length !== 2) throw unreadable()
+        return [fromJson(pair[0] ?? null), fromJson(pair[1] ?? null)] as const
+      }),
+    )
+  }
+  throw unreadable()
+}
+
+function fromJson(json: Json): unknown {
+  if (json === null || typeof json !== 'object') return json
+  if (Array.isArray(json)) return json.map(fromJson)
+  const [first, ...others] = Object.keys(json)
+  if (first !== undefined && others.length === 0 && TAGS.has(first)) return untag(first, json[first] ?? null)
+  return plainObject(json)
+}
+
+export function encodePlain(value: unknown): Uint8Array {
+  return new TextEncoder().encode(textOf(value))
+}
+
+/** @throws TypeError that names the call, if {@link encodePlain} does not take the value. */
+export function checkPlain(call: string, value: unknown): void {
+  try {
+    encodePlain(value)
+  } catch (error) {
+    throw new TypeError(`${call}: ${asError(error).message}`, { cause: error })
+  }
+}
+
+/** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for anything that {@link encodePlain} did not write. */
+export function decodePlain(bytes: Uint8Array): unknown {
+  try {
+    const value = fromJson(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as Json)
+    // A value has one form: padding, repeated keys and the like would be read here and be gone in the next snapshot.
+    if (Buffer.compare(encodePlain(value), bytes) === 0) return value
+  } catch {
+    // What was there is not repeated: it may hold secrets.
+  }
+  throw unreadable()
+}
+
+/** What a field can hold, by the names that {@link fieldsIn} takes. */
+interface Kinds {
+  readonly bigint: bigint
+  readonly bytes: Uint8Array
+  readonly number: number
+  readonly string: string
+}
+
+/** The fields of an object that has all of them; null for anything else. */
+export function fieldsIn<const Fields extends Readonly<Record<string, keyof Kinds>>>(
+  value: unknown,
+  fields: Fields,
+): { readonly [Name in keyof Fields]: Kinds[Fields[Name]] } | null {
+  const members = Object(value) as Readonly<Record<string, unknown>>
+  const isThere = ([name, kind]: readonly [string, keyof Kinds]): boolean =>
+    kind === 'bytes' ? members[name] instanceof Uint8Array : typeof members[name] === kind
+  if (!Object.entries(fields).every(isThere)) return null
+  return Object.fromEntries(Object.keys(fields).map((name) => [name, members[name]])) as never
+}
+
+const [QUOTE, BACKSLASH, COMMA] = Buffer.from('"\\,')
+const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
+
+/** Writes the bytes that {@link encodePlain} gives for an array, one item after the other: as one piece of text it would end at 512 MB. */
+export interface ListWriter {
+  /** Gives the bytes that the item took. */
+  readonly add: (item: unknown) => number
+  readonly end: () => Uint8Array<ArrayBuffer>
+}
+
+/** @param sizeBytes - How much will come, so that a long list is not copied on the way. Memory that nothing is written to costs nothing. */
+export function writeList(sizeBytes = 0): ListWriter {
+  let bytes = Buffer.from(new ArrayBuffer(Math.max(sizeBytes, 4096)))
+  let at = bytes.write('[')
+  const put = (text: string): void => {
+    const end = at + Buffer.byteLength(text)
+    if (end > bytes.length) {
+      const more = Buffer.from(new ArrayBuffer(2 * end))
+      bytes.copy(more, 0, 0, at)
+      bytes = more
+    }
+    at += bytes.write(text, at)
+  }
+  return {
+    add: (item) => {
+      const before = at
+      if (at > 1) put(',')
+      put(textOf(item))
+      return at - before
+    },
+    end: () => {
+      put(']')
+      return new Uint8Array(bytes.buffer, 0, at)
+    },
+  }
+}
+
+/** Where a text ends that begins before `from`. */
+function endOfText(bytes: Buffer, from: number): number {
+  for (let end = bytes.indexOf('"', from); end >= 0; end = bytes.indexOf('"', end + 1)) {
+    let slashes = 0
+    while (bytes[end - 1 - slashes] === BACKSLASH) slashes += 1
+    if (slashes % 2 === 0) return end + 1
+  }
+  throw unreadable()
+}
+
+/**
+ * The items of an array that {@link encodePlain} or {@link writeList} wrote, one after the other.
+ *
+ * @throws {@link ClusterError} `JOURNAL_UNREADABLE` at the first that neither wrote.
+ */
+export function* readList(list: Uint8Array): Generator<unknown, void, void> {
+  const bytes = Buffer.from(list.buffer, list.byteOffset, list.length)
+  const end = bytes.length - 1
+  if (end < 1 || bytes[0] !== OPEN_LIST || bytes[end] !== CLOSE_LIST) throw unreadable()
+  if (end === 1) return
+  let depth = 0
+  let from = 1
+  for (let at = 1; at < end; ) {
+    const byte = bytes[at]
+    if (byte === QUOTE) {
+      at = endOfText(bytes, at + 1)
+      continue
+    }
+    if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1
+    else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) depth -= 1
+    else if (byte === COMMA && depth === 0) {
+      yield decodePlain(bytes.subarray(from, at))
+      from = at + 1
+    }
+    at += 1
+  }
+  yield decodePlain(bytes.subarray(from, end))
+}

@@ -1,0 +1,65 @@
+import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
+import { ClusterError, codeOf } from '../errors.ts'
+
+/**
+ * Whether anybody beside its owner gets at the file of a key that is worth a cluster. Where the file belongs to root and we do not, our group is how it was handed to us: Kubernetes
+ * does that with secrets.
+ */
+function isShared({ mode, uid }: Stats): boolean {
+  const handed = uid === 0 && process.getuid?.() !== 0
+  return (mode & (handed ? 0o037 : 0o077)) !== 0
+}
+
+/**
+ * Reads the file of a key.
+ *
+ * @param refuse - Makes the error of what is wrong with it.
+ */
+export function readOwnFile(
+  path: string,
+  maxBytes: number,
+  refuse: (problem: string, options?: ErrorOptions) => ClusterError,
+  unreadable = 'cannot be read',
+): Uint8Array {
+  try {
+    const stat = statSync(path)
+    if (isShared(stat)) throw refuse('can be read by others; run chmod 600 on it')
+    if (stat.size > maxBytes) throw refuse('is too large; name the right one')
+    return readFileSync(path)
+  } catch (cause) {
+    throw cause instanceof ClusterError ? cause : refuse(unreadable, { cause })
+  }
+}
+
+export function syncDirectory(path: string): void {
+  const directory = openSync(path, 'r')
+  try {
+    fsyncSync(directory)
+  } finally {
+    closeSync(directory)
+  }
+}
+
+/**
+ * Writes a new file that only its owner can read. What it holds is durable then; see {@link syncDirectory} for its name.
+ *
+ * @param refuse - Makes the error of a file that is there already, or cannot be made.
+ */
+export function writeOwnFile(
+  path: string,
+  text: string,
+  refuse: (isThere: boolean, options: ErrorOptions) => ClusterError,
+): void {
+  let file: number
+  try {
+    file = openSync(path, 'wx', 0o600)
+  } catch (cause) {
+    throw refuse(codeOf(cause) === 'EEXIST', { cause })
+  }
+  try {
+    writeSync(file, text)
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+}

@@ -1,0 +1,35 @@
+import { createPrivateKey } from 'node:crypto'
+import { IdentityError, pemInFile } from '@leastwise/identity'
+import { ClusterError } from '../errors.ts'
+
+/**
+ * The private key in a file, as PKCS #8 DER.
+ *
+ * @throws ClusterError with `code` if there is none, or several, or one with a passphrase.
+ */
+export function privateKeyIn(
+  file: string | Uint8Array,
+  name: string,
+  code: 'OPERATOR_IDENTITY_UNFIT' | 'USAGE' = 'USAGE',
+): Uint8Array<ArrayBuffer> {
+  let pem: string
+  try {
+    pem = pemInFile('private key', file, name)
+  } catch (error) {
+    throw error instanceof IdentityError ? new ClusterError(code, error.message) : error
+  }
+  if (pem.indexOf('-----BEGIN') !== pem.lastIndexOf('-----BEGIN'))
+    throw new ClusterError(code, `${name} holds several private keys; leave the one that is meant`)
+  try {
+    return Uint8Array.from(createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }))
+  } catch {
+    // No cause: it may quote the key.
+    throw new ClusterError(code, `${name} holds a private key that is damaged; bring it again`)
+  }
+}
+
+/** PEM of a key in PKCS #8 DER. */
+export const formatPrivateKey = (pkcs8: Uint8Array): string =>
+  createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' })
+    .export({ format: 'pem', type: 'pkcs8' })
+    .toString()

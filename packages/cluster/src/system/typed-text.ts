@@ -1,0 +1,28 @@
+import { ClusterError } from '../errors.ts'
+
+/** Text in UTF-8, or in UTF-16 as Windows writes it, without its byte order mark. */
+export function decodeText(bytes: Uint8Array): string {
+  const [first, second] = bytes
+  const isWide = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)
+  const isWideSwapped = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0)
+  return new TextDecoder(isWide ? 'utf-16le' : isWideSwapped ? 'utf-16be' : 'utf-8').decode(bytes)
+}
+
+const FORMS = {
+  'join token': /SWMTKN-[0-9A-Za-z-]+/g,
+  'unlock key': /SWMKEY-[0-9A-Za-z+/=-]+/g,
+} as const
+
+/**
+ * The join token or unlock key in what a person gave, wherever it stands: in quotes, behind a name, in the midst of what a command printed. Text without one comes back without the spaces around it, for
+ * whoever reads tokens to refuse.
+ *
+ * @throws ClusterError `USAGE` if there are several.
+ */
+export function typedCredential(kind: keyof typeof FORMS, given: string | Uint8Array): string {
+  const text = typeof given === 'string' ? given : decodeText(given)
+  const [found, ...more] = new Set(text.match(FORMS[kind]))
+  if (more.length > 0)
+    throw new ClusterError('USAGE', `the text has ${more.length + 1} different ${kind}s; give only one`)
+  return found ?? text.trim()
+}

@@ -1,0 +1,181 @@
+import type { OutputRange, TaskOutput, Worker } from '@leastwise/swarm'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+
+/** What a task has printed last is kept up to this. */
+// Limit (Secrets and tasks): output of a task that its worker keeps, until an hour after its end | $ | the oldest is dropped
+const MAX_TASK_BYTES = 1024 * 1024
+/** The same for all tasks of a worker: beyond, the oldest goes, whoever printed it. */
+// Limit (Secrets and tasks): output of all tasks of a worker | $ | the oldest is dropped
+const MAX_ALL_BYTES = 64 * 1024 * 1024
+/** So long what a task has printed outlives it. */
+const KEPT_MS = 60 * 60 * 1000
+// Limit (Secrets and tasks): ended tasks of a worker whose output it keeps | $ | the oldest is dropped
+const MAX_ENDED = 10_000
+const BLOCK_BYTES = 65_536
+/** So much is given at a time, with what each piece takes on its way. */
+const BATCH_BYTES = 65_536
+const PIECE_BYTES = 128
+/** Before each piece: its stream, its instant in microseconds, and its length. */
+const HEAD_BYTES = 13
+
+/** A stretch of memory in which what one task printed lies, piece behind piece. */
+interface Block {
+  readonly owner: Kept
+  readonly bytes: Buffer
+  used: number
+  lastAt: number
+}
+
+interface Kept {
+  readonly blocks: Block[]
+  readonly sleepers: Set<() => void>
+  size: number
+  lastAt: number
+  /** Instant of the last piece that was dropped. */
+  droppedAt: number
+  isOver: boolean
+}
+
+/** Takes what one task prints. */
+export interface OutputWriter {
+  readonly write: (stream: TaskOutput['stream'], data: Uint8Array) => void
+  readonly end: () => void
+}
+
+/** What the tasks of a worker print: in memory and nowhere else, and no more than there is room for. */
+export interface OutputStore {
+  readonly open: (taskId: string) => OutputWriter
+  readonly read: NonNullable<Worker['taskOutput']>
+}
+
+const microsOf = (ms: number): number => Math.round(ms * 1000)
+
+/** The pieces from an instant on, as many as go into one message. */
+function batchOf(taskId: string, { blocks, droppedAt }: Kept, since: number): readonly TaskOutput[] {
+  const batch: TaskOutput[] = []
+  let size = 0
+  for (const { bytes, used, lastAt } of blocks) {
+    if (lastAt < since) continue
+    for (let next = 0; next < used; ) {
+      const [at, from] = [bytes.readDoubleLE(next + 1), next + HEAD_BYTES]
+      const stream = bytes[next] === 0 ? 'stdout' : 'stderr'
+      next = from + bytes.readUInt32LE(next + 9)
+      if (at < since) continue
+      const isAfterGap = batch.length === 0 && droppedAt >= since
+      batch.push({
+        ...{ taskId, stream, at: at / 1000, data: bytes.subarray(from, next) },
+        ...(isAfterGap ? { missed: 'some' as const } : {}),
+      })
+      size += PIECE_BYTES + next - from
+      if (size >= BATCH_BYTES) return batch
+    }
+  }
+  return batch
+}
+
+async function* piecesOf(
+  taskId: string,
+  kept: Kept,
+  { since, follow, signal }: OutputRange & { readonly signal: AbortSignal },
+): AsyncGenerator<readonly TaskOutput[], void, void> {
+  let from = microsOf(since)
+  while (!signal.aborted) {
+    const batch = batchOf(taskId, kept, from)
+    const last = batch.at(-1)
+    if (last !== undefined) {
+      from = microsOf(last.at) + 1
+      yield batch
+    } else if (follow && !kept.isOver) await sleepUntilWoken(kept.sleepers, signal)
+    else return
+  }
+}
+
+export function createOutputStore(now: () => number): OutputStore {
+  const tasks = new Map<string, Kept>()
+  /** When tasks have ended, the first of them first. */
+  const ended = new Map<string, number>()
+  /** The oldest first. */
+  const blocks = new Set<Block>()
+  let size = 0
+
+  const drop = (block: Block | undefined): void => {
+    if (block === undefined) return
+    const { owner, bytes, lastAt } = block
+    blocks.delete(block)
+    owner.blocks.shift()
+    owner.size -= bytes.length
+    owner.droppedAt = lastAt
+    size -= bytes.length
+  }
+  const forget = (taskId: string): void => {
+    const kept = tasks.get(taskId)
+    while (kept !== undefined && kept.blocks.length > 0) drop(kept.blocks[0])
+    tasks.delete(taskId)
+    ended.delete(taskId)
+  }
+  const forgetOld = (): void => {
+    for (const [taskId, at] of ended) {
+      if (ended.size <= MAX_ENDED && now() - at < KEPT_MS) break
+      forget(taskId)
+    }
+  }
+
+  /** Each block is as large as all before it: whoever prints little takes little. */
+  const roomFor = (owner: Kept, bytes: number): Block => {
+    const last = owner.blocks.at(-1)
+    if (last !== undefined && last.bytes.length - last.used >= bytes) return last
+    const block = {
+      ...{ owner, used: 0, lastAt: 0 },
+      bytes: Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(owner.size, BLOCK_BYTES))),
+    }
+    owner.blocks.push(block)
+    blocks.add(block)
+    owner.size += block.bytes.length
+    size += block.bytes.length
+    while (owner.size > MAX_TASK_BYTES) drop(owner.blocks[0])
+    while (size > MAX_ALL_BYTES) drop(blocks.values().next().value)
+    return block
+  }
+
+  return {
+    open: (taskId) => {
+      forget(taskId)
+      const kept = {
+        ...{ blocks: [], sleepers: new Set<() => void>() },
+        ...{ size: 0, lastAt: 0, droppedAt: -1, isOver: false },
+      }
+      tasks.set(taskId, kept)
+      const wake = (): void => {
+        for (const each of [...kept.sleepers]) each()
+      }
+      return {
+        write: (stream, data) => {
+          const block = roomFor(kept, HEAD_BYTES + data.length)
+          // No two pieces have the same instant: by it a reader knows where he was.
+          kept.lastAt = Math.max(microsOf(now()), kept.lastAt + 1)
+          block.bytes[block.used] = stream === 'stdout' ? 0 : 1
+          block.bytes.writeDoubleLE(kept.lastAt, block.used + 1)
+          block.bytes.writeUInt32LE(data.length, block.used + 9)
+          block.bytes.set(data, block.used + HEAD_BYTES)
+          block.used += HEAD_BYTES + data.length
+          block.lastAt = kept.lastAt
+          wake()
+        },
+        end: () => {
+          kept.isOver = true
+          ended.set(taskId, now())
+          forgetOld()
+          wake()
+        },
+      }
+    },
+    read: (taskId, options) => {
+      forgetOld()
+      const kept = tasks.get(taskId)
+      // A task of which nothing is left that it printed is not one that printed nothing.
+      if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= microsOf(options.since)))
+        return null
+      return piecesOf(taskId, kept, options)
+    },
+  }
+}

@@ -1,0 +1,129 @@
+import type { Secret } from '@leastwise/secrets'
+import { cutMessage, MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
+
+/** Hides secrets in what is printed, wherever that is cut. */
+export interface SecretMask {
+  /** What may be shown by now: the beginning of a secret waits for what follows it. */
+  readonly next: (printed: Uint8Array) => Uint8Array
+  /** What is left at the end. Bytes that only begin like a secret are shown. */
+  readonly end: () => Uint8Array
+}
+
+/** What stands in the place of a secret. */
+const MASK = Buffer.from('***')
+const NOTHING = Buffer.alloc(0)
+/** Of a longer secret so many bytes are hidden wherever they stand, and then all that goes on like it. What waits is never more. */
+const LONGEST_BEGINNING = 4096
+/** Programs often leave out the line end of a secret, or write another one. */
+const BLANKS: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
+
+type Found = (from: number, to: number) => void
+
+/** For each length of a beginning, the length of the longest shorter one that stands at its end: the table of Knuth, Morris and Pratt. */
+function fallbacksOf(word: Uint8Array): Uint16Array {
+  const fallbacks = new Uint16Array(word.length)
+  for (let at = 1, length = 0; at < word.length; at += 1) {
+    while (length > 0 && word[at] !== word[length]) length = fallbacks[length - 1] ?? 0
+    if (word[at] === word[length]) length += 1
+    fallbacks[at] = length
+  }
+  return fallbacks
+}
+
+/** By secret: all tasks that have it use one table, which is twice as long as its beginning. */
+const tables = new WeakMap<Secret, Uint16Array>()
+
+/** Looks for one secret in bytes that come in parts. Gives how many of the last bytes may be its beginning. */
+function finderOf(secret: Secret): (bytes: Buffer, found: Found) => number {
+  const [from, to] = secret.expose((bytes) => [
+    bytes.findIndex((byte) => !BLANKS.has(byte)),
+    bytes.findLastIndex((byte) => !BLANKS.has(byte)) + 1,
+  ])
+  if (from < 0) return () => 0
+  const length = to - from
+  const beginning = Math.min(length, LONGEST_BEGINNING)
+  const fallbacks = tables.get(secret) ?? secret.expose((bytes) => fallbacksOf(bytes.subarray(from, from + beginning)))
+  tables.set(secret, fallbacks)
+  let matched = 0
+  const look = (word: Uint8Array, bytes: Buffer, found: Found): number => {
+    for (let at = 0; at < bytes.length; at += 1) {
+      if (matched === 0) {
+        at = bytes.indexOf(word[0] ?? 0, at)
+        if (at < 0) return 0
+      }
+      while (matched > 0 && word[matched] !== bytes[at])
+        matched = matched < beginning ? (fallbacks[matched - 1] ?? 0) : 0
+      if (word[matched] === bytes[at]) matched += 1
+      if (matched < beginning) continue
+      found(matched === beginning ? at + 1 - beginning : at, at + 1)
+      if (matched === length) matched = length === beginning ? (fallbacks[beginning - 1] ?? 0) : 0
+    }
+    return matched < beginning ? matched : 0
+  }
+  return (bytes, found) => secret.expose((value) => look(value.subarray(from, to), bytes, found))
+}
+
+/** A mask for one stream. The list may change meanwhile, and what is in it must not be wiped. */
+export function createSecretMask(secrets: readonly Secret[]): SecretMask {
+  const finders = new WeakMap<Secret, ReturnType<typeof finderOf>>()
+  const finderFor = (secret: Secret): ReturnType<typeof finderOf> => {
+    const finder = finders.get(secret) ?? finderOf(secret)
+    finders.set(secret, finder)
+    return finder
+  }
+  let held: Uint8Array = NOTHING
+  /** What of the held bytes is hidden already. */
+  let hidden: readonly (readonly [from: number, to: number])[] = []
+  /** Whether the last that was shown is a mask, which what follows may belong to. */
+  let isMasked = false
+
+  const next = (printed: Uint8Array, isLast = false): Uint8Array => {
+    const before = held.length
+    const bytes = Buffer.concat([held, printed])
+    const ranges = hidden.map(([from, to]): [number, number] => [from, to])
+    const found: Found = (from, to) => {
+      const last = ranges.at(-1)
+      if (last !== undefined && before + from <= last[1] && before + from >= last[0])
+        last[1] = Math.max(last[1], before + to)
+      else ranges.push([before + from, before + to])
+    }
+    const fresh = bytes.subarray(before)
+    const waiting = secrets.reduce((most, secret) => Math.max(most, finderFor(secret)(fresh, found)), 0)
+    const end = bytes.length - (isLast ? 0 : waiting)
+    const shown: Uint8Array[] = []
+    let at = 0
+    for (const [from, to] of ranges.sort((a, b) => a[0] - b[0])) {
+      if (from >= end) break
+      if (to <= at) continue
+      if (from > at) shown.push(bytes.subarray(at, from))
+      if (from > at || (at === 0 && !isMasked)) shown.push(MASK)
+      isMasked = true
+      at = Math.min(to, end)
+    }
+    if (at < end) {
+      shown.push(bytes.subarray(at, end))
+      isMasked = false
+    }
+    held = Uint8Array.from(bytes.subarray(end))
+    hidden = ranges.flatMap(([from, to]) => (to > end ? [[Math.max(from - end, 0), to - end] as const] : []))
+    return shown.length === 1 ? (shown[0] ?? NOTHING) : Buffer.concat(shown)
+  }
+
+  return {
+    next: (printed) => (secrets.length === 0 && held.length === 0 ? printed : next(printed)),
+    end: () => next(NOTHING, true),
+  }
+}
+
+/** So much of a message is read. A secret of the largest size still leaves room for the text behind it. */
+const MAX_READ_CHARS = 1024 * 1024
+
+/** A result or an error as it may leave the worker: masked first, and then cut to the length that the manager keeps. */
+export function maskMessage(secrets: readonly Secret[], message: string): string {
+  if (message === '') return message
+  const mask = createSecretMask(secrets)
+  const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
+  // The cut may have gone through a secret.
+  const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? NOTHING : mask.end()])
+  return cutMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
+}

@@ -1,0 +1,65 @@
+import type { Clock } from '@leastwise/identity'
+import type { AnnounceNode } from '../../cli/output/announce.ts'
+import { publicFace } from '../../errors.ts'
+import type { DeliveryMount } from './mount.ts'
+
+/** How often a worker checks that the files of its tasks are still there. */
+const LOOK_MS = 2_000
+
+const CUT_OFF = {
+  code: 'MOUNT_FAILED',
+  message: 'a program in a namespace cannot get deleted files again, so it is stopped; keep them from being deleted',
+}
+
+/** Puts the files of a task there again. Gives false if a program cannot see them, and is stopped for that. */
+export type PutBack = () => Promise<boolean>
+
+/** Puts deleted files of running tasks back. At the logout of an ordinary user, systemd empties that user's shared memory. */
+export interface FileWatch {
+  readonly add: (taskId: string, place: PutBack) => void
+  readonly remove: (taskId: string) => void
+  /** Resolves when no file is put back any more. */
+  readonly close: () => Promise<void>
+}
+
+export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: AnnounceNode, clock: Clock): FileWatch {
+  const delivered = new Map<string, PutBack>()
+  const closed = new AbortController()
+  let watching: Promise<void> | null = null
+
+  const putBack = async (): Promise<void> => {
+    const there = new Set(await mount.list())
+    for (const [taskId, place] of delivered) {
+      if (there.has(taskId) || !delivered.has(taskId)) continue
+      try {
+        if (await place()) announce({ event: 'files-put-back', taskId })
+        else announce({ event: 'files-missing', taskId, ...CUT_OFF })
+      } catch (error) {
+        if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...publicFace(error) })
+      }
+    }
+  }
+  const watch = async (): Promise<void> => {
+    while (delivered.size > 0) {
+      await clock.sleep(LOOK_MS, { signal: closed.signal })
+      await putBack().catch((error: unknown) => {
+        if (!closed.signal.aborted) announce({ event: 'files-missing', ...publicFace(error) })
+      })
+    }
+    watching = null
+  }
+  return {
+    add: (taskId, place) => {
+      delivered.set(taskId, place)
+      watching ??= watch().catch(() => undefined)
+    },
+    remove: (taskId) => {
+      delivered.delete(taskId)
+    },
+    close: async () => {
+      closed.abort()
+      delivered.clear()
+      await watching
+    },
+  }
+}

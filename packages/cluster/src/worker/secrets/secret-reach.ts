@@ -1,0 +1,35 @@
+import { parseCertificateChain, parseNodeSubject, readNodeNames } from '@leastwise/identity'
+import { checkPlace, type Reach } from '@leastwise/secrets'
+import type { Task } from '@leastwise/swarm'
+import { ClusterError } from '../../errors.ts'
+
+/** The label that says which zones and services alone may get a secret of the task, as a JSON list with an entry for each such secret. */
+export const REACH_LABEL = 'leastwise.reach'
+
+/** The zone that a node's own certificate names. */
+export function zoneOfNode(certificateChain: string): string | undefined {
+  const [leaf] = parseCertificateChain(certificateChain)
+  return leaf === undefined
+    ? undefined
+    : (readNodeNames(leaf.dnsNames, parseNodeSubject(leaf.subject))?.zone ?? undefined)
+}
+
+function readReach(text: string): readonly Reach[] {
+  try {
+    const reach: unknown = JSON.parse(text)
+    if (Array.isArray(reach)) return reach.map((one) => Object(one) as Reach)
+  } catch {
+    // The refusal below says it.
+  }
+  throw new ClusterError('TASK_INVALID', 'the manager says in no known form who may get the secrets of the task')
+}
+
+/**
+ * Refuses a task whose secrets are for other places, whatever its manager has decided.
+ *
+ * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE`
+ */
+export function checkSecretReach({ container, serviceName }: Task, zone: string | undefined): void {
+  const place = { ...(zone === undefined ? {} : { zone }), ...(serviceName === '' ? {} : { service: serviceName }) }
+  for (const reach of readReach(container.labels[REACH_LABEL] ?? '[]')) checkPlace(reach, place)
+}

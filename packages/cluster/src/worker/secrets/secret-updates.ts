@@ -1,0 +1,160 @@
+import type { Clock } from '@leastwise/identity'
+import type { AnnounceNode } from '../../cli/output/announce.ts'
+import { publicFace } from '../../errors.ts'
+import type { SecretNews } from './secret-reports.ts'
+import type { Uptake } from './secret-uptake.ts'
+import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
+
+/** So long a program that has opened the former files can read them. */
+const FORMER_MS = 2_000
+/** Values that change more often than so many times meanwhile come later, and only the newest of them. */
+const MAX_FORMER_SETS = 4
+const RETRY_MS = 2_000
+/** How often a program is looked at that does not handle its signal yet: it may have just been started. */
+const LOOK_MS = 100
+const UNHANDLED_AFTER_MS = 2_000
+const LATER_LOOK_MS = 1_000
+
+interface RenewalOptions {
+  readonly taskId: string
+  readonly secrets: TaskSecrets
+  readonly uptake: Pick<Uptake, 'renewed' | 'tell'>
+  /** Tells programs of new values; null if they are not told. */
+  readonly signal: NodeJS.Signals | null
+  /** Called when the task has other values. */
+  readonly renewed: () => void
+  readonly news: SecretNews
+  readonly announce: AnnounceNode
+  readonly clock: Clock
+  /** Fires when the task has ended. */
+  readonly over: AbortSignal
+}
+
+/** Brings new values to a task that runs. */
+export interface Renewal {
+  /** To be called when there may be some. What fails is reported, and tried again. */
+  readonly renew: () => void
+  /** To be called when a program has started, which may have missed a change. */
+  readonly tell: () => void
+}
+
+export function createRenewal(options: RenewalOptions): Renewal {
+  const { taskId, secrets, uptake, signal, renewed, news, announce, clock, over } = options
+  const formers = new Set<Promise<boolean>>()
+  const isOver = (): boolean => over.aborted
+  /** Rejects when the task ends. */
+  const pause = async (ms: number): Promise<void> => {
+    await clock.sleep(ms, { signal: over })
+  }
+  let isDue = false
+  let isBusy = false
+  let isAllWiped = true
+  let turn = 0
+  /** The versions that every path to the files of the task leads to. */
+  let readable: Versions = secrets.versions()
+  let reported: ReadonlySet<string> = new Set()
+
+  /** Tells the manager of each version that the task does not get, once. Gives the causes that are new. */
+  const reportUnfit = (): readonly unknown[] => {
+    const unfit = new Map(secrets.unfit().map((one) => [`${one.secretId} ${one.version}`, one]))
+    const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))
+    reported = new Set(unfit.keys())
+    for (const { secretId, version, error } of fresh) news.refused(taskId, secretId, version, publicFace(error).message)
+    return fresh.map(({ error }) => error)
+  }
+  const announceUnfit = (): void => {
+    for (const error of reportUnfit()) announce({ event: 'secrets-delayed', taskId, ...publicFace(error) })
+  }
+  const tellPrograms = async (): Promise<void> => {
+    turn += 1
+    const own = turn
+    const [versions, began] = [readable, clock.now()]
+    let isReported = false
+    while (own === turn && !isOver() && !uptake.tell(versions)) {
+      if (!isReported && clock.now() - began >= UNHANDLED_AFTER_MS) {
+        isReported = true
+        announce({ event: 'signal-unhandled', taskId })
+        news.untold(taskId, versions, `no program of the task handles the signal ${signal ?? ''}`)
+      }
+      await pause(isReported ? LATER_LOOK_MS : LOOK_MS)
+    }
+  }
+  const tell = (): void => {
+    // The end of the task is the one thing that ends it early.
+    tellPrograms().catch(() => undefined)
+  }
+  /** Gives whether the former values are gone. Whatever is left is wiped with the task. */
+  const wipe = async (wipeFormer: WipeFormer): Promise<boolean> =>
+    await wipeFormer().then(
+      () => true,
+      (error: unknown) => {
+        isAllWiped = false
+        if (!isOver()) announce({ event: 'wipe-failed', taskId, ...publicFace(error) })
+        return false
+      },
+    )
+  const wipeLater = (wipeFormer: WipeFormer): void => {
+    const wiping = pause(FORMER_MS)
+      .then(
+        async () => await wipe(wipeFormer),
+        () => false,
+      )
+      .finally(() => {
+        formers.delete(wiping)
+        if (formers.size === 0 && isAllWiped && !isOver()) news.wiped(taskId, secrets.versions())
+      })
+    formers.add(wiping)
+  }
+  /** A program may reach its files by its working directory, or by a real path that it remembers. */
+  const redirectAndTell = async (wipeFormer: WipeFormer, versions: Versions): Promise<void> => {
+    const isRedirected = await wipeFormer({ keepOpenFiles: true }).then(
+      () => true,
+      async () => await wipe(wipeFormer),
+    )
+    if (!isRedirected) {
+      news.untold(taskId, versions, 'the former files of the task cannot be removed')
+      return
+    }
+    readable = versions
+    tell()
+  }
+  const renew = async (): Promise<void> => {
+    const wipeFormer = await secrets.renew()
+    over.throwIfAborted()
+    announceUnfit()
+    if (wipeFormer === null) return
+    const versions = secrets.versions()
+    news.held(taskId, versions)
+    announce({ event: 'secrets-updated', taskId })
+    wipeLater(wipeFormer)
+    uptake.renewed()
+    renewed()
+    if (signal !== null) await redirectAndTell(wipeFormer, versions)
+    if (formers.size >= MAX_FORMER_SETS) await Promise.race(formers)
+  }
+  const run = async (): Promise<void> => {
+    while (isDue && !isOver()) {
+      isDue = false
+      try {
+        await renew()
+      } catch (error) {
+        if (isOver()) break
+        reportUnfit()
+        announce({ event: 'secrets-delayed', taskId, ...publicFace(error) })
+        isDue = true
+        await pause(RETRY_MS).catch(() => undefined)
+      }
+    }
+    isBusy = false
+  }
+  announceUnfit()
+  return {
+    tell,
+    renew: () => {
+      isDue = true
+      if (isBusy) return
+      isBusy = true
+      void run()
+    },
+  }
+}

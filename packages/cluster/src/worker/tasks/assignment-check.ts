@@ -1,0 +1,56 @@
+import type { Clock } from '@leastwise/identity'
+import type { Worker } from '@leastwise/swarm'
+import { deadlineOf } from '../../system/deadline.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+
+type Confirm = Parameters<Worker['applyAssignments']>[1]['confirm']
+
+/** How long a confirmation counts, from the moment of the request. */
+const VALID_MS = 1_000
+const RETRY_MS = 1_000
+
+/**
+ * Keeps a worker from beginning a task on an old assignment. A set can lie in a socket for minutes while the worker is
+ * suspended or the network is down, and the task may have been removed meanwhile.
+ */
+export interface AssignmentCheck {
+  /** Notes a new set of assignments, and returns its number. */
+  readonly received: (confirm: Confirm) => number
+  /** Resolves when the manager has just confirmed this set or a later one. One request serves many tasks. */
+  readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
+}
+
+export function createAssignmentCheck(clock: Clock): AssignmentCheck {
+  const sleepers = new Set<() => void>()
+  let newest: { readonly number: number; readonly confirm: Confirm } = { number: 0, confirm: undefined }
+  let last = { number: 0, askedAt: 0 }
+
+  const ask = async (signal: AbortSignal): Promise<void> => {
+    const { number, confirm } = newest
+    const askedAt = clock.now()
+    try {
+      await confirm?.({ signal })
+      last = { number, askedAt }
+    } catch {
+      // A new session brings a new set.
+      using retry = deadlineOf(signal, RETRY_MS, clock)
+      if (newest.number === number) await sleepUntilWoken(sleepers, retry.signal)
+    }
+  }
+  return {
+    received: (confirm) => {
+      newest = { number: newest.number + 1, confirm }
+      for (const wake of [...sleepers]) wake()
+      return newest.number
+    },
+    confirmed: async (setNumber, signal) => {
+      // The limit grows with each late answer, so that a slow manager delays a task and does not block it.
+      for (let validMs = VALID_MS; last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs; ) {
+        signal.throwIfAborted()
+        const before = last
+        await ask(signal)
+        if (last !== before && before.number >= setNumber) validMs *= 2
+      }
+    },
+  }
+}

@@ -1,0 +1,72 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '@leastwise/identity'
+import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
+import type { AnnounceNode } from '../../cli/output/announce.ts'
+import { stopGracefully } from '../../contract/stop-grace.ts'
+import type { SecretNews } from '../secrets/secret-reports.ts'
+import { createRenewal } from '../secrets/secret-updates.ts'
+import { createUptake, type Uptake } from '../secrets/secret-uptake.ts'
+import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
+
+/** Keeps the secrets of a task current while it runs, and tells the manager what the task has taken up. */
+export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
+  /** A program of the task was started with files of these versions, or newer ones. */
+  readonly started: (
+    program: Pick<RunningTask, 'exited' | 'signal' | 'tell'>,
+    facts: { readonly level: IsolationLevel; readonly versions: Versions },
+  ) => void
+  /** To be called when there may be other secrets. */
+  readonly renew: () => void
+  /** Stops the programs that cannot get deleted files again. Gives whether there were any. */
+  readonly stopCutOff: () => boolean
+  readonly end: () => void
+}
+
+interface AttendOptions {
+  readonly taskId: string
+  readonly secrets: TaskSecrets
+  /** Tells programs of new values; null if they are not told. */
+  readonly signal: NodeJS.Signals | null
+  readonly graceMs: number
+  /** Called when the task has other values. */
+  readonly renewed: () => void
+  readonly news: SecretNews
+  readonly announce: AnnounceNode
+  readonly clock: Clock
+}
+
+/** To be called when the task has begun: it has taken up the values that it begins with. */
+export function attendTask(options: AttendOptions): AttendedTask {
+  const { taskId, secrets, signal, graceMs, news, clock } = options
+  const over = new AbortController()
+  /** A namespace has the directory itself mounted, so it never shows another one of the same name. */
+  const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
+  news.held(taskId, secrets.versions())
+  news.taken(taskId, secrets.versions())
+  const taken = (versions: Versions): void => {
+    if (!over.signal.aborted) news.taken(taskId, versions)
+  }
+  const uptake = createUptake({ secrets, signal, taken })
+  const { renew, tell } = createRenewal({ ...options, uptake, over: over.signal })
+  return {
+    read: uptake.read,
+    watch: uptake.watch,
+    started: (program, { level, versions }) => {
+      uptake.started(program, versions)
+      if (!isDeepStrictEqual(versions, secrets.versions())) tell()
+      if (level !== 'namespace' || versions.size === 0) return
+      mounted.add(program)
+      void program.exited.then(() => mounted.delete(program))
+    },
+    renew,
+    stopCutOff: () => {
+      const programs = [...mounted]
+      mounted.clear()
+      for (const program of programs) stopGracefully(program, graceMs, clock)
+      return programs.length > 0
+    },
+    end: () => {
+      over.abort()
+    },
+  }
+}

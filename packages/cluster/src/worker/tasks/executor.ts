@@ -1,0 +1,142 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { createHold, type RefusedValue } from '@leastwise/secrets'
+import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { createOutputStore } from '../output/output-store.ts'
+import { type HeldTask, isPart, toHold, wipeSet } from '../secrets/held-set.ts'
+import { createSecretNews } from '../secrets/secret-reports.ts'
+import { createAssignmentCheck } from './assignment-check.ts'
+import { FRESH, wishOf } from './desired-state.ts'
+import { createStatusBoard } from './status-board.ts'
+import { UNKNOWN_END } from './task-history.ts'
+import { createTaskRuns, leaving, type RunOptions, type Waiting } from './task-runs.ts'
+
+/** Runs what is assigned to this node, and nothing else. */
+export interface Executor {
+  readonly worker: Worker
+  /** Takes no more tasks, and stops those that run, each within its grace period. Resolves when they have ended, or at `wipe`. */
+  readonly stop: () => Promise<void>
+  /** Kills every task, takes every file back and wipes every secret, at once and also during a grace period. */
+  readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
+  /** Resolves when the manager knows how each task has ended, or cannot be told now. */
+  readonly told: () => Promise<void>
+}
+
+/** How long a worker that leaves tries to tell its manager how its tasks have ended. */
+const LONGEST_REPORT_MS = 2_000
+
+export function createExecutor(options: RunOptions): Executor {
+  const { history, announce, clock } = options
+  const hold = createHold<HeldTask>()
+  const board = createStatusBoard()
+  const check = createAssignmentCheck(clock)
+  const outputs = createOutputStore(clock.now)
+  const news = createSecretNews(clock.now)
+  const runs = createTaskRuns(options, { hold, board, check, outputs, news })
+  const { post } = runs
+  const waiting = new Map<string, Waiting>()
+  const stopping = new AbortController()
+  let starting = runs.ready
+
+  /** One after the other, and whatever else happens has its turn between two of them: ends, signals, the manager. */
+  const startWaiting = async (): Promise<void> => {
+    for (const [taskId, turn] of waiting) {
+      waiting.delete(taskId)
+      await runs.start(turn)
+      await nextTurn()
+    }
+  }
+
+  const remove = (taskId: string): void => {
+    waiting.delete(taskId)
+    board.forget(taskId)
+    if (!runs.has(taskId)) return
+    void runs.stop(taskId).then(() => {
+      board.forget(taskId)
+    })
+  }
+
+  const take = (task: Task, setNumber: number): void => {
+    const wish = wishOf(task)
+    if (runs.has(task.id)) {
+      if (wish === 'end') void runs.stop(task.id)
+      return
+    }
+    // The manager knows more of it than this node: the node was set back to an earlier state of its disk.
+    const past = history.endOf(task.id) ?? (FRESH.has(task.state) ? null : UNKNOWN_END)
+    if (past === null && wish === 'run') {
+      waiting.set(task.id, { task, setNumber })
+      return
+    }
+    waiting.delete(task.id)
+    if (past === null && wish === 'wait') {
+      post(task.id, 'ready')
+      return
+    }
+    hold.release(task.id)
+    if (past !== null && task.container.secrets.length > 0) runs.takeBackFormer(task.id)
+    if (past === null) post(task.id, 'shutdown')
+    else post(task.id, past.state, past)
+  }
+
+  /** Says what the manager has sent against its own order. The node goes on with what it had. */
+  const refuse = ({ resultsIn }: AssignmentSet, older: readonly RefusedValue[]): void => {
+    for (const { secretId, valueVersion } of older) {
+      announce({ event: 'secret-refused', secretId, valueVersion, reason: 'older' })
+      for (const { id, secretIds } of hold.tasks())
+        if (secretIds.includes(secretId)) news.refused(id, secretId, valueVersion, 'a newer version is held')
+    }
+    // The task may come with the next part.
+    if (isPart(resultsIn)) return
+    for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
+  }
+
+  const apply = (set: AssignmentSet, setNumber: number): void => {
+    const held = toHold(set)
+    const change = (() => {
+      try {
+        return hold.apply(held)
+      } finally {
+        wipeSet(held)
+      }
+    })()
+    for (const taskId of change.removed) remove(taskId)
+    for (const { task } of change.updated) take(task, setNumber)
+    for (const { id } of change.renewed ?? []) runs.renew(id)
+    refuse(set, change.refused ?? [])
+    announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })
+  }
+
+  const takeNoMore = (): void => {
+    stopping.abort(leaving())
+    waiting.clear()
+  }
+  let wiping: ReturnType<Executor['wipe']> | null = null
+
+  return {
+    worker: {
+      applyAssignments: async (set, { signal, confirm }) => {
+        // Whoever leaves takes nothing more: the next worker of this node begins with a complete set.
+        if (stopping.signal.aborted) await sleepUntilWoken(new Set(), signal)
+        await Promise.resolve()
+        stopping.signal.throwIfAborted()
+        apply(set, check.received(confirm))
+        starting = starting.then(startWaiting)
+      },
+      taskStatuses: board.updates,
+      taskOutput: outputs.read,
+      secretReports: news.queue,
+    },
+    stop: async () => {
+      takeNoMore()
+      await runs.stopAll()
+    },
+    wipe: async () => {
+      takeNoMore()
+      return await (wiping ??= runs.wipe())
+    },
+    told: async () => {
+      await board.told({ signal: AbortSignal.timeout(LONGEST_REPORT_MS) })
+    },
+  }
+}

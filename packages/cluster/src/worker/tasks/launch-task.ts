@@ -1,0 +1,255 @@
+import { realpathSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import type { Writable } from 'node:stream'
+import type { Clock } from '@leastwise/identity'
+import { filesOf, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
+import {
+  drawTaskUser,
+  type IsolationCapabilities,
+  type IsolationPlan,
+  planIsolation,
+  type RunningTask,
+  startTask,
+} from '@leastwise/secrets/node'
+import type { Task } from '@leastwise/swarm'
+import type { AnnounceNode } from '../../cli/output/announce.ts'
+import { parseSignal, SIGNAL_LABEL } from '../../contract/secret-signal.ts'
+import { ClusterError } from '../../errors.ts'
+import { openOutputPipes } from '../output/output-pipes.ts'
+import type { OutputWriter } from '../output/output-store.ts'
+import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
+import type { DeliveryMount } from '../secrets/mount.ts'
+import type { PutBack } from '../secrets/restore-files.ts'
+import type { SecretNews } from '../secrets/secret-reports.ts'
+import { environmentOf, withPathsTo } from '../secrets/task-environment.ts'
+import { openTaskSecrets } from '../secrets/task-secrets.ts'
+import { type AttendedTask, attendTask } from './attend-task.ts'
+import { type ProgramPlace, runHandler } from './run-handler.ts'
+import type { HandledExit } from './task-end.ts'
+import { ENV_LABEL, SPEC_LABEL, type TaskHandler, TEMPLATES_LABEL } from './task-handler.ts'
+
+/** What a worker starts its tasks with. */
+export interface LaunchOptions {
+  readonly mount: DeliveryMount
+  readonly capabilities: IsolationCapabilities
+  readonly dataDirectory: string
+  /** Directories that tasks without users of their own may use. */
+  readonly share: readonly string[]
+  /** Does tasks that have a specification in place of a command. */
+  readonly handler?: Promise<TaskHandler>
+  readonly nodeId: string
+  /** Gets what commands print, beside whoever asks for it; null for nobody. */
+  readonly echo: Writable | null
+  readonly announce: AnnounceNode
+  readonly news: SecretNews
+  readonly clock: Clock
+}
+
+/** What one task is started with. */
+export interface LaunchSteps {
+  readonly reader: SecretReader
+  /** Of the values that the reader gives now. */
+  readonly versions: () => ReadonlyMap<string, number>
+  readonly openOutput: () => OutputWriter
+  /** Told once the secrets are there, and what puts them there again. */
+  readonly delivered: (putBack: PutBack) => void
+  /** The task may run once this resolves, and only then. */
+  readonly begin: () => Promise<void>
+  readonly signal: AbortSignal
+}
+
+/** A task that runs. */
+export interface LaunchedTask {
+  readonly running: Pick<RunningTask, 'pid' | 'signal'>
+  readonly exited: Promise<HandledExit>
+  readonly printer: TaskPrinter
+  /** To be called when there may be other secrets. */
+  readonly renew: () => void
+}
+
+/** What every task finds in its environment; nothing of the worker's own is passed on. */
+const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+const FILES_LOST =
+  'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
+
+const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
+
+/** What starts programs would say that the program is missing. */
+function directoryAt(path: string): string {
+  const directory = resolve(path)
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true) return directory
+  throw new ClusterError(
+    'TASK_INVALID',
+    'the `cwd` of the program is no directory here; make it, or choose another one',
+  )
+}
+
+/**
+ * Delivers the secrets of a task, and starts it.
+ *
+ * @throws what refuses it: nothing of it runs then.
+ */
+export async function launchTask(
+  { id, container }: Task,
+  options: LaunchOptions,
+  { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
+): Promise<LaunchedTask> {
+  const { mount, capabilities, announce, news, clock } = options
+  if (container.unsupported !== undefined)
+    throw new ClusterError(
+      'TASK_INVALID',
+      `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
+    )
+  const spec = container.labels[SPEC_LABEL]
+  const signalText = container.labels[SIGNAL_LABEL]
+  const signalName = signalText === undefined ? null : parseSignal(signalText)
+  const number = drawTaskUser()
+  const user = capabilities.root ? { uid: number, gid: number } : null
+  const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
+    secretId,
+    target,
+    uid: ownerId(uid),
+    gid: ownerId(gid),
+    mode,
+  }))
+  const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
+  const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
+  const { references } = withTemplates({ references: secretFiles, reader }, templates)
+  // The task is the only one who enters, whoever its files belong to.
+  const door = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
+  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...door } }
+  const planOf = (command: string, args: readonly string[], { env = {}, cwd }: ProgramPlace = {}): IsolationPlan => {
+    const request = {
+      deliveryRoot: mount.root,
+      taskId: id,
+      exchangeable: true,
+      command,
+      args,
+      ...(cwd === undefined ? {} : { cwd: directoryAt(cwd) }),
+      env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
+      // By the name that it has now.
+      hide: [realpathSync(options.dataDirectory)],
+      share: options.share,
+      ...(user === null ? {} : { user }),
+    }
+    const { secretsDirectory } = planIsolation(capabilities, request)
+    return planIsolation(capabilities, { ...request, env: withPathsTo(secretsDirectory, request.env) })
+  }
+  if (spec !== undefined && options.handler === undefined)
+    throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
+  const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
+  let attended: AttendedTask | null = null
+  let isCutOff = false
+  const putBack: PutBack = async () => {
+    const isStopped = attended?.stopCutOff() === true
+    isCutOff ||= isStopped
+    // A function may start more programs.
+    await secrets.place()
+    return !isStopped
+  }
+  let placing: Promise<void> | null = null
+  const placeOnce = async (): Promise<void> => {
+    placing ??= secrets.place().then(
+      () => {
+        delivered(putBack)
+      },
+      (error: unknown) => {
+        placing = null
+        throw error
+      },
+    )
+    await placing
+  }
+  const begin = async (): Promise<TaskPrinter> => {
+    const printer = createTaskPrinter(openOutput(), {
+      secrets: secrets.printable,
+      echo: spec === undefined ? options.echo : null,
+    })
+    const end = async (): Promise<void> => {
+      await printer.end()
+      secrets.end()
+    }
+    try {
+      signal.throwIfAborted()
+      await mayBegin()
+    } catch (error) {
+      await end()
+      throw error
+    }
+    return { ...printer, end }
+  }
+  const attend = (renewed: () => void): AttendedTask =>
+    attendTask({
+      taskId: id,
+      secrets,
+      signal: signalName,
+      graceMs: container.stopGraceMs,
+      renewed,
+      news,
+      announce,
+      clock,
+    })
+  if (spec !== undefined && options.handler !== undefined) {
+    const printer = await begin()
+    attended = attend(() => {
+      renewed()
+    })
+    const { running, exited, renewed } = runHandler(options.handler, {
+      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer, announce, clock },
+      planOf: async (program, args, where) => {
+        await placeOnce()
+        return planOf(program, args, where)
+      },
+    })
+    announce({ event: 'task-started', taskId: id, deliveredTo: join(mount.root, id) })
+    return { running, exited: exited.finally(attended.end), printer, renew: attended.renew }
+  }
+  const [command = '', ...args] = [...container.command, ...container.args]
+  const prepare = async (): Promise<IsolationPlan> => {
+    await placeOnce()
+    const inVariables = [...variables.values()].flatMap(filesOf)
+    news.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
+    const env = environmentOf(container.env, variables, secrets.valueOf)
+    return planOf(command, args, { env })
+  }
+  const plan = await prepare().catch((error: unknown) => {
+    secrets.end()
+    throw error
+  })
+  const printer = await begin()
+  const start = async (): Promise<RunningTask> => {
+    // On a machine without room or program for them the command has those of Node.
+    using pipes = await openOutputPipes().catch(() => null)
+    signal.throwIfAborted()
+    const started = await startTask(plan, { stdio: [...(pipes?.stdio ?? (['ignore', 'pipe', 'pipe'] as const))] })
+    printer.take(pipes ?? started.child)
+    return started
+  }
+  const running = await start().catch(async (error: unknown) => {
+    await printer.end()
+    throw error
+  })
+  announce({
+    event: 'task-started',
+    taskId: id,
+    pid: running.pid,
+    isolation: plan.level,
+    secretsDirectory: plan.secretsDirectory,
+    deliveredTo: join(mount.root, id),
+  })
+  let isInterrupted = false
+  const stop = (name: NodeJS.Signals): void => {
+    isInterrupted ||= running.child.exitCode === null && running.child.signalCode === null
+    running.signal(name)
+  }
+  attended = attend(() => undefined)
+  attended.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
+  const exited = running.exited.then((exit) => ({ ...exit, message: isCutOff ? FILES_LOST : '', isInterrupted }))
+  return {
+    running: { pid: running.pid, signal: stop },
+    exited: exited.finally(attended.end),
+    printer,
+    renew: attended.renew,
+  }
+}

@@ -1,0 +1,35 @@
+import type { TaskExit } from '@leastwise/secrets/node'
+import { WHEN_STOPPED } from '../../contract/task-message.ts'
+import type { TaskEnd } from './task-history.ts'
+
+/** How the program or the function of a task ended. */
+export interface HandledExit extends TaskExit {
+  /** The result or the error of a function, not masked yet. */
+  readonly message: string
+  /** Whether a stop cut the work short. */
+  readonly isInterrupted: boolean
+}
+
+/** Why a task was asked to stop: the manager no longer wants it, or its worker stops. */
+export type StopReason = 'unwanted' | 'worker'
+
+/** The protocol carries an exit code as a signed integer of 32 bits. */
+export const fitsProtocol = (code: number | null): code is number => code !== null && code === (code | 0)
+
+/**
+ * The end of a task as it is stored and reported.
+ *
+ * @param exit - Its message has passed the mask.
+ */
+export function taskEndOf(exit: HandledExit, stop: StopReason | null): TaskEnd {
+  const { code, signal, message, isInterrupted } = exit
+  if (code === 0 && !isInterrupted)
+    return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
+  // A server exits with 0 on SIGTERM although its work is not done. Callers take an exit code of 0 for success.
+  const exitCode = code !== 0 && fitsProtocol(code) ? code : null
+  const how = signal === null ? `exit code ${code ?? '?'}` : `ended by ${signal}`
+  const why = stop === 'worker' ? `${how} ${WHEN_STOPPED}` : how
+  const isMessageEnough = stop !== 'worker' && signal === null && exitCode === code
+  const error = message === '' ? why : isMessageEnough ? message : `${why}: ${message}`
+  return { state: stop === 'unwanted' ? 'shutdown' : 'failed', exitCode, error }
+}

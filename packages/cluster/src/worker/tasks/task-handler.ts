@@ -1,0 +1,74 @@
+import type { ProgramEnd } from '../../api/run-with-secrets.ts'
+
+/** How a program of a task ended, and what it printed. */
+export interface ProgramOutput extends ProgramEnd {
+  readonly stdout: string
+  readonly stderr: string
+}
+
+/** A task, as the function of your program gets it. */
+export interface HandledTask<Spec = unknown> {
+  readonly id: string
+  /** The `spec` that the task was created with. */
+  readonly spec: Spec
+  /**
+   * The present value of one of the task's secrets, by the name of its file. The bytes are overwritten when the task has ended.
+   * A value that was read counts as taken up.
+   *
+   * @throws SecretsError `SECRET_NOT_GRANTED`, with the names of its secrets, if the task does not have this one.
+   */
+  readonly secret: (name: string) => Buffer
+  readonly secrets: {
+    /**
+     * The value now and after each change, until the task is stopped or ends: `for await (const value of task.secrets.watch('db')) …`. A value counts as taken up when
+     * the loop asks for the next one.
+     */
+    readonly watch: (name: string) => AsyncIterableIterator<Buffer>
+  }
+  /**
+   * Runs a program. It finds the task's secrets as files in `$LEASTWISE_SECRETS_DIR`, and no other task can read them. The first MiB of its output is kept.
+   *
+   * The program starts in `/`, with no variable of this process's environment. If this process is root, the program runs as a user of its own; otherwise, on
+   * Linux, it sees only the system's directories, `cwd` and the directories in the option `share` of the node.
+   *
+   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. At other times `signal` kills it at once.
+   */
+  readonly spawn: (
+    program: string,
+    args?: readonly string[],
+    options?: {
+      readonly signal?: AbortSignal
+      readonly env?: Readonly<Record<string, string>>
+      /** Where the program starts. */
+      readonly cwd?: string
+    },
+  ) => Promise<ProgramOutput>
+}
+
+/** How a task has ended. Without an exit code, or with 0, it is complete. With `null`, as after a signal, it has failed. */
+export interface TaskResult {
+  readonly exitCode?: number | null
+  /** For the manager, which keeps the first 512 characters. Secrets of the task are masked. */
+  readonly message?: string
+}
+
+/**
+ * Does one task. It may return the end of a program as it is. If the function throws, the task has failed.
+ *
+ * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
+ * if its work is done, and otherwise throws or returns nothing.
+ */
+export type TaskHandler<Spec = unknown> = (
+  task: HandledTask<Spec>,
+  options: { readonly signal: AbortSignal },
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function may return nothing
+) => Promise<TaskResult | ProgramEnd | void> | TaskResult | ProgramEnd | void
+
+/** The label in which a task's specification travels; engines of others leave it alone. */
+export const SPEC_LABEL = 'leastwise.spec'
+
+/** The label in which the templates of a task travel, as JSON by the names of their files. */
+export const TEMPLATES_LABEL = 'leastwise.templates'
+
+/** The label for variables in which secrets stand, as JSON by their names. */
+export const ENV_LABEL = 'leastwise.env'

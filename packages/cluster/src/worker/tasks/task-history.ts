@@ -1,0 +1,190 @@
+import { constants } from 'node:fs'
+import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { systemFiles } from '@leastwise/identity/node'
+import type { TaskState } from '@leastwise/swarm'
+import { ClusterError, codeOf } from '../../errors.ts'
+
+/** How a task ended here, as the manager is told. */
+export interface TaskEnd {
+  readonly state: Extract<TaskState, 'complete' | 'failed' | 'rejected' | 'shutdown'>
+  readonly exitCode: number | null
+  readonly error: string
+  /** The result of a complete task. Releases before 0.3 do not store it, and pass over it. */
+  readonly message?: string
+}
+
+/** Which tasks this node has begun, and how they ended. What is kept here is never begun again. */
+export interface TaskHistory {
+  /** How the task ended, {@link UNKNOWN_END} as long as that is not known; `null` for one that was never begun here. */
+  readonly endOf: (taskId: string) => TaskEnd | null
+  /** The tasks that ran when the last worker went away. */
+  readonly interrupted?: readonly string[]
+  /** Durable when it resolves: from then on the task may run, and only now. */
+  readonly begin: (taskId: string) => Promise<void>
+  /** Durable when it resolves. */
+  readonly end: (taskId: string, end: TaskEnd) => Promise<void>
+  readonly close: () => Promise<void>
+}
+
+/** What a task is that was begun and of whose end nothing is known. */
+export const UNKNOWN_END: TaskEnd = {
+  state: 'failed',
+  exitCode: null,
+  error: 'unknown end: its worker went away while the task ran; it is not run again, start a new one if it has to be',
+}
+
+/** So many ended tasks are kept; beyond, the oldest are forgotten. */
+const MAX_ENDED = 100_000
+/** A task has one line when it begins and one when it ends. */
+const MAX_LINES = 3 * MAX_ENDED
+const HEAD = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
+const NEW_FILE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
+
+const pathIn = (dataDirectory: string): string => join(dataDirectory, 'tasks.jsonl')
+
+const ENDED: ReadonlySet<string> = new Set(['complete', 'failed', 'rejected', 'shutdown'])
+
+type Line = readonly [taskId: string, end?: TaskEnd]
+
+const isEnd = (value: unknown): value is TaskEnd => {
+  const { state, exitCode, error, message = '' } = Object(value) as Readonly<Record<string, unknown>>
+  const isCode = exitCode === null || Number.isInteger(exitCode)
+  return (
+    typeof state === 'string' && ENDED.has(state) && isCode && typeof error === 'string' && typeof message === 'string'
+  )
+}
+
+function lineOf(text: string): Line | null {
+  try {
+    const line: unknown = JSON.parse(text)
+    if (!Array.isArray(line)) return null
+    const [taskId, end] = line as readonly unknown[]
+    if (typeof taskId !== 'string') return null
+    return end === undefined ? [taskId] : isEnd(end) ? [taskId, end] : null
+  } catch {
+    return null
+  }
+}
+
+const unreadable = (): ClusterError =>
+  new ClusterError(
+    'JOURNAL_UNREADABLE',
+    'tasks.jsonl in the data directory of this worker, which says what tasks it has run, is damaged or of a later version; use that version, or remove the file: then tasks that ended while no manager was there may run again',
+  )
+
+/** A process or machine that dies leaves an end that is cut off: what was to be kept there had not begun. */
+function linesIn(text: string): readonly Line[] {
+  const [head, ...rest] = text.split('\n')
+  if (head !== HEAD) throw unreadable()
+  const lines = rest.slice(0, -1).map(lineOf)
+  const good = lines.findIndex((line) => line === null)
+  const kept = good < 0 ? lines : lines.slice(0, good)
+  if (lines.slice(kept.length).some((line) => line !== null)) throw unreadable()
+  return kept as readonly Line[]
+}
+
+export async function forgetTaskHistory(dataDirectory: string): Promise<void> {
+  await rm(pathIn(dataDirectory), { force: true })
+}
+
+/**
+ * Opens what the worker of a data directory remembers of its tasks.
+ *
+ * @throws ClusterError `JOURNAL_UNREADABLE` when the file is damaged in its middle.
+ */
+export async function openTaskHistory(dataDirectory: string): Promise<TaskHistory> {
+  const path = pathIn(dataDirectory)
+  const ends = new Map<string, TaskEnd>()
+  const running = new Set<string>()
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (codeOf(error) === 'ENOENT') return null
+    throw error
+  })
+  for (const [taskId, end = UNKNOWN_END] of text === null ? [] : linesIn(text)) ends.set(taskId, end)
+  const interrupted = [...ends].flatMap(([taskId, end]) => (end === UNKNOWN_END ? [taskId] : []))
+
+  let file: FileHandle | null = null
+  let lines = 0
+  let waiting: Line[] = []
+  let last: Promise<void> = Promise.resolve()
+  let next: Promise<void> | null = null
+
+  /** Everything anew, in a file that takes the place of the old one when it is durable. What the old one was thought to hold is not relied on. */
+  const rewrite = async (): Promise<void> => {
+    for (const taskId of ends.keys()) {
+      if (ends.size - running.size <= MAX_ENDED) break
+      if (!running.has(taskId)) ends.delete(taskId)
+    }
+    await file?.close()
+    file = null
+    const fresh = `${path}.new`
+    await rm(fresh, { force: true })
+    const written = await open(fresh, NEW_FILE, 0o600)
+    try {
+      const all = [...ends].map(([taskId, end]) => JSON.stringify(running.has(taskId) ? [taskId] : [taskId, end]))
+      await written.writeFile(`${[HEAD, ...all].join('\n')}\n`)
+      await written.sync()
+      await rename(fresh, path)
+      await systemFiles.syncDirectory(dirname(path))
+    } catch (error) {
+      await written.close()
+      throw error
+    }
+    file = written
+    lines = ends.size
+  }
+
+  const flush = async (): Promise<void> => {
+    next = null
+    const batch = waiting
+    waiting = []
+    // What cannot be appended is not tried again there: after a failed flush nobody knows what the disk has.
+    if (file === null || lines > MAX_LINES) {
+      await rewrite()
+      return
+    }
+    try {
+      await file.writeFile(batch.map((line) => `${JSON.stringify(line)}\n`).join(''))
+      await file.datasync()
+      lines += batch.length
+    } catch (error) {
+      await file.close().catch(() => undefined)
+      file = null
+      throw error
+    }
+  }
+  /** Whoever comes while the disk is busy shares the next turn. */
+  const write = async (line: Line): Promise<void> => {
+    waiting.push(line)
+    next ??= last = last.catch(() => undefined).then(flush)
+    await next
+  }
+
+  await rewrite()
+  return {
+    interrupted,
+    endOf: (taskId) => ends.get(taskId) ?? null,
+    begin: async (taskId) => {
+      ends.set(taskId, UNKNOWN_END)
+      running.add(taskId)
+      try {
+        await write([taskId])
+      } catch (error) {
+        ends.delete(taskId)
+        running.delete(taskId)
+        throw error
+      }
+    },
+    end: async (taskId, end) => {
+      ends.set(taskId, end)
+      running.delete(taskId)
+      await write([taskId, end])
+    },
+    close: async () => {
+      await last.catch(() => undefined)
+      await file?.close()
+      file = null
+    },
+  }
+}

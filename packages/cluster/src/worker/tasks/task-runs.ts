@@ -1,0 +1,281 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Hold } from '@leastwise/secrets'
+import type { Task, TaskState } from '@leastwise/swarm'
+import { MAX_STOP_GRACE_MS, stopGracefully } from '../../contract/stop-grace.ts'
+import { WORKER_STOPS } from '../../contract/task-message.ts'
+import { publicFace } from '../../errors.ts'
+import { describeSystemError } from '../../system/data-directory.ts'
+import { deadlineOf } from '../../system/deadline.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import type { OutputStore } from '../output/output-store.ts'
+import type { HeldTask } from '../secrets/held-set.ts'
+import { createFileReturn } from '../secrets/remove-files.ts'
+import { createFileWatch } from '../secrets/restore-files.ts'
+import { checkSecretReach } from '../secrets/secret-reach.ts'
+import type { SecretNews } from '../secrets/secret-reports.ts'
+import type { Admission } from '../trust/admission.ts'
+import type { AssignmentCheck } from './assignment-check.ts'
+import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
+import type { StatusBoard } from './status-board.ts'
+import { fitsProtocol, type StopReason, taskEndOf } from './task-end.ts'
+import type { TaskEnd, TaskHistory } from './task-history.ts'
+
+export interface RunOptions extends Omit<LaunchOptions, 'news'> {
+  readonly history: TaskHistory
+  /** Asked before anything of a task is started or delivered; every task may run unless given. */
+  readonly admission?: Admission
+  /** Of this node, by its certificate; some secrets are for tasks in other ones. */
+  readonly zone?: string | undefined
+}
+
+/** The parts of a worker that its assignments use too. */
+interface WorkerParts {
+  readonly hold: Hold<HeldTask>
+  readonly board: StatusBoard
+  readonly check: AssignmentCheck
+  readonly outputs: OutputStore
+  readonly news: SecretNews
+}
+
+/** A task whose turn has not come, and the number of the set that brought it. */
+export interface Waiting {
+  readonly task: Task
+  readonly setNumber: number
+}
+
+/** The tasks of a worker, from their start to their reported end. */
+export interface TaskRuns {
+  /** Resolves when the files that an earlier worker left are wiped. */
+  readonly ready: Promise<void>
+  readonly post: (taskId: string, state: TaskState, facts?: Partial<TaskEnd> & { readonly pid?: number }) => void
+  /** Settles when the task runs, or will not. */
+  readonly start: (turn: Waiting) => Promise<void>
+  /** Whether the task was started, and its end is not reported yet. */
+  readonly has: (taskId: string) => boolean
+  /** To be called when the task may have new secrets. */
+  readonly renew: (taskId: string) => void
+  /** Stops a task that the manager no longer wants. Resolves at its end. */
+  readonly stop: (taskId: string) => Promise<void>
+  /** Stops every task within its grace period. */
+  readonly stopAll: () => Promise<void>
+  /** Kills every task, and wipes every file and secret. Returns how many are left. */
+  readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
+  /** Wipes the files of a task that an earlier worker has run, and reports that. */
+  readonly takeBackFormer: (taskId: string) => void
+}
+
+/** A task from the moment in which it is started. */
+interface Started {
+  readonly id: string
+  readonly graceMs: number
+  /** Fires when the task is stopped before it runs, or killed by `wipe`. No file is delivered to it after that. */
+  readonly cancelled: AbortController
+  stopReason: StopReason | null
+  /** Whether there may be new secrets that came before the task ran. */
+  hasNews: boolean
+  /** Null before the task runs, and after its exit. */
+  launched: LaunchedTask | null
+  readonly ended: Promise<void>
+}
+
+/** How long a worker that leaves waits for tasks that it has killed before it forgets the rest. */
+const LONGEST_END_MS = 10_000
+
+export const leaving = (): Error => new Error('this node gives up its tasks')
+
+export function createTaskRuns(options: RunOptions, { hold, board, check, outputs, news }: WorkerParts): TaskRuns {
+  const { mount, history, announce, clock } = options
+  const files = createFileReturn(mount, announce, clock)
+  const fileWatch = createFileWatch(mount, announce, clock)
+  const started = new Map<string, Started>()
+  const killing = new AbortController()
+  const ready = files.takeBackAll()
+  let isStopping = false
+
+  const post: TaskRuns['post'] = (taskId, state, facts = {}) => {
+    const { exitCode = null, error = '', pid = 0, message = state } = facts
+    // The history of an earlier release may hold a larger code.
+    const code = fitsProtocol(exitCode) ? exitCode : null
+    board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
+  }
+
+  const takeBack = async (taskId: string): Promise<void> => {
+    fileWatch.remove(taskId)
+    await files.takeBack(taskId, () => {
+      news.wiped(taskId)
+    })
+    hold.release(taskId)
+  }
+
+  /** The receipts of an earlier worker may not have reached the manager, or may never have been made. */
+  const takeBackFormer = (taskId: string): void => {
+    void files.takeBack(taskId, () => {
+      news.wipedAll(taskId)
+    })
+  }
+  // Some of them may have been removed meanwhile, and are not assigned any more.
+  for (const taskId of history.interrupted ?? []) takeBackFormer(taskId)
+
+  const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
+    const { id } = task
+    // Files of its last run, and with them any later attempt to wipe these.
+    await files.takeBack(id)
+    await options.admission?.(task)
+    checkSecretReach(task, options.zone)
+    return await launchTask(
+      task,
+      { ...options, news },
+      {
+        reader: hold.reader(id),
+        versions: () => hold.versions(id),
+        openOutput: () => outputs.open(id),
+        delivered: (place) => {
+          fileWatch.add(id, place)
+        },
+        begin: async () => {
+          await check.confirmed(setNumber, signal)
+          signal.throwIfAborted()
+          await history.begin(id).catch((error: unknown) => {
+            throw describeSystemError(error, options.dataDirectory)
+          })
+          // Only a disk that has stalled makes this ask again.
+          await check.confirmed(setNumber, signal)
+          signal.throwIfAborted()
+          post(id, 'starting')
+        },
+        signal,
+      },
+    )
+  }
+
+  /** An end is stored before it is reported, so that no manager hears of an end which this node may forget. */
+  const store = async (taskId: string, end: TaskEnd): Promise<void> => {
+    await history.end(taskId, end).catch((error: unknown) => {
+      announce({
+        event: 'task-history-failed',
+        taskId,
+        ...publicFace(describeSystemError(error, options.dataDirectory)),
+      })
+    })
+  }
+  const report = (taskId: string, end: TaskEnd): void => {
+    post(taskId, end.state, isStopping && end.error !== '' ? { ...end, message: WORKER_STOPS } : end)
+  }
+
+  const reject = async (taskId: string, error: unknown, { stopReason }: Started): Promise<void> => {
+    await takeBack(taskId)
+    // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
+    if (stopReason !== null && history.endOf(taskId) === null) {
+      if (stopReason === 'unwanted') post(taskId, 'shutdown')
+      return
+    }
+    const { code, message } = publicFace(error)
+    const end: TaskEnd =
+      stopReason === null
+        ? { state: 'rejected', exitCode: null, error: `${code}: ${message}` }
+        : { state: stopReason === 'worker' ? 'failed' : 'shutdown', exitCode: null, error: 'stopped before it began' }
+    await store(taskId, end)
+    report(taskId, end)
+    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message })
+  }
+
+  const terminate = ({ graceMs }: Started, { running, exited }: LaunchedTask): void => {
+    stopGracefully({ ...running, exited }, killing.signal.aborted ? 0 : graceMs, clock)
+  }
+
+  const stop = (run: Started, reason: StopReason): void => {
+    if (run.stopReason !== null) return
+    run.stopReason = reason
+    if (run.launched === null) run.cancelled.abort(leaving())
+    else terminate(run, run.launched)
+  }
+
+  const follow = async (run: Started, launched: LaunchedTask): Promise<void> => {
+    const { running, exited, printer, renew } = launched
+    run.launched = launched
+    post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPS } : {}) })
+    if (run.hasNews) renew()
+    if (run.stopReason !== null) terminate(run, launched)
+    const exit = await exited
+    run.launched = null
+    const end = taskEndOf({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
+    await Promise.all([store(run.id, end), takeBack(run.id).then(printer.end)])
+    report(run.id, end)
+    announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
+  }
+
+  const start = async (turn: Waiting): Promise<void> => {
+    const { id, container } = turn.task
+    const cancelled = new AbortController()
+    const launching = launch(turn, cancelled.signal)
+    const run: Started = {
+      ...{ id, graceMs: container.stopGraceMs, cancelled, stopReason: null, hasNews: false, launched: null },
+      ended: launching
+        .then(
+          async (launched) => {
+            await follow(run, launched)
+          },
+          async (error: unknown) => {
+            await reject(id, error, run)
+          },
+        )
+        .finally(() => started.delete(id)),
+    }
+    started.set(id, run)
+    await launching.catch(async () => {
+      await run.ended
+    })
+  }
+
+  const stopAll = async (): Promise<void> => {
+    const isFirst = !isStopping
+    isStopping = true
+    for (const run of started.values()) {
+      // The manager gives this node no more tasks, and those who wait for this one allow for its grace period.
+      if (isFirst && run.launched !== null)
+        post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPS })
+      stop(run, 'worker')
+    }
+    await Promise.all([ready, ...[...started.values()].map(({ ended }) => ended)])
+  }
+
+  return {
+    ...{ ready, post, start, takeBackFormer },
+    has: (taskId) => started.has(taskId),
+    renew: (taskId) => {
+      const run = started.get(taskId)
+      if (run === undefined) return
+      run.hasNews = true
+      run.launched?.renew()
+    },
+    stop: async (taskId) => {
+      const run = started.get(taskId)
+      if (run === undefined) return
+      stop(run, 'unwanted')
+      await run.ended
+    },
+    stopAll: async () => {
+      const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
+      // A process that survives SIGKILL must not keep the worker.
+      using limit = deadlineOf(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + LONGEST_END_MS, clock)
+      // The timers of an injected clock may not keep the process alive.
+      const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
+      await Promise.race([stopAll(), sleepUntilWoken(new Set(), limit.signal)]).finally(() => {
+        clearInterval(alive)
+      })
+    },
+    wipe: async () => {
+      killing.abort()
+      const ended = stopAll()
+      for (const { cancelled, launched } of started.values()) {
+        cancelled.abort(leaving())
+        launched?.running.signal('SIGKILL')
+      }
+      await fileWatch.close()
+      await files.takeBackAll()
+      hold.clear()
+      await Promise.race([ended, pause(LONGEST_END_MS, undefined, { ref: false })])
+      return { held: hold.size(), files: await files.leave() }
+    },
+  }
+}

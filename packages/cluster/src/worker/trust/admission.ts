@@ -1,0 +1,68 @@
+import { readTemplates, type Template } from '@leastwise/secrets'
+import type { Task } from '@leastwise/swarm'
+import { admit, type Denial, type Verdict } from '@leastwise/trust'
+import { ClusterError } from '../../errors.ts'
+import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../tasks/task-handler.ts'
+import { digestsOf } from './file-digests.ts'
+import type { SignedPolicy } from './node-trust.ts'
+
+/**
+ * Resolves when the operators have signed a task.
+ *
+ * @throws ClusterError `TASK_UNTRUSTED` with the reasons if they have not.
+ */
+export type Admission = (task: Task) => Promise<void>
+
+const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
+  NOT_VERIFIED: 'this node has no signed metadata that it could verify',
+  NOT_SIGNED: 'nobody has signed this command with these arguments',
+  NO_RULE: 'the policy has no rule for it',
+  SIGNERS_MISSING: 'not all signers that the policy wants have signed it',
+  SIGNED_TOO_LONG_AGO: 'its signature is older than the policy allows',
+  SIGNED_IN_FUTURE: 'its signature is dated later than the clock of this machine shows',
+  OTHER_ZONE: 'the policy allows it in certain zones only',
+  NOT_PERMITTED: 'it was not signed with this right',
+  FILE_UNKNOWN: 'a file that was signed with it cannot be read here',
+  FILE_DIFFERS: 'a file is not as it was signed',
+  METADATA_EXPIRED: 'what was signed has expired',
+}
+
+const textOf = ({ code, subject }: Denial): string =>
+  `${code}: ${REASONS[code] ?? 'what was signed does not count now'}${subject === null ? '' : ` (${subject})`}`
+
+/** A variable with secrets, as its user wrote it. */
+const textOfVariable = ([name, value]: readonly [string, Template]): string =>
+  `${name}=${value.map((part) => (typeof part === 'string' ? part : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`)).join('')}`
+
+/** The rights that a worker gives a task beside its command. One that is not listed here would not be checked. */
+const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
+  environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(textOfVariable)],
+  // The program finds a secret by the name of its file.
+  secrets: [
+    ...new Set([
+      ...secrets.flatMap(({ secretName, target }) => [secretName, target]),
+      ...readTemplates(labels[TEMPLATES_LABEL] ?? '{}').keys(),
+    ]),
+  ],
+})
+
+/** Lets a node do only what its operators have signed. */
+export const admissionBy =
+  (policy: SignedPolicy): Admission =>
+  async (task) => {
+    if (task.container.labels[SPEC_LABEL] !== undefined)
+      throw new ClusterError(
+        'TASK_UNTRUSTED',
+        'NOT_SIGNED: this node runs signed commands only; a spec cannot be signed',
+      )
+    await policy.refresh()
+    const { command, args } = task.container
+    const asked = { image: null, command: [...command, ...args], wants: wantsOf(task) }
+    const ask = (files: Readonly<Record<string, string>>): Verdict =>
+      admit(policy.repository(), { ...asked, files }, { zone: policy.zone ?? null }, policy.now())
+    const first = ask({})
+    const unknown = first.allowed ? [] : first.reasons.filter(({ code }) => code === 'FILE_UNKNOWN')
+    const verdict = unknown.length === 0 ? first : ask(await digestsOf(unknown.map(({ subject }) => subject ?? '')))
+    if (verdict.allowed) return
+    throw new ClusterError('TASK_UNTRUSTED', `${verdict.reasons.map(textOf).join('; ')}${policy.failure()}`)
+  }

@@ -1,0 +1,66 @@
+import type { LeafAuthorizer } from '@leastwise/identity'
+import { SwarmError } from '@leastwise/swarm'
+import { type LinkOptions, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
+import { admitManager } from '@leastwise/trust'
+import { keyFingerprint } from '../../system/key-fingerprint.ts'
+import type { SignedPolicy } from './node-trust.ts'
+
+/**
+ * Refuses managers for whom the operators have not signed, whatever the CA says; passes everybody else.
+ *
+ * What it throws has the code `MANAGER_UNSIGNED`.
+ */
+export const signedManagers =
+  (policy: SignedPolicy): LeafAuthorizer =>
+  ({ role }, { publicKey }) => {
+    if (role !== 'manager' || admitManager(policy.repository(), keyFingerprint(publicKey), policy.now())) return
+    throw new SwarmError('MANAGER_UNSIGNED', `the operators have not signed for this manager${policy.failure()}`)
+  }
+
+/** Has a node open connections only to managers for whom the operators have signed, and ends those to managers who lose that. */
+export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptions['openLink']): LinkOptions {
+  if (policy === null) return openLink === undefined ? {} : { openLink }
+  const open = openLink ?? openManagerLink
+  const authorize = signedManagers(policy)
+  const links = new Map<ManagerLink, () => void>()
+  policy.follow(() => {
+    for (const [link, judge] of links)
+      try {
+        judge()
+      } catch {
+        link[Symbol.dispose]()
+      }
+  })
+  const openSigned: typeof open = (address, trust) => {
+    // Nothing but the question for the roots, whose digest is known, goes over a connection that is not verified.
+    if (trust.kind === 'unverified') return open(address, trust)
+    let judge = (): void => undefined
+    const opened = open(address, {
+      ...trust,
+      authorize: (...manager) => {
+        judge = () => {
+          authorize(...manager)
+        }
+        try {
+          judge()
+        } catch (error) {
+          // It may have been signed for a moment ago: the next try will know.
+          void policy.refresh()
+          throw error
+        }
+      },
+    })
+    const link = {
+      ...opened,
+      [Symbol.dispose]: () => {
+        links.delete(link)
+        opened[Symbol.dispose]()
+      },
+    }
+    links.set(link, () => {
+      judge()
+    })
+    return link
+  }
+  return { openLink: openSigned }
+}

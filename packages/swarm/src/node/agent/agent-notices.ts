@@ -1,0 +1,70 @@
+import { equalBytes } from '@leastwise/base'
+import type { NodeCredentials } from '../../agent/events.ts'
+import { firstOf } from '../../agent/first-of.ts'
+import type { ManagerPool } from '../../agent/manager-pool.ts'
+import type { ManagerList } from '../../session-update.ts'
+import type { SessionNotice } from '../../wire/session-message.ts'
+import { codeOf, nameOf } from '../../wire/status.ts'
+import type { AgentSessionOptions } from './agent-session.ts'
+import { createSaving } from './saving.ts'
+
+/** Options of {@link createNotices}. */
+export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
+  readonly pool: ManagerPool
+  /** Judges a bundle, and saves it; only then it is used. */
+  readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
+  readonly saveManagers: (managers: ManagerList) => Promise<void>
+  readonly askForRenewal: () => void
+}
+
+/** What a manager says in a session, and what becomes of it. */
+export interface Notices {
+  readonly take: (notice: SessionNotice) => Promise<void>
+  /** Goes on saving what could not be saved. */
+  readonly insist: (signal: AbortSignal) => Promise<void>
+}
+
+export function createNotices(options: NoticesOptions): Notices {
+  const { pool, trustBundle, trust, saveManagers, askForRenewal, emit, clock, random } = options
+  const failed =
+    (what: 'managers' | 'trust-bundle') =>
+    (error: unknown, retryInMs: number): void => {
+      emit({ type: 'save-failed', what, code: nameOf(error), retryInMs })
+    }
+  const trustBundles = createSaving<Uint8Array>({
+    save: async (pem) => {
+      try {
+        emit({ type: 'trust-bundle', credentials: await trust(pem) })
+      } catch (error) {
+        if (codeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error
+        emit({ type: 'trust-bundle-refused', code: 'TRUST_BUNDLE_UNRELATED' })
+      }
+    },
+    onFailure: failed('trust-bundle'),
+    clock,
+    random,
+  })
+  const managerLists = createSaving<ManagerList>({
+    save: async (managers) => {
+      await saveManagers(managers)
+      emit({ type: 'managers', managers })
+    },
+    onFailure: failed('managers'),
+    clock,
+    random,
+  })
+  return {
+    take: async (notice) => {
+      const [first, ...rest] = notice.managers
+      if (first !== undefined && pool.replace(notice.managers)) await managerLists.take([first, ...rest])
+      if (notice.trustBundle !== null) {
+        if (equalBytes(notice.trustBundle, trustBundle())) trustBundles.forget()
+        else await trustBundles.take(notice.trustBundle)
+      }
+      if (notice.certificate === 'rotate') askForRenewal()
+    },
+    insist: async (signal) => {
+      await firstOf(signal, [trustBundles.insist, managerLists.insist])
+    },
+  }
+}

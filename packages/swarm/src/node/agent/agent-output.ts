@@ -1,0 +1,88 @@
+import { create } from '@bufbuild/protobuf'
+import { type LinkedSignal, linkSignals, onAbort, until } from '../../abortable.ts'
+import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../gen/docker/swarmkit/v1/log_broker_pb.ts'
+import type { LogSubscription, TaskOutput } from '../../task-output.ts'
+import { isUnimplemented } from '../../wire/answer.ts'
+import { decodeSubscription, encodeOutput } from '../../wire/task-output.ts'
+import type { AgentSessionOptions } from './agent-session.ts'
+import { streamOf } from './manager-link.ts'
+
+/** Options of {@link publishOutput}. */
+export type PublishOutputOptions = Pick<
+  AgentSessionOptions,
+  'clock' | 'nodeId' | 'random' | 'signal' | 'streams' | 'worker'
+>
+
+const enough = (): DOMException => new DOMException('nobody reads this any more', 'AbortError')
+
+/** The node knows nothing of the task any more, which is not the same as a task that has printed nothing. */
+const forgotten = (taskId: string): TaskOutput => ({
+  taskId,
+  stream: 'stderr',
+  at: 0,
+  data: new Uint8Array(),
+  missed: 'all',
+})
+
+async function* publication(
+  { nodeId, worker }: PublishOutputOptions,
+  { id: subscriptionId, taskIds, since, follow }: LogSubscription,
+  signal: AbortSignal,
+): AsyncGenerator<PublishLogsMessage, void, void> {
+  const part = (outputs: readonly TaskOutput[], close = false): PublishLogsMessage =>
+    create(PublishLogsMessageSchema, {
+      subscriptionId,
+      messages: outputs.map((output) => encodeOutput(nodeId, output)),
+      close,
+    })
+  for (const taskId of taskIds) {
+    const outputs = worker.taskOutput?.(taskId, { since, follow, signal }) ?? null
+    if (outputs === null) yield part([forgotten(taskId)])
+    else for await (const batch of until(outputs, signal)) yield part(batch)
+  }
+  yield part([], true)
+}
+
+async function listen(options: PublishOutputOptions): Promise<void> {
+  const { streams, signal } = options
+  const open = new Map<string, LinkedSignal>()
+  const publish = async (subscription: LogSubscription): Promise<void> => {
+    using scope = linkSignals()
+    open.set(subscription.id, scope)
+    try {
+      await streams.logBroker.publishLogs(publication(options, subscription, scope.signal), { signal: scope.signal })
+    } finally {
+      open.delete(subscription.id)
+      scope.abort(enough())
+    }
+  }
+  try {
+    for await (const message of streamOf(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
+      const subscription = decodeSubscription(message)
+      if (subscription.close) open.get(subscription.id)?.abort(enough())
+      // Whoever reads is told by the manager, and asks again.
+      else publish(subscription).catch(() => undefined)
+    }
+  } finally {
+    for (const scope of open.values()) scope.abort(enough())
+  }
+}
+
+/** Gives a manager what tasks print when it asks, for as long as a session lives. The node's work does not hang on it: what fails here ends no session. */
+export async function publishOutput(options: PublishOutputOptions): Promise<void> {
+  const { clock, random, signal } = options
+  for (let backoffMs = 0; ; ) {
+    try {
+      await listen(options)
+    } catch (error) {
+      signal.throwIfAborted()
+      if (isUnimplemented(error)) {
+        using abortion = onAbort(signal)
+        await abortion.aborted
+      }
+    }
+    backoffMs = nextSessionBackoff(backoffMs)
+    await clock.sleep(backoffMs * unitOf(random), { signal })
+  }
+}

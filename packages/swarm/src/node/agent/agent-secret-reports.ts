@@ -1,0 +1,45 @@
+import { onAbort } from '../../abortable.ts'
+import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
+import { encodeSecretReport } from '../../wire/secret-report.ts'
+import { nameOf } from '../../wire/status.ts'
+import type { AgentSessionOptions } from './agent-session.ts'
+import { call } from './manager-link.ts'
+
+/** Options of {@link sendSecretReports}. */
+export type SendSecretReportsOptions = Pick<
+  AgentSessionOptions,
+  'calls' | 'clock' | 'emit' | 'random' | 'signal' | 'worker'
+>
+
+/**
+ * Sends what the worker says of its secrets, for as long as a session lives, and ends none: the node's work does not hang on it. What did not arrive is sent again.
+ * A manager that does not know the call is left in peace; the next one may know it.
+ */
+export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
+  const { calls, clock, random, emit, signal } = options
+  const queue = options.worker.secretReports
+  for (let backoffMs = 0; queue !== undefined; ) {
+    const batch = await queue.take({ signal })
+    try {
+      const reports = batch.map(encodeSecretReport)
+      await call(signal, async (within) => await calls().secretReports.report({ reports }, within))
+      backoffMs = 0
+    } catch (error) {
+      const code = nameOf(error)
+      if (isRefusedReport(error)) {
+        for (const taskId of new Set(batch.map((report) => report.taskId)))
+          emit({ type: 'report-refused', taskId, code })
+        continue
+      }
+      queue.giveBack(batch)
+      signal.throwIfAborted()
+      if (code === 'NODE_EVICTED') throw error
+      if (isUnimplemented(error)) break
+      backoffMs = nextSessionBackoff(backoffMs)
+      await clock.sleep(backoffMs * unitOf(random), { signal })
+    }
+  }
+  using abortion = onAbort(signal)
+  await abortion.aborted
+}

@@ -1,0 +1,267 @@
+import type { HeldEvictions } from '@leastwise/identity'
+import { linkSignals, onAbort, until } from '../../abortable.ts'
+import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import type { AgentEvent, Worker } from '../../agent/events.ts'
+import { firstOf } from '../../agent/first-of.ts'
+import { createBeatPauses } from '../../agent/spread.ts'
+import { SwarmError } from '../../errors.ts'
+import type { NodeDescription } from '../../node-description.ts'
+import type { Clock, RandomSource } from '../../ports.ts'
+import type { TaskStatusUpdate, UnreadableItem } from '../../task.ts'
+import { isRefusedReport } from '../../wire/answer.ts'
+import { joinParts, NO_FAILURE, PARTS_HEADER } from '../../wire/assignment-parts.ts'
+import { decodeAssignmentSet } from '../../wire/assignments.ts'
+import { encodeDescription } from '../../wire/description.ts'
+import { isId } from '../../wire/fields.ts'
+import { durationMs } from '../../wire/instant.ts'
+import { decodeSessionMessage, type SessionNotice } from '../../wire/session-message.ts'
+import { codeOf, nameOf } from '../../wire/status.ts'
+import { encodeTaskStatus, statusBatches } from '../../wire/task-status.ts'
+import { followEvictions } from './agent-evictions.ts'
+import { publishOutput } from './agent-output.ts'
+import { sendSecretReports } from './agent-secret-reports.ts'
+import { CALL_TIMEOUT_MS, call, type ManagerLink, streamOf } from './manager-link.ts'
+
+/** Shortest pause between heartbeats, whatever the manager asks for, in milliseconds. */
+const MIN_HEARTBEAT_MS = 50
+
+/** Longest pause between heartbeats, in milliseconds. */
+const MAX_HEARTBEAT_MS = 60_000
+
+/** What one session works with. */
+export interface AgentSessionOptions {
+  readonly address: string
+  readonly nodeId: string
+  /** Carries the streams, for as long as the session lives. */
+  readonly streams: ManagerLink
+  /** Carries the short calls; after a renewal it is a connection with the new identity. */
+  readonly calls: () => ManagerLink
+  readonly description: NodeDescription
+  /** The last session that this process has had, '' for none: a manager that meets another holder of the identity can tell. */
+  readonly last: string
+  /** How long the manager may take to begin the session, in milliseconds. */
+  readonly patienceMs: number
+  /** Ends the session before this one, which uses the same worker. */
+  readonly takeOver: () => Promise<void>
+  readonly worker: Worker
+  /** `null` for a node that goes by no evictions. */
+  readonly evictions: HeldEvictions | null
+  /** PEM of the roots that the node trusts now. */
+  readonly trustBundle: () => Uint8Array
+  readonly clock: Clock
+  readonly random: RandomSource
+  readonly emit: (event: AgentEvent) => void
+  /** Acts on what the manager says; the next message waits for it. */
+  readonly onNotice: (notice: SessionNotice) => Promise<void>
+  readonly signal: AbortSignal
+}
+
+type Running = AgentSessionOptions & { readonly sessionId: string }
+
+/** A timer that is late by so much says that this process had no time for its connections, in milliseconds. */
+const HELD_UP_MS = 1000
+
+/** Whether much more time has passed since this call than was meant to. What came meanwhile has not been read yet, so that nobody else is to blame. */
+function holdUp(clock: Clock, meantMs: number): () => boolean {
+  const startedAt = clock.now()
+  return () => clock.now() - startedAt > meantMs + HELD_UP_MS
+}
+
+async function heartbeats({ calls, sessionId, clock, random, signal }: Running): Promise<void> {
+  const pauseAfter = createBeatPauses(random)
+  for (;;) {
+    const isHeldUp = holdUp(clock, CALL_TIMEOUT_MS)
+    const answer = await call(
+      signal,
+      async (options) => await calls().dispatcher.heartbeat({ sessionId }, options),
+    ).catch((error: unknown) => {
+      if (!isHeldUp()) throw error
+      return null
+    })
+    // The manager has kept the session for some periods.
+    if (answer === null) continue
+    const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, durationMs(answer.period, 'manager')))
+    await clock.sleep(pauseAfter(ms), { signal })
+  }
+}
+
+async function tell(running: Running, statuses: readonly TaskStatusUpdate[]): Promise<void> {
+  const { calls, sessionId, emit, signal } = running
+  for (const batch of statusBatches(statuses))
+    try {
+      const updates = batch.map(encodeTaskStatus)
+      await call(signal, async (options) => await calls().dispatcher.updateTaskStatus({ sessionId, updates }, options))
+    } catch (error) {
+      if (!isRefusedReport(error)) throw error
+      // It would be refused again, and the session with all other tasks would end each time.
+      if (batch.length > 1) for (const status of batch) await tell(running, [status])
+      else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: nameOf(error) })
+    }
+}
+
+/** Tells manager and host of what this node was sent and cannot read. */
+async function reject(running: Running, unreadable: readonly UnreadableItem[]): Promise<void> {
+  for (const { kind, id, reason } of unreadable) running.emit({ type: 'assignment-unreadable', kind, id, reason })
+  await tell(
+    running,
+    unreadable.flatMap(({ kind, id, reason }) =>
+      kind === 'task' && isId(id)
+        ? [
+            {
+              taskId: id,
+              state: 'rejected',
+              at: running.clock.now(),
+              message: 'rejected',
+              error: reason,
+              exitCode: null,
+              pid: 0,
+            },
+          ]
+        : [],
+    ),
+  )
+}
+
+async function oneAssignmentStream(running: Running, lastFailure: string): Promise<void> {
+  const { streams, calls, sessionId, worker, emit, signal } = running
+  using stream = linkSignals(signal)
+  // Every manager checks the session of a report, also of an empty one.
+  const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
+    using both = linkSignals(stream.signal, options.signal)
+    both.signal.throwIfAborted()
+    await call(both.signal, async (sent) => await calls().dispatcher.updateTaskStatus({ sessionId, updates: [] }, sent))
+  }
+  let cursor = ''
+  const whole = joinParts()
+  const headers = { [PARTS_HEADER]: lastFailure }
+  const open = (options: { signal: AbortSignal }) =>
+    streams.dispatcher.assignments({ sessionId }, { ...options, headers })
+  try {
+    for await (const message of streamOf(signal, open)) {
+      const next = decodeAssignmentSet(message)
+      if (next.appliesTo !== cursor)
+        throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream starts anew')
+      cursor = next.resultsIn
+      await reject(running, next.unreadable ?? [])
+      const set = whole(next)
+      if (set === null) continue
+      await worker.applyAssignments(set, { signal, confirm })
+      emit({ type: 'assignments', kind: set.kind, resultsIn: set.resultsIn, changes: set.changes.length })
+    }
+  } finally {
+    stream.abort(ended())
+  }
+  throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the assignment stream')
+}
+
+/** These mean that the session is gone, not that a set could not be used. */
+const SESSION_OVER: ReadonlySet<string> = new Set([
+  'MANAGER_REFUSED',
+  'MANAGER_UNREACHABLE',
+  'MANAGER_UNTRUSTED',
+  'NODE_EVICTED',
+  'SESSION_REPLACED',
+  'SESSION_UNKNOWN',
+])
+
+async function assignments(running: Running): Promise<void> {
+  const { clock, random, emit, signal } = running
+  let lastFailure = NO_FAILURE
+  for (let backoffMs = 0; ; ) {
+    try {
+      await oneAssignmentStream(running, lastFailure)
+    } catch (error) {
+      signal.throwIfAborted()
+      const code = codeOf(error) ?? 'WORKER_FAILED'
+      if (SESSION_OVER.has(code)) throw error
+      lastFailure = code
+      backoffMs = nextSessionBackoff(backoffMs)
+      const retryInMs = backoffMs * unitOf(random)
+      emit({ type: 'assignments-failed', code, retryInMs })
+      await clock.sleep(retryInMs, { signal })
+    }
+  }
+}
+
+async function statuses(running: Running): Promise<void> {
+  const { worker, signal } = running
+  for await (const batch of until(worker.taskStatuses({ signal }), signal)) await tell(running, batch)
+  // A host that has nothing more to report must not end the session with it.
+  using abortion = onAbort(signal)
+  await abortion.aborted
+}
+
+async function evictionsFrom({ evictions, ...running }: Running): Promise<void> {
+  if (evictions !== null) await followEvictions({ ...running, evictions })
+  else await onAbort(running.signal).aborted
+}
+
+/** The stream has no deadline, but its beginning has: a manager that says nothing would hold the node before its first heartbeat could tell. */
+async function firstInTime<T>(
+  messages: AsyncIterator<T, void>,
+  { clock, patienceMs }: Pick<AgentSessionOptions, 'clock' | 'patienceMs'>,
+  signal: AbortSignal,
+) {
+  using waiting = linkSignals(signal)
+  const outOfPatience = async (): Promise<void> => {
+    let isHeldUp: () => boolean
+    do {
+      isHeldUp = holdUp(clock, patienceMs)
+      await clock.sleep(patienceMs, { signal: waiting.signal })
+    } while (isHeldUp())
+  }
+  const late = outOfPatience().then(() => {
+    throw new SwarmError('MANAGER_UNREACHABLE', 'manager did not begin the session in time, register again')
+  })
+  try {
+    return await Promise.race([messages.next(), late])
+  } finally {
+    late.catch(() => undefined)
+    waiting.abort(signal.reason)
+  }
+}
+
+/**
+ * One session from registration to its end, which is always an error: what ended it.
+ *
+ * Heartbeats, assignments and reports run beside the session stream; whichever fails first ends them all.
+ */
+export async function runSession(options: AgentSessionOptions): Promise<void> {
+  const { address, streams, description, last, takeOver, emit, onNotice } = options
+  const request = { description: encodeDescription(description), sessionId: last }
+  using scope = linkSignals(options.signal)
+  const messages = streamOf(scope.signal, (callOptions) => streams.dispatcher.session(request, callOptions))
+  try {
+    const first = await firstInTime(messages, options, scope.signal)
+    if (first.done === true) throw ended()
+    const notice = decodeSessionMessage(first.value)
+    await takeOver()
+    emit({ type: 'session', sessionId: notice.sessionId, address })
+    await onNotice(notice)
+    const listen = async (signal: AbortSignal): Promise<void> => {
+      // The stream is older than this job, so the job's end has to reach it by hand.
+      signal.addEventListener(
+        'abort',
+        () => {
+          scope.abort(signal.reason)
+        },
+        { once: true },
+      )
+      for await (const message of messages) await onNotice(decodeSessionMessage(message))
+      throw ended()
+    }
+    const { sessionId } = notice
+    const jobs = [heartbeats, assignments, statuses, publishOutput, evictionsFrom, sendSecretReports]
+    await firstOf(options.signal, [
+      listen,
+      ...jobs.map((job) => async (signal: AbortSignal) => {
+        await job({ ...options, sessionId, signal })
+      }),
+    ])
+  } finally {
+    scope.abort(ended())
+    await messages.return().catch(() => undefined)
+  }
+}
+
+const ended = (): SwarmError => new SwarmError('MANAGER_UNREACHABLE', 'manager ended the session, register again')

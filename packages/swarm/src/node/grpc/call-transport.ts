@@ -1,0 +1,215 @@
+import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from '@bufbuild/protobuf'
+import { Code, ConnectError, type Transport } from '@connectrpc/connect'
+import {
+  createAsyncIterable,
+  createMethodSerializationLookup,
+  encodeEnvelope,
+  pipe,
+  transformDecompressEnvelope,
+  transformParseEnvelope,
+  transformSplitEnvelope,
+} from '@connectrpc/connect/protocol'
+import { createTransport, validateTrailer } from '@connectrpc/connect/protocol-grpc'
+import type { ClientSession } from '@leastwise/base/node/connect'
+import { beginExchange, type Received } from '../agent/exchange.ts'
+import { headersOf } from './direct-calls.ts'
+
+const HEAD_BYTES = 5
+
+/** @throws ConnectError for a message that cannot be encoded, which costs its call and nothing else. */
+function framed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
+  try {
+    return encodeEnvelope(0, toBinary(input, create(input, message)))
+  } catch (error) {
+    throw ConnectError.from(error, Code.Internal)
+  }
+}
+
+const isOrdinaryHeader = (header: Received['header']): boolean =>
+  header[':status'] === 200 &&
+  /^application\/grpc(?:\+proto)?$/.test(header['content-type'] ?? '') &&
+  header['grpc-status'] === undefined &&
+  header['grpc-encoding'] === undefined
+
+const isOrdinaryTrailer = (trailer: IncomingHttpHeaders): boolean =>
+  trailer['grpc-status'] === '0' && trailer['grpc-status-details-bin'] === undefined
+
+/** The message of an answer that says nothing else; null for any other. */
+function onlyMessage<O extends DescMessage>(
+  output: O,
+  { header, trailer }: Received,
+  body: Buffer,
+): MessageShape<O> | null {
+  if (!isOrdinaryHeader(header) || !isOrdinaryTrailer(trailer) || body.length < HEAD_BYTES) return null
+  if (body[0] !== 0 || body.readUInt32BE(1) !== body.length - HEAD_BYTES) return null
+  try {
+    return fromBinary(output, body.subarray(HEAD_BYTES))
+  } catch {
+    return null
+  }
+}
+
+/** Gives Connect an answer that has come already. */
+const byConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxBytes: number): Transport =>
+  createTransport({
+    httpClient: async () =>
+      await Promise.resolve({
+        status: received.header[':status'] ?? 0,
+        header: headersOf(received.header),
+        body,
+        get trailer() {
+          return headersOf(received.trailer)
+        },
+      }),
+    ...{ baseUrl: 'https://manager', useBinaryFormat: true, interceptors: [], acceptCompression: [] },
+    ...{ sendCompression: null, compressMinBytes: 0, readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER },
+  })
+
+/** Sends one message after the other for as long as the call is on its way. Afterwards the stream is left alone: it may be in the midst of its end. */
+async function send<I extends DescMessage>(
+  stream: ClientHttp2Stream,
+  input: I,
+  messages: AsyncIterable<MessageInitShape<I>>,
+  isOver: () => boolean,
+): Promise<void> {
+  for await (const message of messages) {
+    if (isOver()) return
+    await new Promise<void>((resolve) => {
+      stream.write(framed(input, message), () => {
+        resolve()
+      })
+    })
+  }
+  if (!isOver()) stream.end()
+}
+
+/**
+ * Carries a node's calls to its manager, as gRPC over one connection. Connect's own transport costs an idle node more than all else that it does, in time and in memory.
+ * What is out of the ordinary in an answer is judged by Connect.
+ */
+export function createCallTransport(session: ClientSession, readMaxBytes: number): Transport {
+  return {
+    unary: async (method, signal, timeoutMs, headers, input) => {
+      const received: Received = { header: {}, trailer: {} }
+      const parts: Buffer[] = []
+      const question = framed(method.input, input)
+      await new Promise<void>((resolve, reject) => {
+        const finish = beginExchange(session, {
+          ...{ method, signal, timeoutMs, headers, received },
+          onOpen: (stream) => {
+            let length = 0
+            stream.on('data', (part: Buffer) => {
+              parts.push(part)
+              length += part.length
+              if (length <= HEAD_BYTES + readMaxBytes) return
+              finish()
+              stream.close(constants.NGHTTP2_CANCEL)
+            })
+            stream.end(question)
+          },
+          onOver: (failure) => {
+            if (failure === null) resolve()
+            else reject(failure.error)
+          },
+        })
+      })
+      const body = Buffer.concat(parts)
+      const message = onlyMessage(method.output, received, body)
+      if (message === null)
+        return await byConnect(received, createAsyncIterable([body]), readMaxBytes).unary(
+          ...([method, undefined, undefined, undefined, input] as const),
+        )
+      return {
+        ...{ stream: false, service: method.parent, method, message },
+        get header() {
+          return headersOf(received.header)
+        },
+        get trailer() {
+          return headersOf(received.trailer)
+        },
+      }
+    },
+    stream: async (method, signal, timeoutMs, headers, input) => {
+      const received: Received = { header: {}, trailer: {} }
+      const limits = { readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER }
+      const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
+      const state: { stream: ClientHttp2Stream | null; isOver: boolean; failure: { readonly error: Error } | null } = {
+        ...{ stream: null, isOver: false, failure: null },
+      }
+      let wake = (): void => undefined
+      const news = async (): Promise<void> => {
+        await new Promise<void>((resolve) => {
+          wake = resolve
+        })
+      }
+      const told = input[Symbol.asyncIterator]()
+      const finish = beginExchange(session, {
+        ...{ method, signal, timeoutMs, headers, received },
+        onOpen: (stream) => {
+          state.stream = stream
+          for (const event of ['response', 'readable'])
+            stream.on(event, () => {
+              wake()
+            })
+          const isOver = (): boolean => state.isOver
+          send(stream, method.input, { [Symbol.asyncIterator]: () => told }, isOver).catch(finish)
+        },
+        onOver: (failure) => {
+          state.isOver = true
+          state.failure = failure
+          wake()
+          // Whoever tells more may wait for a manager that takes no more.
+          told.return?.().catch(() => undefined)
+        },
+      })
+      const parts = async function* (): AsyncGenerator<Uint8Array, void, void> {
+        for (;;) {
+          if (state.failure !== null) throw state.failure.error
+          const part = (state.stream?.read() ?? null) as Buffer | null
+          if (part !== null) yield part
+          else if (state.isOver) return
+          else await news()
+        }
+      }
+      const messages = async function* (): AsyncGenerator<MessageShape<(typeof method)['output']>, void, void> {
+        try {
+          while (received.header[':status'] === undefined && !state.isOver) await news()
+          if (state.failure === null && !isOrdinaryHeader(received.header)) {
+            const judged = byConnect(received, parts(), readMaxBytes)
+            yield* (await judged.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
+            return
+          }
+          yield* pipe(
+            parts(),
+            transformSplitEnvelope(readMaxBytes),
+            transformDecompressEnvelope(null, readMaxBytes),
+            transformParseEnvelope(serialization.getO(true)),
+          )
+          if (!isOrdinaryTrailer(received.trailer))
+            validateTrailer(headersOf(received.trailer), headersOf(received.header))
+        } finally {
+          finish()
+          // A manager may have answered before it was told all.
+          state.stream?.close(constants.NGHTTP2_CANCEL)
+        }
+      }
+      return await Promise.resolve({
+        ...{ stream: true, service: method.parent, method, message: messages() },
+        get header() {
+          return headersOf(received.header)
+        },
+        get trailer() {
+          return headersOf(received.trailer)
+        },
+      })
+    },
+  }
+}

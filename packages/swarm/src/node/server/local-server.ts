@@ -1,0 +1,131 @@
+import { EventEmitter } from 'node:events'
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { Code, ConnectError, createConnectRouter, createContextValues } from '@connectrpc/connect'
+import {
+  createUniversalHandlerClient,
+  type UniversalHandler,
+  type UniversalServerRequest,
+} from '@connectrpc/connect/protocol'
+import { createTransport } from '@connectrpc/connect/protocol-connect'
+import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity'
+import { callerKey, reachedKey } from '../../access.ts'
+import { clientsOf, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
+import type { ServedSession, SwarmServer, SwarmServerOptions } from './server.ts'
+
+/** The node protocol in this process, without a network: for the tests of a host. */
+export interface LocalSwarmServer extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+  /** Takes the place of {@link openManagerLink}. The server proves the node by its certificate as ever; the node believes the server. */
+  readonly openLink: (trust: LinkTrust) => ManagerLink
+}
+
+interface LocalSession extends ServedSession {
+  readonly end: () => void
+}
+
+/** As much of a TLS connection as those look at who prove its peer. */
+function connectionOf(trust: LinkTrust, end: () => void): TLSSocket {
+  const chain = trust.kind === 'identity' ? parseCertificateChain(trust.credentials.certificateChain) : []
+  const shown = chain.reduceRight<object>(
+    (issuer, { der }) => ({ raw: Buffer.from(der), ...('raw' in issuer ? { issuerCertificate: issuer } : {}) }),
+    {},
+  ) as DetailedPeerCertificate
+  const connection = { authorized: chain.length > 0, getPeerCertificate: () => shown, destroy: end }
+  return Object.assign(new EventEmitter(), connection) as unknown as TLSSocket
+}
+
+const unreachable = (): ConnectError => new ConnectError('the connection has ended', Code.Unavailable)
+
+/**
+ * Serves the node protocol in this process, without a network.
+ *
+ * @param address - What nodes call it, `host:port`.
+ */
+export function createLocalSwarmServer(
+  address: string,
+  { routes, identify, authorize, onRefused }: Omit<SwarmServerOptions, 'limits'>,
+): LocalSwarmServer {
+  const router = createConnectRouter({ connect: true, grpc: false, grpcWeb: false })
+  routes(router)
+  const served = new Set<LocalSession>()
+  let isClosed = false
+
+  const mayStay = (peer: PeerIdentity | null): boolean => {
+    try {
+      if (peer !== null) authorize(peer)
+      return true
+    } catch {
+      return false
+    }
+  }
+  const openSession = (trust: LinkTrust, end: () => void): LocalSession => {
+    if (isClosed) throw unreachable()
+    const connection = connectionOf(trust, end)
+    try {
+      const session = {
+        address,
+        peer: identify(connection),
+        end: () => {
+          served.delete(session)
+          end()
+          connection.emit('close')
+        },
+      }
+      served.add(session)
+      return session
+    } catch (error) {
+      onRefused?.({ address, error })
+      throw unreachable()
+    }
+  }
+
+  return {
+    openLink: (trust) => {
+      const over = new AbortController()
+      let session: LocalSession | null = null
+      const end = (): void => {
+        over.abort(unreachable())
+      }
+      const answered = (handler: UniversalHandler): UniversalHandler =>
+        Object.assign(async (request: UniversalServerRequest) => {
+          over.signal.throwIfAborted()
+          session ??= openSession(trust, end)
+          const contextValues = createContextValues().set(callerKey, session.peer).set(reachedKey, address)
+          return await handler({ ...request, contextValues })
+        }, handler)
+      const send = createUniversalHandlerClient(router.handlers.map(answered))
+      const transport = createTransport({
+        httpClient: async (request) =>
+          await send({
+            ...request,
+            signal: AbortSignal.any([over.signal, ...(request.signal ? [request.signal] : [])]),
+          }),
+        baseUrl: 'https://swarm-manager',
+        useBinaryFormat: true,
+        interceptors: [],
+        acceptCompression: [],
+        sendCompression: null,
+        compressMinBytes: Number.MAX_SAFE_INTEGER,
+        readMaxBytes: Number.MAX_SAFE_INTEGER,
+        writeMaxBytes: Number.MAX_SAFE_INTEGER,
+      })
+      return {
+        ...clientsOf(transport),
+        [Symbol.dispose]: () => {
+          session?.end()
+          end()
+        },
+      }
+    },
+    recheck: () => {
+      const cut = [...served].filter(({ peer }) => !mayStay(peer))
+      for (const { end } of cut) end()
+      return cut.flatMap(({ peer }) => peer ?? [])
+    },
+    sessions: () => [...served],
+    close: async () => {
+      isClosed = true
+      for (const { end } of served) end()
+      await Promise.resolve()
+    },
+  }
+}

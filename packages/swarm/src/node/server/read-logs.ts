@@ -1,0 +1,19 @@
+import type { LogBroker } from '../../manager/log-broker.ts'
+import { present } from '../../wire/fields.ts'
+import { decodeOutput, encodeRange } from '../../wire/task-output.ts'
+import { type ManagerLink, streamOf } from '../agent/manager-link.ts'
+
+/**
+ * Reads what a task prints through the manager to which its node is connected, for another manager. The connection is closed with it.
+ *
+ * @throws {@link SwarmError} as `read` of a {@link LogBroker} does, `MANAGER_UNREACHABLE` and the like.
+ */
+export async function* readLogsThrough(
+  link: ManagerLink,
+  ...[task, { follow = false, since = 0, signal }]: Parameters<LogBroker['read']>
+): ReturnType<LogBroker['read']> {
+  using open = link
+  const request = { ...task, options: encodeRange({ follow, since }) }
+  for await (const { message } of streamOf(signal, (options) => open.logs.read(request, options)))
+    yield decodeOutput(task.nodeId, present(message, 'manager', 'output'))
+}

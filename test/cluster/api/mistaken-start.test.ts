@@ -1,0 +1,157 @@
+import { execFileSync } from 'node:child_process'
+import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
+import { callManager } from '@leastwise/cluster/operator'
+import { createRoot } from '@leastwise/identity/x509'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { tokenFrom } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
+import { until } from '../../support/until.ts'
+
+let directory: string
+beforeEach(() => {
+  // Short: it holds sockets.
+  directory = mkdtempSync(join(tmpdir(), 'lw-'))
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  rmSync(directory, { recursive: true, force: true })
+})
+
+const at = (name: string): string => join(directory, name)
+const open = async (name: string, more: object = {}) =>
+  await openManager({ directory: at(name), listen: '127.0.0.1:0', ...more })
+
+async function rotateRoot(name: string): Promise<void> {
+  await callManager(at(name), { path: 'root/rotate', body: { tokenOverlapMs: 0 } })
+  await until('the end of the rotation', async () => {
+    const { phase } = await callManager<{ readonly phase: string }>(at(name), { path: 'root/status' })
+    return phase === 'idle'
+  })
+}
+
+it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ffff:0.0.0.0]:4242', '224.0.0.1:4242'])(
+  'a manager refuses to advertise %s, and founds no cluster',
+  async (advertise) => {
+    await expect(open('manager', { advertise })).rejects.toThrowCode('ADDRESS_INVALID')
+    expect(existsSync(at('manager'))).toBe(false)
+  },
+)
+
+it('a cluster that was founded two days in the future takes nodes after a rotation of its root', async () => {
+  const { now } = Date
+  const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
+  await (await open('manager')).close()
+  ahead.mockRestore()
+  await using manager = await open('manager')
+  const joined = async () =>
+    await openNode({
+      ...{ directory: at('node'), managers: [manager.address] },
+      token: (await manager.tokens.create({ role: 'worker' })).token,
+    })
+  await expect(joined()).rejects.toThrow('rotate the root')
+  await rotateRoot('manager')
+  await using node = await joined()
+  expect(node.clusterId).toBe(manager.clusterId)
+})
+
+describe('the only manager is not told to give up its key file', () => {
+  const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
+
+  it.runIf(process.getuid?.() === 0)(
+    'when another user owns the file, and it starts once the file is back',
+    async () => {
+      await (await open('manager')).close()
+      chownSync(at('manager/state/node.key'), 12_345, 0)
+      expect(await refusal()).toMatch(/another user \(12345\); run as that user, or give it to user 0 \(chown\)/)
+      chownSync(at('manager/state/node.key'), 0, 0)
+      await (await open('manager')).close()
+    },
+  )
+
+  it('when the file is damaged', async () => {
+    await (await open('manager')).close()
+    writeFileSync(at('manager/state/node.key'), 'damaged')
+    expect(await refusal()).toMatch(/restore it from a backup; a worker can also/)
+  })
+})
+
+describe('a join token beside an identity', () => {
+  const workerToken = async (manager: Manager): Promise<string> =>
+    (await manager.tokens.create({ role: 'worker' })).token
+  const start = async (address: string, token: string, events: string[] = []): Promise<Node> =>
+    await openNode({ directory: at('node'), managers: [address], token, onEvent: ({ event }) => events.push(event) })
+
+  it('refuses a node of another cluster, keeps its identity, and joins with an empty directory', async () => {
+    await using former = await open('former')
+    await using other = await open('other')
+    const [used, token] = [await workerToken(former), await workerToken(other)]
+    const first = await start(former.address, used)
+    await first.close()
+    // The node still reaches its former manager by the address that it has kept.
+    const ended = start(other.address, token).then(async ({ closed }) => await closed)
+    await expect(ended).rejects.toThrowCode('TOKEN_OF_ANOTHER_CLUSTER')
+    const again = await start(former.address, used)
+    await again.close()
+    expect(again.id).toBe(first.id)
+    rmSync(at('node'), { recursive: true })
+    await using joined = await start(other.address, token)
+    expect(joined.clusterId).toBe(other.clusterId)
+  })
+
+  it('starts a node with its used token, with no valid token, and with a token from before a rotation', async () => {
+    await using manager = await open('manager')
+    const used = await workerToken(manager)
+    const reported = async (token: string, meanwhile?: (events: string[]) => Promise<void>): Promise<boolean> => {
+      const events: string[] = []
+      const node = await start(manager.address, token, events)
+      await until('a session', () => events.includes('session'))
+      await meanwhile?.(events)
+      await node.close()
+      expect(await node.closed).toBe('closed')
+      return events.includes('token-unused')
+    }
+    expect([await reported(used), await reported('no token')]).toEqual([false, false])
+    const rotate = async (events: string[]): Promise<void> => {
+      await rotateRoot('manager')
+      await until(
+        'the bundle without the former root',
+        () => events.filter((event) => event === 'trust-bundle').length > 1,
+      )
+    }
+    expect(await reported(used, rotate)).toBe(false)
+    expect(await reported(used)).toBe(true)
+  })
+
+  it('is reported when the manager is of another cluster on the same CA', async () => {
+    const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
+    const ownCa = { certificates: certificate.pem, privateKey }
+    const former = await open('former', { ownCa })
+    await (await start(former.address, await workerToken(former))).close()
+    await former.close()
+    await using other = await open('other', { ownCa, listen: former.address })
+    const events: string[] = []
+    await using _node = await start(other.address, await workerToken(other), events)
+    await expect.poll(() => events, { timeout: 60_000 }).toContain('token-unused')
+  })
+
+  it('is not read from a pipe, which would block a node that needs no token', () => {
+    execFileSync('mkfifo', [at('pipe')])
+    const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
+    expect(() => tokenFrom(given, 'optional')).toThrowCode('TOKEN_NEEDED')
+  })
+
+  it('refuses a manager whose directory is of another cluster than the manager that it is to join', async () => {
+    await (await open('former')).close()
+    await using other = await open('other')
+    const { token } = await other.tokens.create({ role: 'manager' })
+    const events: object[] = []
+    const onEvent = (event: object): number => events.push(event)
+    // On a busy machine the refusal comes after the start.
+    await using _late = await open('former', { managers: [other.address], token, onEvent }).catch(() => null)
+    await expect
+      .poll(() => events, { timeout: 60_000 })
+      .toContainEqual(expect.objectContaining({ event: 'failed', code: 'TOKEN_OF_ANOTHER_CLUSTER' }))
+  })
+})

@@ -1,0 +1,158 @@
+import { readFileSync } from 'node:fs'
+import { createTestbed } from '@leastwise/cluster/testing'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { historyIn } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
+import { inSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
+import { afterEntry, encodeSnapshot, inSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
+import { History } from '../../../packages/cluster/src/storage/own-state/history.ts'
+import { OwnState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
+import { rulesOf } from '../../../packages/cluster/src/storage/own-state/rules.ts'
+import { decodeState, encodeState, MAX_DEPTH } from '../../../packages/cluster/src/storage/own-state/state-text.ts'
+import { decodePlain, encodePlain } from '../../../packages/cluster/src/storage/plain-data.ts'
+
+const ROOM = 2 ** 28
+const PLACE = { directory: 'manager', listen: '127.0.0.1:0' }
+
+const ownState = (decider: object): OwnState => new OwnState({ name: 'the state', rules: rulesOf('test', decider) })
+const stateAfter = (history: History, decider: object): unknown => ownState(decider).lend('state')(history).value
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
+const push = (list: unknown[], event: unknown): unknown[] => {
+  list.push(event)
+  return list
+}
+
+describe('the text of a state', () => {
+  it('gives an exact copy of any value, and knows when the plain form does, too', () => {
+    const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
+    fc.assert(
+      fc.property(fc.anything(options), (value) => {
+        const { text, isPlain, flaw } = encodeState(value)
+        expect(encodeState(decodeState(text)).text).toBe(text)
+        expect(decodeState(text)).toEqual(value)
+        if (flaw === null) expect(encodeState(decodePlain(encodePlain(value))).text === text).toBe(isPlain)
+      }),
+    )
+  })
+
+  it('takes no value that is too deep for the parser of the log', () => {
+    const nested = (levels: number): unknown =>
+      Array.from({ length: levels }).reduce((inner) => new Map([[1, inner]]), 0)
+    expect(encodeState(decodePlain(encodePlain(nested(MAX_DEPTH)))).flaw).toBeNull()
+    expect(() => encodeState(nested(MAX_DEPTH + 1))).toThrow(TypeError)
+  })
+
+  it('counts an object once for each place that it has in a snapshot', () => {
+    const doubled = Array.from({ length: 40 }).reduce<unknown>((inner) => [inner, inner], 0)
+    expect(encodeState(doubled).bytes).toBeGreaterThan(2 ** 40)
+  })
+})
+
+describe('a large state', () => {
+  it('is not copied more for each commit at ten times the size', async () => {
+    const entriesCopied = async (size: number): Promise<number> => {
+      const copies = new Set<unknown>()
+      const evolve = (map: Map<number, string>, key: number) => {
+        copies.add(map)
+        return map.set(key, 'done')
+      }
+      const initial = new Map(Array.from({ length: size }, (_, key) => [key, 'waits'.repeat(200)]))
+      await using bed = createTestbed()
+      const jobs = { initial, evolve, decide: (_map: unknown, key: number) => [key] }
+      const manager = await bed.openManager({ ...PLACE, state: { jobs } })
+      for (let key = 0; key < 100; key += 1) {
+        expect((await manager.commit('jobs', key)).get(key)).toBe('done')
+        expect(manager.state('jobs').get(key)).toBe('done')
+      }
+      return copies.size
+    }
+    // One copy for each of the four replicas, and none for a commit. A slow machine may add a checkpoint.
+    expect(await entriesCopied(1100)).toBeLessThan(16)
+    expect(await entriesCopied(11_000)).toBeLessThan(16)
+  })
+
+  it('is copied each time for a caller that was found to change it', () => {
+    const own = ownState({ initial: ['x'.repeat(200_000)], evolve: push })
+    const lend = own.lend('state')
+    let history = History.EMPTY
+    for (let length = 2; length < 30; length += 1) {
+      history = own.accept('commit', history, ['event'], ROOM).after
+      const list = lend(history).value as unknown[]
+      expect(list).toHaveLength(length)
+      list.pop()
+    }
+  })
+
+  it('is refused when it outgrows its room, and takes an event that makes room', () => {
+    const own = ownState({
+      initial: [],
+      evolve: (list: unknown[], text: string) => (text === '' ? [] : push(list, text)),
+    })
+    const add = (history: History, text: string): History => own.accept('commit', history, [text], 25_000).after
+    const full = add(add(History.EMPTY, 'x'.repeat(10_000)), 'x'.repeat(10_000))
+    expect(() => add(full, 'x'.repeat(10_000))).toThrowCode('STATE_TOO_LARGE')
+    expect(add(add(full, ''), 'x'.repeat(10_000)).bytes).toBeLessThan(11_000)
+  })
+
+  it('that no snapshot can hold is announced once', async () => {
+    await using bed = createTestbed()
+    const codes: string[] = []
+    const mean = {
+      initial: { padding: 'x'.repeat(50_000), mean: 0 },
+      decide: (_state: unknown, note: string) => [note],
+      evolve: (state: object) => ({ ...state, mean: Number.NaN }),
+    }
+    const manager = await bed.openManager({
+      ...{ ...PLACE, state: { mean } },
+      onEvent: (event) => {
+        if (event.event === 'background-failed') codes.push(event.code)
+      },
+    })
+    for (let count = 0; count < 10; count += 1) await manager.commit('mean', 'measured')
+    expect(codes).toEqual(['STATE_NOT_KEPT'])
+  })
+})
+
+describe('stored forms of own state', () => {
+  it('that release 0.2 has left without a state are refused, and opened with recover', () => {
+    const stored = [
+      { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
+      { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
+    ]
+    const history = historyIn(inClusterSnapshot(encodePlain(stored)).host, 'jobs')
+    expect(() => stateAfter(history, { initial: [], evolve: push })).toThrowCode('STATE_UNREADABLE')
+    const recover = (list: unknown[]): unknown => push(list, 'lost')
+    expect(stateAfter(history, { initial: [], evolve: push, recover })).toEqual(['lost', 'later'])
+  })
+
+  it('of release 0.3 are read', () => {
+    const path = new URL('../../vectors/cluster/own-state.json', import.meta.url)
+    const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
+    const histories = [
+      afterEntry(inSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
+      historyIn(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
+    ]
+    for (const history of histories) {
+      const list = stateAfter(history, { version: 2, initial: [], evolve: push }) as unknown[]
+      expect(list).toStrictEqual([{ error: undefined }, { error: undefined }, new Date(5)])
+      expect(list[0]).toBe(list[1])
+    }
+  })
+
+  it('stay as release 0.2 reads them while a journal needs nothing new', () => {
+    const own = ownState({ initial: [], evolve: push })
+    expect(decodePlain(encodeSnapshot(own.accept('append', History.EMPTY, ['a'], ROOM).after))).toEqual(['a'])
+  })
+})
+
+it.each([
+  [{ version: 0 }, /version is zero/],
+  [{ decide: undefined }, /decide is undefined/],
+  [{ migrate: 'later' }, /migrate is a text/],
+  [{ previous: { initial: [], evolve: push } }, /previous has to have a lower version/],
+  [{ initial: new URL('https://example.org') }, /initial: URL cannot be kept/],
+])('a manager does not open with a decider that has %o', async (wrong, message) => {
+  await using bed = createTestbed()
+  const jobs = { initial: [], decide: () => [], evolve: push, ...wrong }
+  await expect(bed.openManager({ ...PLACE, state: { jobs } as never })).rejects.toThrow(message)
+})

@@ -1,0 +1,94 @@
+import { chmodSync, lchownSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { describe, expect, it } from 'vitest'
+import type { Given } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { hsmSettings } from '../../../packages/cluster/src/cli/flags/hsm-flags.ts'
+import { tokenFrom } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
+import { typedUnlockKey } from '../../../packages/cluster/src/cli/flags/unlock-key.ts'
+import { prepareDataDirectory } from '../../../packages/cluster/src/system/data-directory.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const isRoot = process.getuid?.() === 0
+const NOBODY = 65_534
+const TOKEN = `SWMTKN-1-${'1'.repeat(50)}-${'2'.repeat(25)}`
+const given = (options: Given['options']): Given => ({ options, positionals: [], rest: [] })
+const fileOf = (content: string | Uint8Array): string => {
+  const path = join(tempDir(), 'file')
+  writeFileSync(path, content, { mode: 0o600 })
+  return path
+}
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
+
+/** What people have around one line that matters. */
+const around = (text: string): readonly (string | Buffer)[] => [
+  text,
+  `${text}\r\n`,
+  `\ufeff${text}\n\n`,
+  utf16(`${text}\r\n`),
+  `"${text}"`,
+  `Here it is:\n\n    ${text}\n\nKeep it safe.\n`,
+]
+
+describe('a join token', () => {
+  it('is found in a file whatever stands around it', () => {
+    for (const content of around(TOKEN)) expect(tokenFrom(given({ 'token-file': fileOf(content) }))).toBe(TOKEN)
+    expect(tokenFrom(given({ token: ` "${TOKEN}"\n` }))).toBe(TOKEN)
+  })
+
+  it('is missed in an empty file', () => {
+    expect(() => tokenFrom(given({ 'token-file': fileOf('\r\n') }))).toThrowCode('TOKEN_NEEDED')
+  })
+
+  it('is not guessed from two', () => {
+    const file = fileOf(`worker ${TOKEN}\nmanager ${TOKEN.replace('2', '3')}\n`)
+    expect(() => tokenFrom(given({ 'token-file': file }))).toThrowCode('USAGE')
+  })
+})
+
+describe('an unlock key', () => {
+  it('is found on standard input whatever stands around it', async () => {
+    using key = createUnlockKey(systemRandom)
+    const text = formatUnlockKey(key)
+    for (const content of around(text)) {
+      const typed = await typedUnlockKey(() => Promise.resolve(Uint8Array.from(Buffer.from(content))))
+      expect(new TextDecoder().decode(typed)).toBe(text)
+    }
+  })
+})
+
+describe('the PIN of an HSM', () => {
+  const pinIn = (content: string | Uint8Array): string | undefined =>
+    hsmSettings(given({ 'hsm-library': 'p11.so', 'hsm-token': 't', 'hsm-key': 'k', 'hsm-pin-file': fileOf(content) }))
+      ?.pin
+
+  it('is the one line of its file', () => {
+    for (const content of ['1234', '1234\r\n', '\ufeff1234\n\n', utf16('1234\r\n')]) expect(pinIn(content)).toBe('1234')
+    expect(() => pinIn('1234\n5678\n')).toThrowCode('USAGE')
+    expect(() => pinIn('\r\n')).toThrowCode('USAGE')
+  })
+})
+
+describe('a link', () => {
+  it('leads to a data directory', () => {
+    const [home, link] = [tempDir(), join(tempDir(), 'link')]
+    symlinkSync(home, link)
+    expect(() => prepareDataDirectory(link)).not.toThrow()
+    chmodSync(home, 0o755)
+    expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_OPEN')
+  })
+
+  it('to a directory that is gone is refused as such', () => {
+    const link = join(tempDir(), 'link')
+    symlinkSync('/nowhere/at/all', link)
+    expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_MISSING')
+  })
+
+  it.skipIf(!isRoot)('of another user leads nowhere (needs root to give it away)', () => {
+    const [home, link] = [tempDir(), join(tempDir(), 'link')]
+    symlinkSync(home, link)
+    lchownSync(link, NOBODY, NOBODY)
+    expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_FOREIGN')
+  })
+})

@@ -1,0 +1,33 @@
+import { createUnlockKey } from '@leastwise/cluster'
+import { expect, it, vi } from 'vitest'
+import { Sandbox } from '../support/cluster-processes.ts'
+import { answerOf, operate } from '../support/operator-command.ts'
+
+const PATIENCE = { timeout: 30_000, interval: 20 }
+
+it('founds a cluster by leastwise without a join token, and says what to do next, also about its lock', async () => {
+  await using sandbox = new Sandbox()
+  const data = sandbox.path('manager')
+  const start = () => sandbox.start(['manager', '--data', data, '--listen', '127.0.0.1:0'], { asLeastwise: true })
+  const leastwise = async (words: readonly string[], input = ''): Promise<string> =>
+    answerOf(await operate([...words, '--data', data], input, 'leastwise'), (text) => text)
+
+  const first = start()
+  await vi.waitFor(() => {
+    expect(first.stdout()).toContain(`export LEASTWISE_DATA=${data}\n  leastwise token create worker`)
+  }, PATIENCE)
+  expect(first.stdout()).not.toContain('SWMTKN')
+  expect(JSON.parse(await leastwise(['token', 'ls', '--json']))).toEqual([])
+
+  const [unlockKey = ''] = (await leastwise(['autolock', 'on'])).split('\n')
+  expect(unlockKey).toHaveLength(createUnlockKey().length)
+  await first.kill('SIGTERM')
+  const second = start()
+  await vi.waitFor(() => {
+    expect(second.stdout()).toContain(`leastwise unlock --data ${data} <`)
+  }, PATIENCE)
+  expect(await leastwise(['status'])).toMatch(/^! The manager is locked\./)
+  expect(await leastwise(['unlock'], unlockKey)).toBe('unlocked, ready\n')
+  expect(second.stdout()).not.toContain(unlockKey)
+  expect(await leastwise(['status'])).toMatch(/^Cluster \w+ is ready\./)
+})

@@ -1,0 +1,140 @@
+import { PassThrough } from 'node:stream'
+import { type NodeId, parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { expect, it } from 'vitest'
+import { overviewCommand } from '../../../packages/cluster/src/cli/commands/overview-command.ts'
+import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { rootInWords } from '../../../packages/cluster/src/cli/output/root-in-words.ts'
+import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import type { OverviewAnswer, RootAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import { ClusterError } from '../../../packages/cluster/src/errors.ts'
+import { twoHoldersSeen } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
+import {
+  type ConditionParts,
+  createConditionBoard,
+} from '../../../packages/cluster/src/manager/operations/health/condition-board.ts'
+import { currentOverview, overviewOf } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
+import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operations.ts'
+import { newCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceBoard } from '../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'
+import { manualClock } from '../../support/manual-clock.ts'
+
+const DAY_MS = 86_400_000
+
+const page = (cluster: OverviewAnswer): readonly string[] => {
+  const show = overviewCommand.show as (answer: object, style: Style) => string
+  return show({ state: 'ready', clusterId: 'c1', cluster }, styleOf('leastwise', new PassThrough())).split('\n')
+}
+
+it('the overview of a cluster begins with what needs an operator, and counts workers by zone and state', async () => {
+  const start = Date.now()
+  let now = start
+  const store = await openStore(memoryLog())
+  const { orders, nodeId } = await newCluster(now)
+  await store.commit(() => orders)
+  const presence = createPresenceBoard(() => now)
+  const admit = async (zone: string | null, days: number): Promise<NodeId> => {
+    const id = parseNodeId(createId(systemRandom))
+    const request = { nodeId: id, csr: `csr of ${id}`, now }
+    const serial = Buffer.from(id).toString('hex').slice(0, 40)
+    const recorded = { ...request, certificate: 'pem', serial, notAfter: now + days * DAY_MS }
+    await store.commit(() => [
+      {
+        part: 'membership',
+        command: {
+          ...{ type: 'admit', ...request, role: 'worker', publicKeyHash: id, availability: 'active' },
+          ...(zone === null ? {} : { zone: zone as never }),
+        },
+      },
+      { part: 'membership', command: { type: 'record-certificate', ...recorded } },
+    ])
+    presence.set(id, 'ready')
+    return id
+  }
+  const overview = (): OverviewAnswer =>
+    overviewOf({
+      ...{ nodeId, store, presence, now: () => now, rootSigner: null },
+      issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }) },
+    } as unknown as OperationContext)
+
+  const [late, , cloned] = [await admit('db', 30), await admit('db', 90), await admit(null, 90)]
+  presence.set(late, 'down')
+  expect(overview().warnings).toEqual([])
+  expect(overview().workers).toEqual([
+    { zone: 'db', state: 'down', count: 1 },
+    { zone: 'db', state: 'ready', count: 1 },
+    { zone: null, state: 'ready', count: 1 },
+  ])
+
+  await store.commit((state) => twoHoldersSeen(state, cloned, now))
+  now += 28 * DAY_MS
+  const seen = overview()
+  expect(seen.warnings).toEqual([
+    { kind: 'nodes-duplicated', count: 1, some: [cloned] },
+    { kind: 'certificates-ending', count: 1, some: [late], at: start + 30 * DAY_MS },
+  ])
+  expect(page(seen).slice(0, 4)).toEqual([
+    `! Two machines use the identity of one node: ${cloned}. Switch one of them off, then: leastwise node approve NODE`,
+    `! 1 node did not renew in time, and the first certificate ends in 2d: ${late}`,
+    '',
+    'Cluster c1 is ready.',
+  ])
+  expect(page(seen).slice(-3)).toEqual([
+    'WORKERS  READY  DOWN  DUPLICATED',
+    'zone db  1      1     -',
+    'no zone  -      -     1',
+  ])
+  now += 3 * DAY_MS
+  expect(page(overview())[1]).toContain('the first certificate has ended')
+})
+
+it('the overview says what keeps changes and certificates back, and does not wait long for a silent log', async () => {
+  const store = await openStore(memoryLog())
+  const { orders, nodeId } = await newCluster(Date.now())
+  await store.commit(() => orders)
+  let putOff = { requests: 0, code: null as string | null }
+  const clock = manualClock(Date.now())
+  const seen = async (upToDate: () => Promise<void>): Promise<OverviewAnswer> => {
+    const parts = {
+      ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceBoard(), ...clock, rootSigner: null },
+      issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }), putOff: () => putOff },
+      outside: { stale: () => [] },
+      announce: () => undefined,
+    } as unknown as ConditionParts & OperationContext
+    const overview = currentOverview({ ...parts, conditions: createConditionBoard(parts) })
+    await clock.advance(2000)
+    return await overview
+  }
+  expect((await seen(store.upToDate)).warnings).toEqual([])
+  const refused = await seen(async () => {
+    await Promise.reject(new ClusterError('LOCKED', 'why it cannot'))
+  })
+  expect(page(refused)[0]).toMatch(/^! The log cannot be reached \(LOCKED\): tasks go on, and nothing can be changed/)
+  const silent = await seen(async () => {
+    await new Promise(() => undefined)
+  })
+  expect(silent.warnings).toMatchObject([{ kind: 'log-unreachable' }])
+  expect(page(silent)).toContain('Cluster c1 is degraded.')
+  putOff = { requests: 2, code: 'EXTERNAL_CA_UNREACHABLE' }
+  expect(page(await seen(store.upToDate))[0]).toBe(
+    '! 2 nodes wait for a certificate, which cannot be signed now (EXTERNAL_CA_UNREACHABLE)',
+  )
+})
+
+it('a change of the root is described by what an operator can do', () => {
+  const root: RootAnswer = {
+    ...({ phase: 'reissuing', abort: 'reverts' } as const),
+    ...{ affected: 3, converged: 2, remaining: 1, etaMs: 0, pacePerSecond: 30, stragglers: [] },
+    blockers: [{ code: 'dead-nodes', fatal: false, nodes: ['n1'], until: 0 }],
+  }
+  const words = (more: Partial<RootAnswer> = {}): string =>
+    rootInWords({ ...root, ...more }, { instant: (at) => `<${at}>` }).join('\n')
+  expect(words()).toMatch(/2 of 3 nodes have renewed, and the others need 1s\..*leastwise root abort/s)
+  expect(words()).toMatch(/leastwise node rm: n1\. They are removed at <0>$/)
+  const blockers = [...root.blockers, { code: 'too-many-stragglers', fatal: true, nodes: ['n1'], until: null }] as const
+  expect(words({ blockers })).toMatch(/have renewed\.\n.*\nIt waits\. More nodes are missing .*: n1$/)
+  expect(words({ phase: 'idle', blockers: [] })).toMatch(/^There is no root rotation\. .*$/)
+})

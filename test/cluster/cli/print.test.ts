@@ -1,0 +1,76 @@
+import { PassThrough } from 'node:stream'
+import { stripVTControlCharacters } from 'node:util'
+import { afterEach, describe, expect, it, vi } from 'vitest'
+import { secretCommands } from '../../../packages/cluster/src/cli/commands/secret-commands.ts'
+import { taskCommands } from '../../../packages/cluster/src/cli/commands/task-commands.ts'
+import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
+import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import { json, onOneLine, readable, traceOf } from '../../../packages/cluster/src/system/print.ts'
+
+/** Clears the screen, colours, begins a new line, turns the direction of text, and ends a line in yet another way. */
+const HOSTILE = '\u001b[2J\u001b[31mall is well\r\nfake line\u007f\u009b1m\u202etxt.exe\u2028end'
+const SHOWN = String.raw`\u001b[2J\u001b[31mall is well\r\nfake line\u007f\u009b1m\u202etxt.exe\u2028end`
+
+const task = {
+  id: 't1',
+  nodeId: 'n1',
+  command: ['/bin/echo', HOSTILE],
+  secrets: [],
+  state: 'complete',
+  exitCode: 0,
+  message: '',
+  createdAt: 0,
+}
+
+afterEach(() => {
+  vi.restoreAllMocks()
+})
+
+describe('text that a user or node chose', () => {
+  it('is shown on one line without control codes, and other letters stay', () => {
+    expect(onOneLine(HOSTILE)).toBe(SHOWN)
+    expect(onOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
+  })
+
+  it('takes one row in a table', () => {
+    const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (answer: unknown, style: Style) => string
+    const rows = show(readable([task, task]), styleOf('leastwise', new PassThrough())).split('\n')
+    expect(rows).toHaveLength(3)
+    expect(rows[1]).toContain(String.raw`/bin/echo \u001b[2J`)
+    expect(rows.map(stripVTControlCharacters)).toEqual(rows)
+  })
+
+  it('reads back exactly from JSON, which holds no control codes either', () => {
+    for (const indent of [0, 2]) {
+      const text = json({ labels: { [HOSTILE]: HOSTILE } }, indent)
+      expect(JSON.parse(text)).toEqual({ labels: { [HOSTILE]: HOSTILE } })
+      expect(onOneLine(text.replaceAll('\n', ''))).toBe(text.replaceAll('\n', ''))
+    }
+    expect(secretCommands.find(({ name }) => name === 'secret inspect')?.show).toBe('json')
+  })
+
+  it('leaves PEM its lines, and nothing else', () => {
+    const pem = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
+    expect(readable({ certificate: `${pem}\u001b`, subject: pem }, ['certificate'])).toEqual({
+      certificate: String.raw`${pem}\u001b`,
+      subject: pem.replaceAll('\n', '\\n'),
+    })
+  })
+
+  it('takes one line in what a process announces, in words and in JSON', () => {
+    const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
+    for (const asJson of [false, true]) announcer(asJson, 'leastwise')({ event: 'task', host: HOSTILE })
+    const [words = '', record = ''] = write.mock.calls.map(([text]) => String(text))
+    expect(words).toMatch(/^[^\n]+\n$/)
+    expect(words).toContain(`host=${SHOWN}`)
+    expect(JSON.parse(record)).toMatchObject({ event: 'task', host: HOSTILE })
+  })
+
+  it('takes one line before the frames of an error that nobody foresaw', () => {
+    const [message, ...frames] = traceOf(new Error(HOSTILE)).split('\n')
+    expect(message).toBe(`Error: ${SHOWN}`)
+    expect(frames.length).toBeGreaterThan(0)
+    expect(frames.every((frame) => frame.startsWith('    at '))).toBe(true)
+  })
+})

@@ -1,0 +1,25 @@
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { sharedDirectories } from '../../../packages/cluster/src/cli/flags/shared-directories.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const given = (...share: readonly string[]) => ({ options: { share }, positionals: [], rest: [] })
+
+describe('--share', () => {
+  it('names directories, by the place where they really are', () => {
+    const home = realpathSync(tempDir())
+    mkdirSync(join(home, 'a'))
+    symlinkSync('a', join(home, 'link'))
+    expect(sharedDirectories({ options: {}, positionals: [], rest: [] })).toEqual([])
+    expect(sharedDirectories(given(join(home, 'a'), join(home, 'link')))).toEqual([join(home, 'a'), join(home, 'a')])
+  })
+
+  it('refuses what is no directory, and the whole machine under any name', () => {
+    const home = tempDir()
+    writeFileSync(join(home, 'file'), '')
+    symlinkSync('/', join(home, 'all'))
+    for (const path of ['', join(home, 'none'), join(home, 'file'), join(home, 'all'), '/', '/usr/..'])
+      expect(() => sharedDirectories(given(path))).toThrowCode('USAGE')
+  })
+})

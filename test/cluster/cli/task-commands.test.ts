@@ -1,0 +1,113 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Manager, type Node, openManager, openNode, type TaskLine } from '@leastwise/cluster'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { TaskAnswer, TaskDetails } from '../../../packages/cluster/src/contract/answers.ts'
+import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { until } from '../../support/until.ts'
+import { answerOf, operate, refusalCode, withOptions } from '../support/operator-command.ts'
+
+const missing = tmpfsMissing()
+
+describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+  let directory: string
+  let manager: Manager<Record<string, never>>
+  let node: Node
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'lw-'))
+    manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'jobs' })
+    node = await openNode({ directory: join(directory, 'node'), managers: [manager.address], token })
+    await until('the node is ready', () =>
+      manager.nodes.list().some(({ id, state }) => id === node.id && state === 'ready'),
+    )
+  })
+  afterAll(async () => {
+    await node.close()
+    await manager.close()
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const ask = async (args: readonly string[], input = '') =>
+    await operate(withOptions(args, '--data', join(directory, 'manager')), input)
+  const askForData = async (args: readonly string[], input = '') => await ask(withOptions(args, '--json'), input)
+  const run = async (script: string, ...options: readonly string[]): Promise<string> => {
+    const task = ['task', 'run', '--zone', 'jobs', ...options, '--', '/bin/sh', '-c', script]
+    return answerOf<TaskAnswer>(await askForData(task)).id
+  }
+
+  it('reads what a task has printed where it was printed to, and no text commands the terminal', async () => {
+    const id = await run('printf "a\\tb\\n\\033[31mred\\n"; echo wrong >&2; printf end')
+    await manager.tasks.ended(id)
+    const { code, stdout, stderr } = await ask(['task', 'logs', id])
+    expect(code).toBe(0)
+    expect(stdout).toBe('a\tb\n\\u001b[31mred\nend')
+    expect(stderr).toBe('wrong\n')
+    const data = answerOf(await askForData(['task', 'logs', id]), (text) => text).trimEnd()
+    const lines = data.split('\n').map((line) => JSON.parse(line) as TaskLine)
+    expect(lines.filter(({ stream }) => stream === 'stdout').map(({ text }) => text)).toEqual([
+      'a\tb\n',
+      '\u001B[31mred\n',
+      'end',
+    ])
+  })
+
+  it('has a program told of new secrets by a signal that it can handle', async () => {
+    const id = await run('true', '--secret-signal', 'HUP')
+    expect(answerOf<TaskDetails>(await askForData(['task', 'inspect', id])).secretSignal).toBe('SIGHUP')
+    const refused = await askForData(['task', 'run', '--zone', 'jobs', '--secret-signal', 'KILL', '--', 'true'])
+    expect(refusalCode(refused)).toBe('TASK_INVALID')
+    const handled = { nodeId: node.id, spec: {}, secretSignal: 'HUP' }
+    await expect(manager.tasks.create(handled)).rejects.toMatchObject({ code: 'TASK_INVALID' })
+  })
+
+  it('follows a task to its end, and is told by a code when there is nothing to read', async () => {
+    const id = await run('for n in 1 2 3; do echo $n; sleep 0.1; done')
+    expect(answerOf(await ask(['task', 'logs', id, '--follow']), (text) => text)).toBe('1\n2\n3\n')
+    expect(refusalCode(await askForData(['task', 'logs', 'unknown']))).toBe('NOT_FOUND')
+  })
+
+  it('sees everything about a task, and why it failed or was refused', async () => {
+    const failed = await run('exit 7')
+    await manager.tasks.ended(failed)
+    const details = answerOf<TaskDetails>(await askForData(['task', 'inspect', failed.slice(0, 8)]))
+    expect(details).toMatchObject({
+      ...{ id: failed, nodeId: node.id, zone: 'jobs', state: 'failed', exitCode: 7, message: 'exit code 7' },
+      command: ['/bin/sh', '-c', 'exit 7'],
+    })
+    expect(details.createdAt).toBeLessThanOrEqual(details.startedAt ?? 0)
+    expect(details.startedAt).toBeLessThanOrEqual(details.endedAt ?? 0)
+    const shown = answerOf(
+      await operate(['task', 'inspect', failed, '--data', join(directory, 'manager')], '', 'leastwise'),
+      (text) => text,
+    )
+    expect(shown).toMatch(/^EXIT +7\nMESSAGE +exit code 7\n/m)
+    expect(shown).toMatch(/^ENDED +\d{4}-\d\d-\d\d \d\d:\d\d$/m)
+    expect(shown).toContain(`leastwise task logs ${failed}\n`)
+    const refused = await manager.tasks.create({ nodeId: node.id, command: ['/usr/bin/no-such-program'] })
+    expect((await manager.tasks.ended(refused.id)).state).toMatch(/^(failed|rejected)$/)
+    expect(answerOf<TaskDetails>(await askForData(['task', 'inspect', refused.id])).message).not.toBe('')
+    const reasonOf = async (id: string): Promise<string | undefined> =>
+      /^MESSAGE +(.*)$/m.exec((await ask(['task', 'inspect', id])).stdout)?.[1]
+    expect(await reasonOf(refused.id)).toMatch(/not found/)
+    const killed = await run('kill -9 $$')
+    await manager.tasks.ended(killed)
+    expect(await reasonOf(killed)).toMatch(/SIGKILL/)
+    for (const id of ['unknown', failed.slice(0, 3)])
+      expect(refusalCode(await askForData(['task', 'inspect', id]))).toBe('NOT_FOUND')
+  })
+
+  it('binds a secret to a zone, and runs a task in one', async () => {
+    answerOf(await askForData(['secret', 'create', 'inner', '--zone', 'other'], 'value'))
+    answerOf(await askForData(['secret', 'create', 'own', '--zone', 'jobs'], 'value'))
+    const id = await run('wc -c <"$LEASTWISE_SECRETS_DIR/own"', '--secret', 'source=own')
+    expect(await manager.tasks.ended(id)).toMatchObject({ nodeId: node.id, state: 'complete' })
+    const task = ['task', 'run', '--zone', 'jobs', '--secret', 'source=inner', '--', 'true']
+    expect(refusalCode(await askForData(task))).toBe('SECRET_WRONG_ZONE')
+    expect(refusalCode(await askForData(['task', 'run', '--zone', 'other', '--', 'true']))).toBe('NO_NODE_READY')
+    expect(refusalCode(await askForData(['task', 'run', '--zone', 'jobs', '--node', node.id, '--', 'true']))).toBe(
+      'USAGE',
+    )
+    expect(answerOf(await ask(['secret', 'ls', '--filter', 'zone=other']), (text) => text)).toMatch(/inner .* other\n$/)
+  })
+})

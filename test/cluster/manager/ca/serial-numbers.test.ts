@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest'
+import {
+  type ClusterCommand,
+  decide,
+  emptyCluster,
+  evolve,
+} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { testNodeId } from '../../../support/test-authority.ts'
+
+const NOW = Date.UTC(2026, 10, 21)
+const [node, other] = [testNodeId(1), testNodeId(2)]
+
+it('a node and an operator have no certificates with one number, which would be evicted together', () => {
+  const ofNode = (nodeId: typeof node, serial: string): readonly ClusterCommand[] => [
+    {
+      part: 'membership',
+      command: { type: 'admit', nodeId, role: 'worker', csr: nodeId, publicKeyHash: nodeId, now: NOW },
+    },
+    {
+      part: 'membership',
+      command: { type: 'record-certificate', nodeId, csr: nodeId, certificate: 'pem', serial, notAfter: NOW + 1 },
+    },
+  ]
+  const ofOperator = (serial: string): readonly ClusterCommand[] => [
+    { part: 'operators', command: { type: 'admit', operatorId: testNodeId(9), name: 'ann', now: NOW } },
+    {
+      part: 'operators',
+      command: { type: 'record-certificate', operatorId: testNodeId(9), serial, notAfter: NOW + 1 },
+    },
+  ]
+  expect(() => decide(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0a')])).toThrowCode('ISSUED_SERIAL_REPEATED')
+  expect(() => decide(emptyCluster, [...ofOperator('0a'), ...ofNode(node, '0a')])).toThrowCode('ISSUED_SERIAL_REPEATED')
+  const state = decide(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0b')]).reduce(evolve, emptyCluster)
+  const evict: ClusterCommand = {
+    part: 'operators',
+    command: { type: 'evict', operatorId: testNodeId(9), reason: '', now: NOW },
+  }
+  const without = decide(state, [evict]).reduce(evolve, state)
+  expect(() => decide(without, ofNode(other, '0b'))).toThrowCode('ISSUED_SERIAL_REPEATED')
+  expect(decide(without, ofNode(other, '0c'))).toHaveLength(2)
+})

@@ -1,0 +1,106 @@
+import { join } from 'node:path'
+import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
+import { systemRandom } from '@leastwise/raftlog/node'
+import { createMemberKey, type EtcdClient, memoryEtcd, type SharedLog } from '@leastwise/raftlog-etcd'
+import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
+import { listSecrets } from '@leastwise/secrets'
+import { expect, it } from 'vitest'
+import { type ManagerKeys, managerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import type { Engine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import { memberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
+import { LOG_ID, openMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
+import { encodeMembership, MEMBERSHIP } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { stillClock } from '../../../raftlog-etcd/etcd-support.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { createSecret } from '../../support/cluster-support.ts'
+
+const call = { signal: new AbortController().signal }
+const all = { key: '/leastwise/', end: '/leastwise0' }
+
+interface Running {
+  readonly engine: Engine
+  readonly store: Store
+  /** Ends what it does in the background. */
+  readonly crash: () => void
+}
+
+/** The first manager of a cluster, whose key file outlives it. */
+async function setting() {
+  const etcd = memoryEtcd({ clock: stillClock() })
+  const { identity, nodeId, clusterId, orders } = await newCluster(Date.now())
+  const key = createMemberKey(systemRandom)
+  const member = { id: memberIdOf(nodeId, 1), key }
+  const log = await createEtcdLog({ etcd: etcd.connect(), clusterId, logId: LOG_ID, member }, call)
+  const own = { number: 1, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
+  const companion = { [MEMBERSHIP]: await encodeMembership(own, clearWrapper) }
+  await log.close()
+  const path = join(tempDir(), 'node.key')
+  const keys: ManagerKeys = managerKeys({
+    file: await openKeyFile(path),
+    wrapper: clearWrapper,
+    content: { ...identity, companion },
+  })
+  const start = async (accepted: number | null = null): Promise<Running> => {
+    const bytes = keys.companion(MEMBERSHIP)!
+    const stop = new AbortController()
+    const { signal } = stop
+    const now = Date.now
+    const engine = await openMember({ etcd: etcd.connect(), clusterId, nodeId, keys, bytes, accepted, now, signal })
+    const store = await engine.openStore({ signal, fail: () => undefined })
+    return { engine, store, crash: stop.abort.bind(stop) }
+  }
+  const first = await start()
+  await first.store.commit(() => orders)
+  const client: EtcdClient = etcd.connect()
+  const everything = async () => (await client.range(all, call)).kvs
+  const putBack = async (kvs: Awaited<ReturnType<typeof everything>>): Promise<void> => {
+    await client.txn({ compare: [], success: [{ kind: 'delete', ...all }] }, call)
+    await client.txn({ compare: [], success: kvs.map(({ key: at, value }) => ({ kind: 'put', key: at, value })) }, call)
+  }
+  return { first, start, everything, putBack, keys }
+}
+
+const names = ({ store }: Running): readonly string[] => listSecrets(store.state().secrets).map(({ name }) => name)
+
+it('a manager refuses an etcd that was set back, until its operator accepts that log, once', async () => {
+  const { first, start, everything, putBack } = await setting()
+  const older = await everything()
+  await first.store.commit(() => [createSecret('kept')])
+  const backup = await everything()
+  await first.store.commit(() => [createSecret('lost')])
+  await first.engine.close()
+  first.crash()
+  await putBack(backup)
+  const refusal = await start().then(
+    () => null,
+    (error: unknown) => error,
+  )
+  expect(refusal).toMatchObject({ code: 'LOG_ROLLED_BACK' })
+  expect((refusal as Error).message).toMatch(/--accept-rolled-back-log 1 .*evictions.*lost|lost.*evictions/)
+  await expect(start(2)).rejects.toThrowCode('LOG_ROLLED_BACK')
+  const again = await start(1)
+  expect(names(again)).toEqual(['kept'])
+  await again.store.commit(() => [createSecret('new')])
+  await again.engine.close()
+  again.crash()
+  // The same words are not in the way of this log, and accept no other one.
+  const third = await start(1)
+  expect(names(third).toSorted()).toEqual(['kept', 'new'])
+  await third.engine.close()
+  third.crash()
+  await putBack(older)
+  await expect(start(1)).rejects.toThrow(/--accept-rolled-back-log 2 /)
+})
+
+it('a manager that lost its power while it changed the data key goes on by itself', async () => {
+  const { first, start, keys } = await setting()
+  const before = keys.companion(MEMBERSHIP)!
+  await (first.engine.source as SharedLog).rotateDek({ snapshot: first.store.snapshot })
+  first.crash()
+  await keys.saveCompanion(MEMBERSHIP, before)
+  const again = await start()
+  await again.store.commit(() => [createSecret('after')])
+  expect(names(again)).toEqual(['after'])
+})

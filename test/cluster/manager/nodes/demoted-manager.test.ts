@@ -1,0 +1,77 @@
+import { createCsr, nodeOf, parseNodeId } from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, systemDigest } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/raftlog'
+import { createMemberKey } from '@leastwise/raftlog-etcd'
+import { createId, hashPublicKey } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { expect, it, onTestFinished } from 'vitest'
+import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
+import { etcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
+import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
+import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operations.ts'
+import { roleOperations } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
+
+it('a demoted manager loses the shared log, and does not get back into it with the certificate that it has', async () => {
+  const at = Date.now()
+  const now = (): number => at
+  const stop = new AbortController()
+  const { signal } = stop
+  onTestFinished(() => {
+    stop.abort()
+  })
+  const cluster = testCluster()
+  const log = await cluster.create('m1')
+  const store = await openSharedStore(log, { signal, fail: () => undefined })
+  const { orders, identity, clusterId, nodeId } = await newCluster(at)
+  await store.commit(() => orders)
+
+  // Another manager, certified by the root.
+  const key = createNodeKey()
+  const csr = await createCsr(key)
+  const other = parseNodeId(createId(systemRandom))
+  const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
+  const admit = { type: 'admit', nodeId: other, role: 'manager', csr: csr.pem, publicKeyHash, now: at } as const
+  await store.commit(() => [{ part: 'membership', command: admit }])
+  await createIssuing({ store, now, outside: null, signal }).issueNow(other)
+  const { certificate } = nodeOf(store.state().membership, other)!
+  const own = { privateKey: exportPrivateKey(key), certificateChain: certificate, trustBundle: identity.trustBundle }
+
+  const etcd = cluster.etcd.connect()
+  const onAdmitted = (): void => undefined
+  void admitManagers({ etcd, log, store, identity: () => identity, now, onAdmitted, signal }).catch(() => undefined)
+  const enter = async (number: number, waitMs: number) => {
+    const boxKey = createMemberKey(systemRandom).publicKey
+    const request = { clusterId, nodeId: other, memberId: `${other}.${number}`, boxKey, at }
+    return await askForAdmission({ etcd: cluster.etcd.connect(), identity: own, request, now, waitMs, signal })
+  }
+  const members = (): readonly string[] => log.membership.members.map(({ id }) => id)
+  await enter(1, 60_000)
+  expect(members()).toEqual(['m1', `${other}.1`])
+
+  const keys = {
+    wrapper: () => clearWrapper,
+    saveCompanion: async () => {
+      await Promise.resolve()
+    },
+  } as unknown as ManagerKeys
+  const { secretKey } = createMemberKey(systemRandom)
+  const member = { nodeId, etcd, log, keys }
+  const engine = etcdEngine(member, { number: 1, secretKey, pin: log.membership.pin, head: null })
+  const context = {
+    nodeId,
+    store,
+    now,
+    engine,
+    recheck: () => 0,
+    connectionsOf: () => 0,
+  } as unknown as OperationContext
+  const request = { body: () => ({ node: other }) } as never
+  await roleOperations(context)['node/demote']?.(request)
+  expect(members()).toEqual(['m1'])
+  await expect(enter(2, 400)).rejects.toThrowCode('ADMISSION_REFUSED')
+  expect(members()).toEqual(['m1'])
+})

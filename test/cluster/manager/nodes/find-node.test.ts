@@ -1,0 +1,46 @@
+import { parseNodeId } from '@leastwise/identity'
+import { describe, expect, it } from 'vitest'
+import { findNode } from '../../../../packages/cluster/src/manager/nodes/find-node.ts'
+import {
+  type ClusterState,
+  emptyCluster,
+  evolve,
+} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+
+const idOf = (beginning: string): string => beginning.padEnd(25, '0')
+
+const admitted = (state: ClusterState, beginning: string, role: 'manager' | 'worker'): ClusterState =>
+  evolve(state, {
+    part: 'membership',
+    event: {
+      type: 'node-admitted',
+      ...{ nodeId: parseNodeId(idOf(beginning)), role, csr: '', publicKeyHash: 'a'.repeat(64), availability: 'active' },
+      at: 1,
+    },
+  })
+
+describe('the node that an operator means', () => {
+  const state = admitted(admitted(admitted(emptyCluster, 'abcd1', 'worker'), 'abcd2', 'manager'), 'efgh', 'worker')
+  const found = (given: string, role?: 'manager' | 'worker'): string =>
+    findNode(state, given, role === undefined ? {} : { role }).nodeId
+
+  it('is named by its id, or by four characters and more with which no other id begins', () => {
+    expect(found(idOf('abcd1'))).toBe(idOf('abcd1'))
+    expect(found('abcd1')).toBe(idOf('abcd1'))
+    expect(found('efgh')).toBe(idOf('efgh'))
+    for (const given of ['abcd', 'efg', 'zzzz', '', idOf('zzzz')]) expect(() => found(given)).toThrowCode('NOT_FOUND')
+  })
+
+  it('has the role that is wanted, also where others begin alike', () => {
+    expect(found('abcd', 'worker')).toBe(idOf('abcd1'))
+    expect(() => found(idOf('abcd2'), 'worker')).toThrowCode('NOT_FOUND')
+  })
+
+  it('is not found by a host name, which a node chooses itself, but the refusal gives the id', () => {
+    const hosts: Readonly<Record<string, string>> = { [idOf('abcd1')]: 'db', [idOf('efgh')]: 'web' }
+    const presence = { seen: (id: string) => ({ host: hosts[id] ?? null, heardAt: null }) }
+    expect(() => findNode(state, 'db', { presence, role: 'worker' })).toThrow(`that of ${idOf('abcd1')}`)
+    expect(() => findNode(state, 'db', { presence, role: 'manager' })).toThrow('no manager has this id')
+    expect(() => findNode(state, 'other', { presence })).toThrow('no node has this id')
+  })
+})

@@ -1,0 +1,41 @@
+import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { expect, it } from 'vitest'
+import { foundedCluster } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { formerRootsDrain, rootExposedBy } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
+import { startRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+
+type Step = 'finish' | 'planned' | 'remove a manager' | 'unplanned'
+
+it.each<[readonly Step[], boolean]>([
+  [['planned', 'finish'], true],
+  [['unplanned', 'finish'], false],
+  [['planned', 'remove a manager', 'finish'], false],
+  [['remove a manager', 'planned', 'finish'], false],
+  [['unplanned', 'planned', 'finish'], false],
+  [['planned', 'finish', 'remove a manager'], false],
+  [['planned', 'finish', 'unplanned'], false],
+  [['planned', 'finish', 'planned'], true],
+  [['unplanned', 'finish', 'planned'], false],
+  [['unplanned', 'finish', 'planned', 'finish'], true],
+])('after %j, connections under former roots drain: %s', async (steps, drains) => {
+  const now = Date.now()
+  const store = await openStore(memoryLog())
+  const { orders } = await newCluster(now)
+  await store.commit(() => orders)
+  const parts = { store, rootSigner: null, now: () => now, signal: new AbortController().signal }
+  for (const step of steps)
+    if (step === 'finish')
+      await store.commit(() => [
+        { part: 'authority', command: { type: 'begin-reissue', now } },
+        { part: 'authority', command: { type: 'finish-rotation', members: [], now } },
+      ])
+    else if (step === 'remove a manager')
+      await store.commit((state) => rootExposedBy(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now))
+    // Release 0.2.0 plans without `drains`.
+    else
+      await startRotation(null, { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) }, parts)
+  expect(formerRootsDrain(foundedCluster(store.state()))).toBe(drains)
+})

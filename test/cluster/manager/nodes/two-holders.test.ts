@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest'
+import type {
+  ApprovedAnswer,
+  NodeAnswer,
+  TaskAnswer,
+  WaitingNodeAnswer,
+} from '../../../../packages/cluster/src/contract/answers.ts'
+import { freshRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+import { until } from '../../../support/until.ts'
+import { copyData, type Running, Sandbox } from '../../support/cluster-processes.ts'
+import { answerOf } from '../../support/operator-command.ts'
+
+it.skipIf(tmpfsMissing() !== null)(
+  'two machines made from one disk are noticed and get no task until an operator has decided',
+  async () => {
+    await using sandbox = new Sandbox()
+    const manager = await sandbox.manager()
+    const { nodeId, process: before, data } = await sandbox.worker(manager, 'original')
+    await before.kill('SIGTERM')
+    copyData(data, sandbox.path('copy'))
+    const start = (name: string): Running =>
+      sandbox.start(['worker', '--data', sandbox.path(name), '--join', manager.address, '--secrets', freshRoot()])
+    const [original, copy] = [start('original'), start('copy')]
+
+    await manager.process.wait('identity-duplicated', (line) => line['nodeId'] === nodeId)
+    const stateOf = async () =>
+      (await manager.call<readonly NodeAnswer[]>('node/ls')).find(({ id }) => id === nodeId)?.state
+    expect(await stateOf()).toBe('duplicated')
+    expect(await manager.call<readonly WaitingNodeAnswer[]>('node/waiting')).toMatchObject([{ id: nodeId }])
+    await original.wait('disconnected', (line) => line['code'] === 'RECOVERY_AWAITS_APPROVAL')
+    await copy.wait('disconnected', (line) => line['code'] === 'RECOVERY_AWAITS_APPROVAL')
+    const task = await manager.call<TaskAnswer>('task/run', { node: nodeId, secrets: [], command: ['true'] })
+
+    await copy.kill('SIGTERM')
+    expect(copy.events.some(({ event }) => event === 'task-started')).toBe(false)
+    expect(original.events.some(({ event }) => event === 'task-started')).toBe(false)
+    expect(answerOf<ApprovedAnswer>(await manager.operate(['node', 'approve', nodeId]))).toEqual({
+      id: nodeId,
+      until: null,
+    })
+    await original.wait('task-ended', (line) => line['taskId'] === task.id)
+    await until('the node', async () => (await stateOf()) === 'ready')
+  },
+)

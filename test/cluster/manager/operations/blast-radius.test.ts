@@ -1,0 +1,38 @@
+import { expect, it } from 'vitest'
+import { stepsAfterTheft } from '../../../../packages/cluster/src/manager/operations/reach/blast-radius.ts'
+import {
+  type ClusterCommand,
+  type ClusterState,
+  decide,
+  emptyCluster,
+  evolve,
+} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+const START = Date.UTC(2026, 11, 1)
+const END = START + 20
+const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
+  decide(state, orders).reduce(evolve, state)
+const update = (text: string, now: number): ClusterCommand => ({
+  part: 'secrets',
+  command: { type: 'update', id: 's1', value: Buffer.from(text), now },
+})
+const rollback = (to: number): ClusterCommand => ({
+  part: 'secrets',
+  command: { type: 'rollback', id: 's1', to, now: END + 20 },
+})
+const ended: ClusterCommand = {
+  part: 'tasks',
+  command: { type: 'report', id: 't1', nodeId: nodeId(1), state: 'complete', exitCode: 0, message: '', now: END },
+}
+const stolen = (state: ClusterState): readonly string[] =>
+  stepsAfterTheft(state, nodeId(1), { node: null, locked: false, now: END }).map(({ id }) => id)
+
+it('a stolen node knows each value that it was sent, also one of which it has said nothing, until that is valid no more', () => {
+  const first = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1'))
+  const silent = after(first, update('two', START + 10), ended)
+  expect(stolen(silent)).toEqual(['db'])
+  const changed = after(silent, update('three', END + 10))
+  expect(stolen(changed)).toEqual([])
+  expect([1, 2].map((to) => stolen(after(changed, rollback(to))))).toEqual([['db'], ['db']])
+})

@@ -1,0 +1,144 @@
+import { parseNodeId, parseZone } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import type { SecretReport } from '@leastwise/swarm'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { ClusterError } from '../../../../packages/cluster/src/errors.ts'
+import type { Engine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import { createConditionBoard } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
+import { heldBackTasks } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
+import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
+import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+/** A manager with the secret db, and the events that it announces by itself. */
+async function scene(kind: Engine['kind'] = 'file') {
+  const stop = new AbortController()
+  onTestFinished(() => {
+    stop.abort()
+  })
+  const [clock, store] = [manualClock(), await openStore(memoryLog())]
+  const cluster = await newCluster(clock.now())
+  await store.commit(() => [...cluster.orders, createSecretWithId('s1', 'db')])
+  const presence = createPresenceBoard(clock.now)
+  const outer = { stale: [] as readonly StaleSecret[], upToDate: store.upToDate }
+  const events: object[] = []
+  const board = createConditionBoard({
+    ...{ ...clock, nodeId: cluster.nodeId, presence, engine: { kind } as Engine },
+    store: {
+      ...store,
+      upToDate: async () => {
+        await outer.upToDate()
+      },
+    },
+    outside: { stale: () => outer.stale },
+    announce: (event) => void events.push(event),
+  })
+  board.run(stop.signal).catch(() => undefined)
+  /** The events of the next 40 seconds. */
+  const news = async () => {
+    await clock.advance(40_000)
+    return events.splice(0)
+  }
+  const update = async (value: number, more: object = {}) =>
+    await store.commit(() => [
+      {
+        part: 'secrets',
+        command: { type: 'update', id: 's1', value: Uint8Array.of(value), now: clock.now(), ...more },
+      },
+    ])
+  const admit = async (number: number, zone: string) => {
+    const id = parseNodeId(nodeId(number))
+    const node = { nodeId: id, csr: id, publicKeyHash: id, zone: parseZone(zone), now: clock.now() }
+    await store.commit(() => [
+      { part: 'membership', command: { type: 'admit', role: 'worker', availability: 'active', ...node } },
+    ])
+    return id
+  }
+  return { clock, store, presence, outer, board, news, update, admit }
+}
+
+const db = { secretId: 's1', secret: 'db' }
+
+describe('a condition begins once and ends once', () => {
+  it('for a secret whose value expires', async () => {
+    const { clock, news, update } = await scene()
+    await update(2, { expiresAt: clock.now() + 60_000 })
+    expect(await news()).toEqual([])
+    expect(await news()).toEqual([{ event: 'condition-began', kind: 'secret-expired', ...db, version: 2 }])
+    await update(3)
+    expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-expired', ...db }])
+  })
+
+  it('for a secret that does not follow its source, also if the cause changes', async () => {
+    const { outer, board, news } = await scene('etcd')
+    outer.stale = [{ secretId: 's1', code: 'SOURCE_FAILED', cause: 'no answer', since: 5 }]
+    expect(await news()).toEqual([
+      { event: 'condition-began', kind: 'secret-stale', ...db, code: 'SOURCE_FAILED', reason: 'no answer' },
+    ])
+    outer.stale = [{ secretId: 's1', code: 'SECRET_UNKNOWN', cause: 'deleted', since: 5 }]
+    expect([await news(), board.list()]).toMatchObject([[], [{ code: 'SECRET_UNKNOWN', since: 5 }]])
+    outer.stale = []
+    expect(await news()).toEqual([{ event: 'condition-ended', kind: 'secret-stale', ...db }])
+  })
+
+  it('for a task that is held back, until it gets the value or is removed', async () => {
+    const { store, news, update } = await scene()
+    await store.commit(() => runTask('t1', 's1'))
+    const report = async (state: SecretReport['state'], version: number) =>
+      await store.commit((now) =>
+        reportOrders(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }], 1),
+      )
+    const subject = { kind: 'task-held-back', ...db, taskId: 't1' }
+    await update(2)
+    await report('refused', 2)
+    expect(await news()).toEqual([
+      { event: 'condition-began', ...subject, version: 2, nodeId: nodeId(1), reason: 'unfit' },
+    ])
+    expect(heldBackTasks(inSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
+    await report('held', 2)
+    expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
+    await update(3)
+    await report('refused', 3)
+    expect(await news()).toMatchObject([{ event: 'condition-began', version: 3 }])
+    await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't1' } }])
+    expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
+  })
+
+  it('for a zone whose last ready worker leaves, and not for a worker that is connecting', async () => {
+    const { presence, board, news, admit } = await scene()
+    const [one, two] = [await admit(1, 'db'), await admit(2, 'db')]
+    expect(board.list()).toEqual([])
+    for (const id of [one, two]) presence.set(id, 'ready')
+    presence.set(one, 'down')
+    expect(await news()).toEqual([])
+    presence.set(two, 'disconnected')
+    expect(await news()).toEqual([{ event: 'condition-began', kind: 'zone-not-ready', zone: 'db' }])
+    const three = await admit(3, 'db')
+    expect(await news()).toEqual([])
+    presence.set(three, 'ready')
+    await admit(4, 'never-connects')
+    expect(await news()).toEqual([
+      { event: 'condition-ended', kind: 'zone-not-ready', zone: 'db' },
+      { event: 'condition-began', kind: 'zone-not-ready', zone: 'never-connects' },
+    ])
+  })
+
+  it('for a shared log that refuses or is silent', async () => {
+    const { store, outer, news } = await scene('etcd')
+    outer.upToDate = async () => {
+      await Promise.reject(new ClusterError('LOCKED', 'refused'))
+    }
+    expect(await news()).toEqual([{ event: 'condition-began', kind: 'log-unreachable', code: 'LOCKED' }])
+    outer.upToDate = async () => {
+      await new Promise(() => undefined)
+    }
+    expect(await news()).toEqual([])
+    outer.upToDate = store.upToDate
+    expect(await news()).toEqual([{ event: 'condition-ended', kind: 'log-unreachable' }])
+  })
+})

@@ -1,0 +1,83 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import type { ListPage } from '../../../../packages/cluster/src/contract/answers.ts'
+import { answerList, type Listing, placeInTime } from '../../../../packages/cluster/src/manager/operations/lists.ts'
+import type { OperatorRequest } from '../../../../packages/cluster/src/manager/server/operator-server.ts'
+
+interface Item {
+  readonly id: string
+  readonly at: number
+  readonly text: string
+}
+const MIB = 1024 * 1024
+
+const asked = (body: object | null): OperatorRequest => ({
+  query: new URLSearchParams(),
+  bytes: body === null ? new Uint8Array() : new TextEncoder().encode(JSON.stringify(body)),
+  body: () => (body ?? {}) as Readonly<Record<string, unknown>>,
+})
+const listOf = (items: readonly Item[]): Listing<Item, Item> => ({
+  items,
+  keyOf: ({ at, id }) => placeInTime(at, id),
+  answerOf: (item) => item,
+  filters: { id: ({ id }, value) => id === value, early: ({ at }, value) => at < Number(value) },
+})
+const sorted = (items: readonly Item[]): readonly Item[] =>
+  items.toSorted((a, b) => a.at - b.at || (a.id < b.id ? -1 : 1))
+const itemOf = (id: string, at: number, size = 1): Item => ({ id, at, text: 'x'.repeat(size) })
+
+describe('a list for an operator', () => {
+  it('comes in pages of little more than 4 MiB, which are the whole list together', () => {
+    const items = Array.from({ length: 30 }, (_, at) => itemOf(`i${at}`, at % 7, MIB))
+    const pages: ListPage<Item>[] = []
+    for (let after: string | null = ''; after !== null; after = pages.at(-1)?.next ?? null)
+      pages.push(answerList(asked({ after }), listOf(items)) as ListPage<Item>)
+    expect(pages.map((page) => page.items.length)).toEqual([4, 4, 4, 4, 4, 4, 4, 2])
+    expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
+  })
+
+  it('misses nothing and repeats nothing that stays while others come and go', () => {
+    const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
+    const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
+    fc.assert(
+      fc.property(items, items, (stay, change) => {
+        const passing = change.filter(({ id }) => !stay.some((one) => one.id === id))
+        const seen: string[] = []
+        let turn = 0
+        for (let after: string | null = ''; after !== null; turn += 1) {
+          const now = turn % 2 === 0 ? stay : [...stay, ...passing]
+          const page = answerList(asked({ after }), listOf(now)) as ListPage<Item>
+          seen.push(...page.items.map(({ id }) => id))
+          after = page.next
+        }
+        expect(new Set(seen).size).toBe(seen.length)
+        expect(seen).toEqual(expect.arrayContaining(stay.map(({ id }) => id)))
+      }),
+      { numRuns: 15 },
+    )
+  })
+
+  it('comes whole to who asks for no page, as operators of release 0.1 do', () => {
+    const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
+    for (const body of [null, {}]) expect(answerList(asked(body), listOf(items))).toEqual(sorted(items))
+  })
+
+  it('holds what any value of a filter means, and every filter', () => {
+    const items = [itemOf('a', 1), itemOf('b', 2), itemOf('c', 3)]
+    const idsFor = (...filters: readonly string[]): readonly string[] =>
+      (answerList(asked({ filters }), listOf(items)) as readonly Item[]).map(({ id }) => id)
+    expect(idsFor('id=a', 'id=c')).toEqual(['a', 'c'])
+    expect(idsFor('id=a', 'id=c', 'early=3')).toEqual(['a'])
+    expect(idsFor('id=')).toEqual([])
+  })
+
+  it.each([
+    ['a filter that is not known', { filters: ['state=up'] }],
+    ['a filter without a value', { filters: ['id'] }],
+    ['the name of something every object has', { filters: ['constructor=x'] }],
+    ['filters that are no list', { filters: 'id=a' }],
+    ['a place that is no text', { after: 7 }],
+  ])('is refused for %s', (_what, body) => {
+    expect(() => answerList(asked(body), listOf([]))).toThrowCode('USAGE')
+  })
+})

@@ -1,0 +1,298 @@
+import { memoryLog } from '@leastwise/raftlog'
+import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secrets'
+import type { SecretReport } from '@leastwise/swarm'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operations.ts'
+import { readersOf } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
+import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { findSecret, secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
+import type { Needs } from '../../../../packages/cluster/src/manager/ports/parts.ts'
+import { rotationOf, versionHolders } from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
+import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import type { Parts } from '../../../../packages/cluster/src/manager/server/operator-server.ts'
+import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import {
+  type RotateOptions,
+  type RotationCalls,
+  rotateSecret,
+  rotationCalls,
+} from '../../../../packages/cluster/src/operator/rotate-secret.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
+
+/** A manager with one secret, and a node whose tasks do what `does` says. */
+async function scene(does: { held: boolean; taken: boolean } = { held: true, taken: true }) {
+  const stop = new AbortController()
+  onTestFinished(() => {
+    stop.abort()
+  })
+  const { signal } = stop
+  const store = await openStore(memoryLog())
+  await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
+  const eraser = { erase: async () => undefined }
+  const context = { store, now: Date.now, eraser } as unknown as Needs<'sleep'> & OperationContext
+  const operations = { ...secretOperations(context), ...rotationOperations(context) }
+  const requestOf = ({ body, query = {} }: { readonly body?: object; readonly query?: Record<string, string> }) => ({
+    query: new URLSearchParams(query),
+    bytes: body instanceof Uint8Array ? Uint8Array.from(body) : new Uint8Array(),
+    body: () => body as Readonly<Record<string, unknown>>,
+  })
+  const calls = rotationCalls(
+    'db',
+    async (call) => await operations[call.path]!(requestOf(call)),
+    async function* (call, until) {
+      yield* ((await operations[call.path]!(requestOf(call))) as Parts)(until)
+    },
+  )
+  const work = (async () => {
+    for await (const { secrets } of store.watch({ signal })) {
+      const reports = secretVersions(secrets, 's1').flatMap(({ state, valueVersion: version }) =>
+        (['held', 'taken'] as const).flatMap((told): SecretReport[] =>
+          state === 'retired' || !does[told] || (told === 'taken' && state !== 'current')
+            ? []
+            : ['t1', 't2'].map((taskId) => ({ taskId, secretId: 's1', version, state: told, at: 1, reason: '' })),
+        ),
+      )
+      for (const node of [1, 2]) await store.commit((state) => reportOrders(state, nodeId(node), reports, 1))
+    }
+  })()
+  work.catch(() => undefined)
+  const clock = manualClock()
+  const rotate = async ({
+    change = async () => undefined,
+    value = () => bytes('new'),
+    by = calls,
+    ...options
+  }: Partial<RotateOptions & { change: () => Promise<void>; value: () => Uint8Array; by: RotationCalls }> = {}) => {
+    const prepare = async () => ({ value: value(), change })
+    const news = rotateSecret(by, { prepare, unfinished: null, clock, signal, ...options })
+    for (;;) {
+      const step = await news.next()
+      if (step.done === true) return step.value
+    }
+  }
+  /** Reports for the task t1. */
+  const report = async (state: SecretReport['state'], version: number, reason = '') =>
+    await store.commit((now) =>
+      reportOrders(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
+    )
+  const states = () => secretVersions(store.state().secrets, 's1').map(({ state }) => state)
+  const has = (value: string) => secretHasValue(store.state().secrets, 's1', bytes(value))
+  return { store, clock, calls, report, rotate, states, has }
+}
+
+describe('a rotation', () => {
+  it('changes the source when all have both values, and erases the old one when all use the new one', async () => {
+    const { store, rotate, states, has } = await scene()
+    let between: readonly unknown[] = []
+    await rotate({
+      change: async () => {
+        between = versionHolders(store.state(), 's1').map(({ state, granted, held }) => [state, granted, held])
+        expect(has('db')).toBe(true)
+        await Promise.resolve()
+      },
+    })
+    const both = ['t1', 't2']
+    expect(between).toEqual([
+      ['next', both, both],
+      ['current', both, both],
+    ])
+    expect(states()).toEqual(['current', 'retired'])
+    expect(has('new')).toBe(true)
+    expect(rotationOf(store.state(), 's1')).toBeNull()
+    expect(versionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
+  })
+
+  it('stands still with both values when the source does not change, and goes on or back', async () => {
+    const { rotate, states, has } = await scene()
+    const failing = async () => await Promise.reject(new Error('no such role'))
+    await expect(rotate({ change: failing })).rejects.toThrow('no such role')
+    expect([states(), has('db')]).toEqual([['next', 'current'], true])
+    await expect(rotate()).rejects.toThrowCode('ROTATION_UNFINISHED')
+    await rotate({ unfinished: 'back' })
+    expect([states(), has('db')]).toEqual([['retired', 'current'], true])
+    await expect(rotate({ unfinished: 'continue' })).rejects.toThrowCode('NOT_FOUND')
+
+    await expect(rotate({ change: failing })).rejects.toThrow('no such role')
+    await rotate({ unfinished: 'continue', value: () => bytes('newer') })
+    expect([states(), has('newer')]).toEqual([['current', 'retired', 'retired', 'retired'], true])
+  })
+
+  it('is for one operator at a time, so that the source and the tasks have the same value', async () => {
+    const { rotate, states, has } = await scene()
+    const changed: string[] = []
+    const one = (name: string, unfinished: RotateOptions['unfinished'] = null) =>
+      rotate({ unfinished, value: () => bytes(name), change: async () => void changed.push(name) })
+    const both = await Promise.allSettled([one('a'), one('b')])
+    expect(both.map(({ status }) => status).toSorted()).toEqual(['fulfilled', 'rejected'])
+    expect(changed).toHaveLength(1)
+    expect(has(changed[0] ?? '')).toBe(true)
+
+    await expect(
+      rotate({
+        change: async () => {
+          await Promise.reject(new Error('no'))
+        },
+      }),
+    ).rejects.toThrow('no')
+    await Promise.allSettled([one('c', 'continue'), one('d', 'continue')])
+    expect(changed).toHaveLength(2)
+    expect(has(changed[1] ?? '')).toBe(true)
+    expect(states()[0]).toBe('current')
+  })
+
+  it('has failed for whoever began it when another operator goes back, since the source is to keep the old value', async () => {
+    const { store, rotate, has } = await scene({ held: true, taken: false })
+    const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
+    await vi.waitFor(() => {
+      expect(rotationOf(store.state(), 's1')?.step).toBe('switched')
+    })
+    const stop = new AbortController()
+    const back = expect(rotate({ unfinished: 'back', signal: stop.signal })).rejects.toThrow('enough')
+    await begun
+    expect(has('db')).toBe(true)
+    stop.abort(new Error('enough'))
+    await back
+  })
+
+  it('says whom it waits for, and changes nothing at the source before', async () => {
+    const does = { held: false, taken: false }
+    const { store, clock, rotate, states } = await scene(does)
+    const change = vi.fn(async () => undefined)
+    const waiting = expect(rotate({ change })).rejects.toMatchObject({
+      code: 'ROTATION_STOPPED',
+      message: expect.stringContaining(`t1 on node ${nodeId(1)}, t2 on node ${nodeId(2)}`) as string,
+    })
+    await vi.waitFor(() => {
+      expect(rotationOf(store.state(), 's1')?.waitsFor).toHaveLength(2)
+    })
+    await clock.advance(61_000)
+    await waiting
+    expect(change).not.toHaveBeenCalled()
+
+    // They get it, and do not use it: the old value stays.
+    does.held = true
+    const using = expect(rotate({ change, unfinished: 'continue' })).rejects.toThrowCode('ROTATION_STOPPED')
+    await vi.waitFor(() => {
+      expect(rotationOf(store.state(), 's1')?.step).toBe('switched')
+    })
+    await clock.advance(61_000)
+    await using
+    expect(states()).toEqual(['current', 'retired', 'previous'])
+    // Whoever continues now has made sure that they do.
+    await rotate({ unfinished: 'continue' })
+    expect(states()).toEqual(['current', 'retired', 'retired'])
+  })
+
+  it('goes back from the new value, too', async () => {
+    const does = { held: true, taken: false }
+    const { rotate, states, has } = await scene(does)
+    const stop = new AbortController()
+    const rotating = expect(rotate({ signal: stop.signal })).rejects.toThrow('enough')
+    await vi.waitFor(() => {
+      expect(states()).toEqual(['current', 'previous'])
+    })
+    stop.abort(new Error('enough'))
+    await rotating
+    does.taken = true
+    await rotate({ unfinished: 'back' })
+    expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
+  })
+
+  it('keeps its direction when going back is repeated or continued', async () => {
+    const { clock, rotate, states, has } = await scene({ held: true, taken: false })
+    const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
+      const over = expect(rotate({ unfinished })).rejects.toThrow(words)
+      await clock.advance(61_000)
+      await over
+    }
+    await stops(null, 'have the new value and do not say')
+    await stops('back', 'have the former value and do not say')
+    await stops('back', 'continue the rotation, which goes back')
+    expect([states(), has('db')]).toEqual([['current', 'previous', 'former'], true])
+    expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'former', unconfirmed: ['t1', 't2'] })
+    expect(await rotate({ unfinished: 'back' })).toEqual({ value: 'former', unconfirmed: [] })
+    expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
+  })
+
+  it('cannot go back after it has ended with the new value', async () => {
+    const { rotate, has } = await scene()
+    expect(await rotate()).toEqual({ value: 'new', unconfirmed: [] })
+    await expect(rotate({ unfinished: 'back' })).rejects.toThrowCode('NOT_FOUND')
+    expect(has('new')).toBe(true)
+  })
+
+  it.each([
+    ['offer', null, 'back', 'former'],
+    ['offer', null, 'continue', 'new'],
+    ['switchTo', null, 'back', 'former'],
+    ['switchTo', null, 'continue', 'new'],
+    ['offer', 'withdraw', 'back', 'former'],
+    ['switchTo', 'backTo', 'back', 'former'],
+    ['switchTo', 'backTo', 'continue', 'former'],
+    ['switchTo', 'withdraw', 'back', 'former'],
+  ] as const)(
+    'killed after %s, and going back after %s, ends by %s with the %s value',
+    async (first, second, unfinished, value) => {
+      const { calls, rotate, states, has } = await scene()
+      const killedAfter = (name: keyof RotationCalls): RotationCalls => ({
+        ...calls,
+        [name]: async (...given: never[]) => {
+          await (calls[name] as (...all: never[]) => Promise<unknown>)(...given)
+          throw new Error('killed')
+        },
+      })
+      await expect(rotate({ by: killedAfter(first) })).rejects.toThrow('killed')
+      if (second !== null)
+        await expect(rotate({ by: killedAfter(second), unfinished: 'back' })).rejects.toThrow('killed')
+      expect(await rotate({ unfinished })).toMatchObject({ value })
+      expect(has(value === 'new' ? 'new' : 'db')).toBe(true)
+      expect(states().filter((state) => state === 'next' || state === 'previous')).toEqual([])
+    },
+  )
+
+  it('does not continue past a task that is held back, until its node delivers the value', async () => {
+    const { store, clock, calls, report, rotate, states } = await scene({ held: false, taken: false })
+    await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't2' } }])
+    await calls.offer(bytes('new'), null)
+    await report('held', 2)
+    await calls.switchTo(2)
+    await report('refused', 2, 'the value does not fit app.ini')
+    const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow(
+      `are held back from the new value (the value does not fit app.ini): t1 on node ${nodeId(1)}`,
+    )
+    await clock.advance(61_000)
+    await over
+    expect(states()).toEqual(['current', 'previous'])
+    await report('held', 2)
+    expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
+  })
+
+  it('does not continue past a variable with the former value, and does not wait for it when going back', async () => {
+    const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
+    const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
+    const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }
+    await store.commit(() => [
+      { part: 'secrets', command: { type: 'release', taskId: 't2' } },
+      { part: 'tasks', command: { type: 'remove', id: 't1' } },
+      grant,
+      { ...run, command: { ...run.command, env } } as ClusterCommand,
+    ])
+    await report('taken', 1)
+    await calls.offer(bytes('new'), null)
+    await report('held', 2)
+    await calls.switchTo(2)
+    const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow('have the former value in a variable: t1')
+    await clock.advance(61_000)
+    await over
+    expect(readersOf(store.state(), findSecret(store.state(), 'db'), [])).toMatchObject([
+      { id: 't1', why: 'it has the secret as file file, in the variable PASSWORD' },
+    ])
+    await report('held', await calls.backTo(1))
+    expect(await rotate({ unfinished: 'back' })).toEqual({ value: 'former', unconfirmed: [] })
+    expect(has('db')).toBe(true)
+  })
+})

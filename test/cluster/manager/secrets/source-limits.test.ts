@@ -1,0 +1,186 @@
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { directorySource } from '@leastwise/cluster/sources'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { parseSourcedReference } from '../../../../packages/cluster/src/manager/secrets/sources/sourced-reference.ts'
+import { kubeletVolume } from '../../../support/kubelet-volume.ts'
+import { leasingSource } from '../../../support/leasing-source.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { ROUND_MS, secretOf, sourceBench, storingSource } from '../../support/source-bench.ts'
+
+/** A manager with several sources, and a node in each of the zones `api` and `web` whose tasks never end. */
+async function cluster() {
+  const bed = createTestbed()
+  onTestFinished(bed.close)
+  const volume = kubeletVolume()
+  volume.write({ db: 'heron', cert: 'old', key: 'old' })
+  const above = tempDir()
+  symlinkSync(volume.directory, join(above, 'mounted'))
+  symlinkSync('db', join(volume.directory, 'alias'))
+  mkdirSync(join(above, 'plain'))
+  writeFileSync(join(above, 'plain', 'db'), 'stork')
+  const kept = storingSource({ db: 'heron', './db': 'heron' })
+  const leased = leasingSource(bed.now)
+  leased.values.set('app', 'app-%')
+  /** One group in memory whose paths all have one value. `afterRead` runs once, before the next read answers. */
+  const pair = { value: 'old', afterRead: null as (() => Promise<unknown>) | null }
+  const readGroup = async (paths: readonly string[]) => {
+    const { value, afterRead } = pair
+    pair.afterRead = null
+    await afterRead?.()
+    return paths.map(() => secretOf(value))
+  }
+  const sources = {
+    ...{ k8s: directorySource(volume.directory), above: directorySource(above), kept, twin: kept, leased },
+    pair: { read: kept.read, groupOf: () => '', readGroup },
+  }
+  const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0', sources })
+  /** By the id of a task, each set of values that it had. */
+  const seen = new Map<string, Set<string>>()
+  for (const zone of ['api', 'web']) {
+    const { token } = await manager.tokens.create({ role: 'worker', zone })
+    const node = await bed.openNode({ directory: zone, managers: [manager.address], token })
+    node.run(async (task) => {
+      const files = task.spec as readonly string[]
+      const sets = new Set<string>()
+      seen.set(task.id, sets)
+      const watch = async (file: string): Promise<void> => {
+        for await (const _ of task.secrets.watch(file)) sets.add(files.map((one) => task.secret(one)).join(' '))
+      }
+      await Promise.all(files.map(watch))
+    })
+  }
+  const run = async (zone: string, secrets: Record<string, string>, more: { readonly service?: string } = {}) =>
+    await manager.tasks.create({ zone, secrets, spec: Object.keys(secrets), ...more }, { readyWithinMs: 30_000 })
+  const setsOf = async ({ id }: { readonly id: string }, last: string) =>
+    await until(last, () => seen.get(id)?.has(last) === true && [...(seen.get(id) ?? [])])
+  return { bed, manager, volume, kept, leased, pair, run, setsOf }
+}
+
+describe('the limits of a secret', () => {
+  it('hold for each spelling of its path, also in another source', async () => {
+    const { manager, volume, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
+    await manager.secrets.create({ name: 'kept', from: 'kept:db', zone: 'api' })
+    volume.write({ db: 'heron' })
+    const spellings = ['k8s:db', 'k8s:./db', 'k8s:db/', 'k8s:x/../db', 'k8s:alias', 'above:mounted//db']
+    for (const db of [...spellings, 'above:mounted/..data/db', 'kept:./db', 'twin:db'])
+      await expect(run('web', { db }), db).rejects.toThrowCode('SECRET_WRONG_ZONE')
+    await setsOf(await run('api', { db: 'k8s:alias' }), 'heron')
+    await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
+  })
+
+  it('hold for services and for leases, and no lease is made for a refused task', async () => {
+    const { manager, leased, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'app', from: 'leased:app', service: 'shop' })
+    await expect(run('web', { db: 'leased:app' })).rejects.toThrow(/limits of the secret app hold for its source/)
+    await expect(run('web', { db: 'leased:app' }, { service: 'blog' })).rejects.toThrowCode('SECRET_WRONG_SERVICE')
+    await setsOf(await run('web', { db: 'leased:app' }, { service: 'shop' }), 'app-2')
+    expect(leased.leases.size).toBe(2)
+  })
+
+  it('hold for the copy of one task when another task names that copy', async () => {
+    const { manager, run } = await cluster()
+    await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
+    const { id } = await run('api', { db: 'kept:db' })
+    await expect(run('web', { db: `${id}.1` })).rejects.toThrowCode('SECRET_WRONG_ZONE')
+  })
+
+  it('refuse a task while its source cannot locate the path, and no task of another source', async () => {
+    const { clock, store, start } = await sourceBench()
+    const [first, second] = [storingSource({ db: 'heron' }), storingSource({ db: 'stork' })]
+    const limited = { id: 'db', name: 'db', value: Uint8Array.of(1), zones: ['api'], now: clock.now() }
+    const labels = { 'leastwise.from': 'first:db' }
+    await store.commit(() => [{ part: 'secrets', command: { type: 'create', ...limited, labels } }])
+    const manager = start({ first: { ...first, locate: async () => await Promise.reject(new Error('down')) }, second })
+    const take = async (from: string) => {
+      const references = [parseSourcedReference(`source=${from},target=db`)]
+      await manager.takeForTask(
+        references,
+        { id: 'task', place: () => 'node' },
+        async () => await Promise.resolve(null),
+      )
+    }
+    await take('second:db')
+    await expect(take('first:other')).rejects.toThrowCode('SOURCE_FAILED')
+    expect(second.asked).toEqual(['db'])
+  })
+
+  it('are widened by another limited secret of the path and not by an open one, and explain shows both', async () => {
+    const { manager, run } = await cluster()
+    await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
+    await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
+    await expect(run('web', { db: 'k8s:db' })).rejects.toThrowCode('SECRET_WRONG_ZONE')
+    expect(manager.secrets.explain('db').readers).toContainEqual({
+      ...{ kind: 'workers', zone: 'web', count: 1 },
+      why: 'a task that is started there can get the same value from the source k8s:alias (secret open)',
+    })
+    await manager.secrets.create({ name: 'web', from: 'k8s:db', zone: 'web' })
+    expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
+  })
+
+  it('keep new values from a task that named the source before, and explain names that task', async () => {
+    const { bed, manager, kept, run, setsOf } = await cluster()
+    const early = await run('web', { db: 'kept:db' })
+    await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
+    expect(manager.secrets.explain('db').readers).toContainEqual({
+      ...{ kind: 'task', id: early.id, nodeId: early.nodeId },
+      why: 'it has the same value from the source kept:db as file db',
+    })
+    kept.values['db'] = 'crane'
+    await bed.advance(ROUND_MS)
+    await setsOf(await run('api', { db: 'db' }), 'crane')
+    expect(manager.secrets.inspect(`${early.id}.1`).valueVersion).toBe(1)
+  })
+})
+
+describe('files of one volume', () => {
+  it('reach a task as one set, at its start and after a swap, by name or by source', async () => {
+    const { bed, manager, volume, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'cert', from: 'k8s:cert' })
+    await manager.secrets.create({ name: 'key', from: 'k8s:key' })
+    const named = await run('api', { cert: 'cert', key: 'key' })
+    await setsOf(named, 'old old')
+    volume.write({ cert: 'two', key: 'two' })
+    const mixed = await run('api', { cert: 'cert', key: 'k8s:key' })
+    const own = await run('web', { cert: 'k8s:cert', key: 'k8s:key' })
+    for (const task of [named, mixed, own]) await setsOf(task, 'two two')
+    volume.write({ cert: 'new', key: 'new' })
+    // The clock passes the deadline of the read, which takes real time.
+    await bed.advance(1.5 * ROUND_MS)
+    expect(manager.secrets.inspect('cert').valueVersion).toBe(3)
+    expect(await setsOf(named, 'new new')).toEqual(['old old', 'two two', 'new new'])
+    for (const task of [mixed, own]) expect(await setsOf(task, 'new new')).toEqual(['two two', 'new new'])
+  })
+})
+
+describe('a task with one value of a group by name and one by source', () => {
+  it('starts with the new pair if the named secret changes while its own value is read', async () => {
+    const { manager, pair, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
+    pair.afterRead = async () => {
+      pair.value = 'new'
+      await manager.secrets.create({ name: 'ca', from: 'pair:ca' })
+    }
+    expect(await setsOf(await run('api', { cert: 'cert', key: 'pair:key' }), 'new new')).toEqual(['new new'])
+  })
+
+  it('gets the new pair in one step if it starts while a round reads the group', async () => {
+    const { bed, manager, pair, run, setsOf } = await cluster()
+    await manager.secrets.create({ name: 'cert', from: 'pair:cert' })
+    const started = new Promise<{ readonly id: string }>((resolve) => {
+      pair.value = 'new'
+      pair.afterRead = async () => {
+        pair.value = 'old'
+        const task = await run('api', { cert: 'cert', key: 'pair:key' })
+        await setsOf(task, 'old old')
+        pair.value = 'new'
+        resolve(task)
+      }
+    })
+    await bed.advance(ROUND_MS)
+    expect(await setsOf(await started, 'new new')).toEqual(['old old', 'new new'])
+  })
+})

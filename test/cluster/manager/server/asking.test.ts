@@ -1,0 +1,53 @@
+import { memoryLog } from '@leastwise/raftlog'
+import { listSecrets } from '@leastwise/secrets'
+import { describe, expect, it } from 'vitest'
+import { askedBy, judging } from '../../../../packages/cluster/src/manager/server/asking.ts'
+import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createSecret } from '../../support/cluster-support.ts'
+
+/** Has no right any more once somebody has made a secret. */
+const judge = ({ secrets }: ClusterState): void => {
+  if (listSecrets(secrets).length > 0) throw new Error('removed')
+}
+
+describe('whoever asks from afar', () => {
+  it('is judged by what a commit changes, not by what a manager knew when he asked', async () => {
+    const store = await openStore(memoryLog())
+    const before = store.state()
+    /** Another manager is faster each time, and this one has not heard of it. */
+    const lagging: Store = {
+      ...store,
+      state: () => before,
+      commit: async (plan) => {
+        await store.commit(() => [createSecret('of-another-manager')])
+        return await store.commit(plan)
+      },
+    }
+    const { commit } = judging(lagging)
+    await expect(askedBy(judge, async () => await commit(() => [createSecret('his')]))).rejects.toThrow('removed')
+    expect(listSecrets(store.state().secrets)).toHaveLength(1)
+  })
+
+  it('is judged again before anything is read, when the manager has caught up', async () => {
+    const store = await openStore(memoryLog())
+    let caughtUp = store.state()
+    const lagging: Store = {
+      ...store,
+      state: () => caughtUp,
+      upToDate: async () => {
+        caughtUp = await store.commit(() => [createSecret('of-another-manager')])
+      },
+    }
+    const { upToDate } = judging(lagging)
+    await expect(askedBy(judge, upToDate)).rejects.toThrow('removed')
+  })
+
+  it('is nobody to the work that the manager does by itself', async () => {
+    const store = await openStore(memoryLog())
+    const { commit, upToDate } = judging(store)
+    await commit(() => [createSecret('one')])
+    await upToDate()
+    expect(listSecrets((await commit(() => [createSecret('two')])).secrets)).toHaveLength(2)
+  })
+})

@@ -1,0 +1,55 @@
+import { createCsr, parseNodeId } from '@leastwise/identity'
+import { createNodeKey } from '@leastwise/identity/node'
+import { listSecrets } from '@leastwise/secrets'
+import { beforeAll, describe, expect, it } from 'vitest'
+import {
+  type ClusterCommand,
+  type ClusterState,
+  decide,
+  emptyCluster,
+  evolve,
+} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { livingOn } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+const NOW = Date.UTC(2026, 10, 21, 12)
+const TASKS = 2_000
+
+const after = (state: ClusterState, orders: readonly ClusterCommand[]): ClusterState =>
+  decide(state, orders).reduce(evolve, state)
+
+describe('a node with two thousand tasks', () => {
+  let full: ClusterState
+  beforeAll(async () => {
+    const { pem: csr } = await createCsr(createNodeKey())
+    const admit = {
+      type: 'admit',
+      nodeId: parseNodeId(nodeId(1)),
+      role: 'worker',
+      csr,
+      publicKeyHash: '0'.repeat(64),
+      now: NOW,
+    } as const
+    full = after(emptyCluster, [{ part: 'membership', command: admit }, createSecretWithId('s1', 'one')])
+    for (let task = 0; task < TASKS; task += 1) full = after(full, runTask(`t${task}`, 's1'))
+    full = after(full, runTask('elsewhere', 's1', nodeId(2)))
+  })
+
+  it('is thrown out by one small entry of the log, and its tasks hold no secret any more', () => {
+    const events = decide(full, evictionOrders(full, nodeId(1), 'removed by the operator', NOW))
+    expect(encodePlain(events).length).toBeLessThan(2_000)
+    const left = events.reduce(evolve, full)
+    expect([livingOn(left.tasks, nodeId(1)), livingOn(left.tasks, nodeId(2))]).toEqual([0, 1])
+    expect(left.tasks.ended.places.size).toBe(TASKS)
+    expect(() => decide(left, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
+      'SECRET_IN_USE',
+    )
+    const none = after(left, [
+      { part: 'secrets', command: { type: 'release', taskId: 'elsewhere' } },
+      { part: 'secrets', command: { type: 'remove', id: 's1' } },
+    ])
+    expect(listSecrets(none.secrets)).toEqual([])
+  })
+})

@@ -1,0 +1,58 @@
+import { parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import type { SessionUpdate } from '@leastwise/swarm'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { expect, it } from 'vitest'
+import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { DESCRIPTION } from '../../../support/swarm-probe.ts'
+import { mintToken } from '../../support/cluster-support.ts'
+
+it('a session hears of a manager that comes, and of nothing that is about others', async () => {
+  const now = Date.now()
+  const store = await openStore(memoryLog())
+  const { orders, nodeId } = await newCluster(now)
+  await store.commit(() => orders)
+  const stop = new AbortController()
+  const { signal } = stop
+  const issuing = createIssuing({ store, now: () => now, outside: null, signal })
+  const managers = () => [...store.state().managers].map(([id, { address }]) => ({ nodeId: id, address, weight: 1 }))
+  await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: '127.0.0.1:1' } }])
+  const manager = createSwarmManager({
+    ...{ store, issuing, presence: createPresenceBoard(), now: () => now, announce: () => undefined },
+    managers: managers as never,
+  })
+
+  const heard: SessionUpdate[] = []
+  const updates = manager.session({ nodeId: parseNodeId(nodeId) } as never, DESCRIPTION, { signal })
+  const session = updates[Symbol.asyncIterator]()
+  const listening = (async () => {
+    for (let next = await session.next(); next.done !== true; next = await session.next()) heard.push(next.value)
+  })()
+  const settled = async (count: number): Promise<void> => {
+    while (heard.length < count) await new Promise<void>((resolve) => setImmediate(resolve))
+    for (let turn = 0; turn < 10; turn += 1) await new Promise<void>((resolve) => setImmediate(resolve))
+  }
+  await settled(1)
+  expect(heard[0]?.managers).toEqual([{ nodeId, address: '127.0.0.1:1', weight: 1 }])
+  for (let number = 0; number < 5; number += 1) await store.commit(() => [mintToken()])
+  await settled(1)
+  expect(heard).toHaveLength(1)
+
+  const second = createId(systemRandom)
+  await store.commit(() => [
+    { part: 'managers', command: { type: 'announce', nodeId: second, address: '127.0.0.1:2' } },
+  ])
+  await settled(2)
+  expect(heard[1]?.managers.map(({ address }) => address)).toEqual(['127.0.0.1:1', '127.0.0.1:2'])
+  await store.commit(() => [{ part: 'managers', command: { type: 'withdraw', nodeId: second } }])
+  await settled(3)
+  expect(heard[2]?.managers).toHaveLength(1)
+  await session.return?.()
+  await listening
+  stop.abort()
+})

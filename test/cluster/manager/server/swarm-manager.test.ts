@@ -1,0 +1,110 @@
+import { listNodes, nodeOf, parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import type { EnrollRequest, NodeSession, TaskStatusUpdate } from '@leastwise/swarm'
+import { createPendingKey } from '@leastwise/swarm/node'
+import { listTokens } from '@leastwise/tokens'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createIssuing, foundedCluster } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { newToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
+import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createSecretWithId, runTask } from '../../support/cluster-support.ts'
+
+/** A manager in memory with a worker token for one node. */
+async function scene() {
+  const at = Date.now()
+  const now = (): number => at
+  const stop = new AbortController()
+  onTestFinished(() => {
+    stop.abort()
+  })
+  const store = await openStore(memoryLog())
+  const { orders } = await newCluster(at)
+  await store.commit(() => orders)
+  const bundle = new TextEncoder().encode(foundedCluster(store.state()).roots[0].certificate)
+  const { order, answer } = newToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
+  await store.commit(() => [order])
+  const issuing = createIssuing({ store, now, outside: null, signal: stop.signal })
+  const manager = createSwarmManager({
+    store,
+    issuing,
+    presence: createPresenceBoard(),
+    announce: () => undefined,
+    now,
+    managers: () => [] as never,
+  })
+  const request = async (): Promise<EnrollRequest> => {
+    const { csr } = await createPendingKey()
+    return { csr, token: answer.token, requestedRole: 'worker', availability: 'active' }
+  }
+  const uses = (): number | undefined => listTokens(store.state().tokens, at).find(({ id }) => id === answer.id)?.uses
+  return { store, manager, request, uses, now }
+}
+
+/** The same request with a changed signature: the last bytes of a request are its own signature. */
+function unsigned(request: EnrollRequest): EnrollRequest {
+  const [head = '', base64 = '', foot = ''] = new TextDecoder()
+    .decode(request.csr)
+    .split(/(?<=REQUEST-----\n)|(?=-----END)/)
+  const der = Buffer.from(base64, 'base64')
+  der[der.length - 1]! ^= 1
+  return {
+    ...request,
+    csr: new TextEncoder().encode(`${head}${der.toString('base64').replaceAll(/.{64}/g, '$&\n').trimEnd()}\n${foot}`),
+  }
+}
+
+describe('a manager that is asked for a first certificate', () => {
+  it('uses up no join token for a request without proof of its key', async () => {
+    const { manager, request, uses, store } = await scene()
+    const good = await request()
+    await expect(manager.enroll(unsigned(good), call())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
+    expect(uses()).toBe(0)
+    expect(listNodes(store.state().membership)).toHaveLength(1)
+    // Whoever has the token still gets in with it.
+    await manager.enroll(good, call())
+    expect(uses()).toBe(1)
+  })
+
+  it('gives a node that was removed nothing for the request that it joined with', async () => {
+    const { manager, request, store, now } = await scene()
+    const mine = await request()
+    const { nodeId } = await manager.enroll(mine, call())
+    expect(await manager.enroll(mine, call())).toEqual({ nodeId })
+    await store.commit((state) => evictionOrders(state, nodeId, 'over', now()))
+    await expect(manager.enroll(mine, call())).rejects.toThrowCode('NODE_EVICTED')
+    expect(nodeOf(store.state().membership, nodeId)).toBeNull()
+  })
+})
+
+describe('a worker that reports on a task', () => {
+  const report = (taskId: string): TaskStatusUpdate => ({
+    taskId,
+    state: 'complete',
+    at: Date.now(),
+    message: 'complete',
+    error: '',
+    exitCode: 0,
+    pid: 0,
+  })
+
+  it('ends only its own, and takes the secrets of no other node', async () => {
+    const { manager, request, store } = await scene()
+    const { nodeId } = await manager.enroll(await request(), call())
+    await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])
+    const granted = store.state().secrets
+    const asNode = (id: string) => ({ nodeId: parseNodeId(id), sessionId: 's1' }) as NodeSession
+    await manager.taskStatus(asNode('o'.repeat(25)), [report('task')], call())
+    expect(findTask(store.state().tasks, 'task')?.state).not.toBe('complete')
+    expect(store.state().secrets).toBe(granted)
+    await manager.taskStatus(asNode(nodeId), [report('task')], call())
+    expect(findTask(store.state().tasks, 'task')?.state).toBe('complete')
+    expect(store.state().secrets).not.toBe(granted)
+  })
+})
+
+const call = () => ({ signal: new AbortController().signal })

@@ -1,0 +1,72 @@
+import { issuerClock } from '@leastwise/identity'
+import { describe, expect, it } from 'vitest'
+import { CORRECTION_MS, managerClock } from '../../../../packages/cluster/src/manager/startup/manager-clock.ts'
+
+const DAY_MS = 86_400_000
+const ISSUED_AT = Date.UTC(2026, 5, 1)
+/** It joined in April. */
+const MEMBER_SINCE = Date.UTC(2026, 3, 1)
+const issued = (at: number) => ({ notBefore: at - 3_600_000, notAfter: at + 90 * DAY_MS })
+
+/** A manager whose certificate was issued on the first of June, on a machine whose clock says something else. */
+function scene(said: number) {
+  const told: string[] = []
+  const world = { said, passed: 5000 }
+  const clock = managerClock({
+    memberSince: MEMBER_SINCE,
+    certificate: () => issued(ISSUED_AT),
+    announce: ({ event }) => told.push(event),
+    system: { now: () => world.said, sleep: () => Promise.resolve() },
+    elapsed: () => world.passed,
+  })
+  const pass = (ms: number): void => {
+    world.said += ms
+    world.passed += ms
+  }
+  return { clock, world, told, pass }
+}
+
+describe('the clock of a manager', () => {
+  it('is that of the machine, also when its certificate has ended', () => {
+    for (const said of [ISSUED_AT, ISSUED_AT + DAY_MS, ISSUED_AT + 1000 * DAY_MS])
+      expect(scene(said).clock.now()).toBe(said)
+  })
+
+  it('goes on from its certificate while a machine that was just started says 2000, and until that is corrected', () => {
+    const { clock, world, told, pass } = scene(Date.UTC(2000, 0, 1))
+    const { saidAt } = issuerClock(issued(ISSUED_AT))
+    expect(clock.now()).toBe(Math.round(saidAt))
+    pass(10_000)
+    expect(clock.now()).toBe(Math.round(saidAt + 10_000))
+    world.said = ISSUED_AT + 3 * DAY_MS
+    expect(clock.now()).toBe(ISSUED_AT + 3 * DAY_MS)
+    expect(told).toEqual(['clock-doubted', 'clock-believed'])
+  })
+
+  it('never believes a time before the program was made', () => {
+    const { clock, pass } = scene(Date.UTC(2000, 0, 1))
+    pass(1000 * CORRECTION_MS)
+    expect(clock.now()).toBeGreaterThan(ISSUED_AT)
+  })
+
+  it('believes the machine after a minute, when it is the cluster that is from the future', () => {
+    const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
+    expect(clock.now()).not.toBe(world.said)
+    pass(CORRECTION_MS + 1)
+    expect(clock.now()).toBe(world.said)
+  })
+
+  it('believes the machine at once when it is told to, but no time before the program was made', () => {
+    const { clock, world } = scene(Date.UTC(2000, 0, 1))
+    clock.believe()
+    expect(clock.now()).toBeGreaterThan(ISSUED_AT)
+    world.said = MEMBER_SINCE - 30 * DAY_MS
+    expect(clock.now()).toBe(world.said)
+  })
+
+  it('believes at once a machine that is behind a certificate from a moment in which its clock was ahead', () => {
+    const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
+    expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)
+    expect(told).toEqual([])
+  })
+})

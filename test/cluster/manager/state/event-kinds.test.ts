@@ -1,0 +1,63 @@
+import { memoryLog } from '@leastwise/raftlog'
+import { describe, expect, it } from 'vitest'
+import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
+import { eventsIn, takesAway } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
+import { createSecret } from '../../support/cluster-support.ts'
+
+const known = { part: 'managers', event: { type: 'manager-withdrawn', nodeId: 'n1' } }
+const unknown: readonly (readonly [string, unknown])[] = [
+  ['a kind', { part: 'operators', event: { type: 'of-a-later-release' } }],
+  ['a part', { part: 'of-a-later-release', event: { type: 'manager-withdrawn' } }],
+  ['the name of something every object has', { part: 'constructor', event: { type: 'name' } }],
+  ['a kind of that name', { part: 'tasks', event: { type: 'toString' } }],
+  ['an event without a kind', { part: 'tasks' }],
+  ['nothing', null],
+]
+
+describe('events of a log', () => {
+  it('are read with properties that a later release added', () => {
+    const more = { ...known, event: { ...known.event, later: 1 }, alsoLater: true }
+    expect(eventsIn(encodePlain([known, more]))).toEqual([known, more])
+  })
+
+  it.each(unknown)('are refused whole when one is %s that this release does not know', async (_, event) => {
+    const entry = encodePlain([known, event])
+    expect(() => eventsIn(entry)).toThrowCode('JOURNAL_UNREADABLE')
+
+    const log = memoryLog()
+    await log.append([entry])
+    await expect(openStore(log)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    const kept = memoryLog()
+    await kept.installSnapshot({ index: 1n, term: 1n, data: entry })
+    await expect(openStore(kept)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+
+    const shared = await testCluster().create()
+    await shared.append([entry])
+    const stop = new AbortController()
+    const opening = openSharedStore(shared, { signal: stop.signal, fail: () => undefined })
+    await expect(opening).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    // Nothing was written by whoever could not read it.
+    expect([log.lastIndex, shared.lastIndex]).toEqual([1n, 1n])
+  })
+
+  it('end a manager that is running when a later release writes beside it', async () => {
+    const cluster = testCluster()
+    const log = await cluster.create()
+    const failures: unknown[] = []
+    const stop = new AbortController()
+    const store = await openSharedStore(log, { signal: stop.signal, fail: (error) => failures.push(error) })
+    await log.append([encodePlain([unknown[0]?.[1]])])
+    await expect(store.commit(() => [createSecret('a')])).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    expect(failures).toHaveLength(1)
+    expect(log.lastIndex).toBe(1n)
+  })
+
+  it('say whether they take something away', () => {
+    const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
+    const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
+    expect([takesAway([announced]), takesAway([announced, removed])]).toEqual([false, true])
+  })
+})

@@ -1,0 +1,110 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { systemClock } from '@leastwise/identity/node'
+import { memoryLog, type SealedLog } from '@leastwise/raftlog'
+import { secretVersions } from '@leastwise/secrets'
+import { describe, expect, it } from 'vitest'
+import { managerCalls } from '../../../../packages/cluster/src/api/manager-calls.ts'
+import { requestOf } from '../../../../packages/cluster/src/api/request-here.ts'
+import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import type { Parts } from '../../../../packages/cluster/src/manager/server/operator-server.ts'
+import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at)
+
+/** Tasks of one node with one secret. */
+async function storeWith(tasks: number): Promise<Store> {
+  const store = await openStore(memoryLog())
+  await store.commit(() => [createSecretWithId('s1', 'db'), ...numbers(tasks).flatMap((at) => runTask(`t${at}`, 's1'))])
+  return store
+}
+
+describe('with many tasks', () => {
+  it('the end of one wakes those who wait for it, and nobody else', async () => {
+    const count = 100
+    const store = await storeWith(count)
+    let looks = 0
+    const watched: Store = {
+      ...store,
+      follow: (concerned, { name, look }) =>
+        store.follow(concerned, {
+          name,
+          look: (after, before) => {
+            looks += 1
+            return look(after, before)
+          },
+        }),
+    }
+    const operations = { here: {}, find: () => undefined } as never
+    const { tasks } = managerCalls({
+      store: watched,
+      operations,
+      clock: systemClock,
+      closed: new AbortController().signal,
+    })
+    const waiting = numbers(count).map(async (at) => (await tasks.ended(`t${at}`)).state)
+    for (const at of numbers(count)) {
+      const facts = { id: `t${at}`, nodeId: nodeId(1), exitCode: 0, message: '', now: 1 }
+      await store.commit(() => [{ part: 'tasks', command: { type: 'report', state: 'complete', ...facts } }])
+      await turn()
+    }
+    expect(new Set(await Promise.all(waiting))).toEqual(new Set(['complete']))
+    expect(looks).toBeLessThanOrEqual(3 * count)
+  })
+
+  it('whoever follows the rotation of their secret does not look at all of them for each report', async () => {
+    const count = 300
+    const store = await storeWith(count)
+    const next: ClusterCommand = {
+      part: 'secrets',
+      command: { type: 'update', id: 's1', value: new Uint8Array(1), next: true, now: 1 },
+    }
+    const { secrets } = await store.commit(() => [next])
+    const version = secretVersions(secrets, 's1')[0]!.valueVersion
+    const context = { store, ...systemClock }
+    const follow = (await rotationOperations(context)['secret/rotation']!(requestOf({ secret: 'db' }))) as Parts
+    const following = (async () => {
+      let looks = 0
+      for await (const now of follow(new AbortController().signal)) {
+        looks += 1
+        if ((now as { readonly waitsFor: readonly unknown[] }).waitsFor.length === 0) break
+      }
+      return looks
+    })()
+    for (const at of numbers(count)) {
+      const report = { taskId: `t${at}`, secretId: 's1', version, state: 'held', at: 1, reason: '' } as const
+      await store.commit((state) => reportOrders(state, nodeId(1), [report], 1))
+      await turn()
+    }
+    expect(await following).toBeLessThan(count / 2)
+  })
+})
+
+it('values that are erased at the same time cost one new data key, and each is gone for good', async () => {
+  const log = memoryLog()
+  const began: number[] = []
+  let asked = 0
+  const counted = Object.create(log, {
+    rotateDek: {
+      value: async (options: Parameters<SealedLog['rotateDek']>[0]) => {
+        began.push(asked)
+        await log.rotateDek(options)
+      },
+    },
+  }) as SealedLog
+  const store = await storeWith(1)
+  const engine = fileEngine(counted, {} as ManagerKeys)
+  const erase = async (): Promise<void> => {
+    asked += 1
+    await engine.erase({ snapshot: store.snapshot })
+  }
+  await Promise.all(numbers(20).map(erase))
+  await erase()
+  // The last one began after everybody had asked.
+  expect(began.at(-1)).toBe(21)
+  expect(began.length).toBeLessThanOrEqual(3)
+})

@@ -1,0 +1,32 @@
+import { describe, expect, it } from 'vitest'
+import {
+  MAX_MANAGERS,
+  managerEvents,
+  managerList,
+} from '../../../../packages/cluster/src/manager/state/parts/manager-list.ts'
+
+describe('the list of managers', () => {
+  it('takes 64 and refuses one more, who may come when another has gone', () => {
+    const announce = (number: number) =>
+      ({ type: 'announce', nodeId: `m${number}`, address: `10.0.0.${number}:4242` }) as const
+    let managers = managerList.initial
+    for (let number = 1; number <= MAX_MANAGERS; number += 1)
+      managers = managerList.decide(managers, announce(number)).reduce(managerList.evolve, managers)
+    expect(managers.size).toBe(64)
+    expect(() => managerList.decide(managers, announce(65))).toThrowCode('TOO_MANY_MANAGERS')
+    const fewer = managerList.decide(managers, { type: 'withdraw', nodeId: 'm1' }).reduce(managerList.evolve, managers)
+    expect(managerList.decide(fewer, announce(65))).toHaveLength(1)
+  })
+
+  it('says of each what it reads, also when a snapshot of release 0.1 left that out', () => {
+    const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
+    const first = managerList.decide(managerList.initial, told).reduce(managerList.evolve, managerList.initial)
+    expect([...managerEvents(first)]).toEqual(managerList.decide(managerList.initial, told))
+    expect(managerList.decide(first, told)).toEqual([])
+    expect(managerList.decide(first, { ...told, again: true })).toHaveLength(1)
+    const kept = { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } as const
+    const older = managerList.evolve(managerList.initial, kept)
+    expect([...managerEvents(older)]).toEqual([kept])
+    expect(managerList.decide(older, told)).toHaveLength(1)
+  })
+})

@@ -1,0 +1,116 @@
+import { setImmediate } from 'node:timers/promises'
+import { memoryLog } from '@leastwise/raftlog'
+import { describe, expect, it } from 'vitest'
+import { announceAgain } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
+import {
+  type ClusterCommand,
+  type ClusterEvent,
+  type ClusterState,
+  decide,
+  emptyCluster,
+  evolve,
+} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+
+const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
+  decide(state, orders).reduce(evolve, state)
+const announced = (id: string, address: string): ClusterCommand => ({
+  part: 'managers',
+  command: { type: 'announce', nodeId: id, address },
+})
+/** As release 0.1 writes it. */
+const older: ClusterEvent = {
+  part: 'managers',
+  event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242' },
+}
+const update: ClusterCommand = {
+  part: 'secrets',
+  command: { type: 'update', id: 's1', value: new Uint8Array([7]), now: 1 },
+}
+
+describe('while a manager of release 0.1 is in the cluster', () => {
+  const mixed = evolve(
+    after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242'), createSecretWithId('s1', 'db')),
+    older,
+  )
+
+  it('no value is changed and no version asked for, and the refusal names that manager', () => {
+    for (const orders of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
+      expect(() => decide(mixed, orders)).toThrowCode('MANAGER_TOO_OLD')
+      expect(() => decide(mixed, orders)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
+    }
+  })
+
+  it.each([
+    ['env', { env: { A: ['b'] } }],
+    ['secretSignal', { secretSignal: 'SIGHUP' }],
+    ['service', { service: 'shop' }],
+    ['spec', { command: [], spec: '{}' }],
+    ['templates', { templates: { 'a.ini': ['b'] } }],
+  ])('no task is made that it would start without its %s', (_, more) => {
+    const command = {
+      type: 'run',
+      id: 't1',
+      nodeId: nodeId(3),
+      command: ['true'],
+      secrets: [],
+      now: 1,
+      ...more,
+    } as const
+    expect(() => decide(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
+  })
+
+  it('no secret is made that it would give to any task', () => {
+    for (const reach of [{ zones: ['north'] }, { services: ['shop'] }]) {
+      const command = { type: 'create', id: 's2', name: 'x', value: new Uint8Array([7]), labels: {}, now: 1 } as const
+      const create = { part: 'secrets', command: { ...command, ...reach } } as const
+      expect(() => decide(mixed, [create])).toThrowCode('MANAGER_TOO_OLD')
+    }
+  })
+
+  it('everything that it knows goes on', () => {
+    expect(after(mixed, createSecretWithId('s2', 'other'), ...runTask('t1', 's1')).secrets).not.toBe(mixed.secrets)
+  })
+
+  it('ends when it was updated, or removed', () => {
+    const gone: ClusterCommand = { part: 'managers', command: { type: 'withdraw', nodeId: nodeId(2) } }
+    for (const order of [announced(nodeId(2), '10.0.0.2:4242'), gone])
+      expect(decide(after(mixed, order), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
+  })
+})
+
+it('a manager says again what it reads when another one says it for the first time', async () => {
+  const store = await openStore(memoryLog())
+  const own = { type: 'announce', nodeId: nodeId(1), address: 'a:1' } as const
+  await store.commit(() => [{ part: 'managers', command: own }])
+  const stop = new AbortController()
+  const entries: ClusterCommand[] = []
+  const commit: typeof store.commit = async (plan) => {
+    entries.push(...plan(store.state()))
+    return await store.commit(plan)
+  }
+  const running = announceAgain({ ...store, commit }, own, stop.signal)
+  await store.commit(() => [createSecretWithId('s1', 'db')])
+  for (let turn = 0; turn < 5; turn += 1) await setImmediate()
+  expect(entries).toEqual([])
+  await store.commit(() => [announced(nodeId(2), 'b:1')])
+  for (let turn = 0; turn < 5; turn += 1) await setImmediate()
+  expect(entries).toEqual([{ part: 'managers', command: { ...own, again: true } }])
+  stop.abort()
+  await expect(running).rejects.toThrow()
+})
+
+it('own state gets no version while a manager of release 0.2 is in the cluster', () => {
+  const mixed = evolve(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
+    part: 'managers',
+    event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 2 },
+  })
+  const recorded = (more: object): ClusterCommand => ({
+    part: 'host',
+    command: { name: 'jobs', records: [{ type: 'host-recorded', event: 'added', ...more }] },
+  })
+  expect(decide(mixed, [recorded({})])).toHaveLength(1)
+  expect(() => decide(mixed, [recorded({ version: 2 })])).toThrowCode('MANAGER_TOO_OLD')
+  expect(decide(after(mixed, announced(nodeId(2), '10.0.0.2:4242')), [recorded({ version: 2 })])).toHaveLength(1)
+})

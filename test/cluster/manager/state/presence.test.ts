@@ -1,0 +1,67 @@
+import { parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import { expect, it, onTestFinished } from 'vitest'
+import { forgetPresence } from '../../../../packages/cluster/src/manager/nodes/forget-presence.ts'
+import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+
+it('what is known of a node that was thrown out is forgotten, whether it was connected or not', async () => {
+  const now = Date.now()
+  const store = await openStore(memoryLog())
+  const { orders } = await newCluster(now)
+  await store.commit(() => orders)
+  const admitted = async (): Promise<string> => {
+    const nodeId = parseNodeId(createId(systemRandom))
+    const request = { role: 'worker', csr: 'csr', publicKeyHash: nodeId, availability: 'active' } as const
+    await store.commit(() => [{ part: 'membership', command: { type: 'admit', nodeId, ...request, now } }])
+    return nodeId
+  }
+  const [away, here] = [await admitted(), await admitted()]
+  const presence = createPresenceBoard()
+  const manager = createSwarmManager({ store, presence, now: () => now, announce: () => undefined } as never)
+  const stop = new AbortController()
+  const forgetting = forgetPresence({ store, presence, signal: stop.signal })
+  onTestFinished(async () => {
+    stop.abort()
+    await forgetting.catch(() => undefined)
+  })
+  manager.presence?.(away, 'ready')
+  manager.presence?.(away, 'disconnected')
+  manager.presence?.(here, 'ready')
+  expect([presence.get(away), presence.get(here)]).toEqual(['disconnected', 'ready'])
+
+  for (const nodeId of [away, here].map(parseNodeId))
+    await store.commit(() => [{ part: 'membership', command: { type: 'evict', nodeId, reason: 'test', now } }])
+  await expect.poll(() => [presence.get(away), presence.get(here)]).toEqual([undefined, undefined])
+  // Its session ends when it is out already.
+  manager.presence?.(here, 'disconnected')
+  expect(presence.get(here)).toBeUndefined()
+})
+
+it('a node that is gone was last heard when its connection ended, or before its heartbeats were missed', () => {
+  let now = 1_000_000
+  const presence = createPresenceBoard(() => now)
+  expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
+  presence.set('w1', 'ready')
+  presence.named('w1', 'host-1')
+  expect(presence.seen('w1')).toEqual({ host: 'host-1', heardAt: null })
+  now += 60_000
+  presence.set('w1', 'disconnected')
+  expect(presence.seen('w1').heardAt).toBe(now)
+  presence.set('w1', 'down', now - 15_000)
+  expect(presence.seen('w1').heardAt).toBe(now - 15_000)
+  presence.set('w1', 'ready')
+  expect(presence.seen('w1').heardAt).toBeNull()
+  presence.forget('w1')
+  expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
+})
+
+it('the name that a node says of its machine is cut to what a name can have', () => {
+  const presence = createPresenceBoard()
+  presence.named('w1', 'x'.repeat(4096))
+  expect(presence.seen('w1').host).toHaveLength(253)
+})

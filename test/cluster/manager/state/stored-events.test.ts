@@ -1,0 +1,27 @@
+import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import { expect, it } from 'vitest'
+import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { afterEntry, inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import stored from '../../../vectors/secrets/changed-secret.json' with { type: 'json' }
+
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
+const given = (state: SecretCatalogueState): readonly string[] =>
+  assignmentsOf(state, 'n1').secrets.map(
+    ({ id, value }) => `${id}=${value.expose((bytes) => Buffer.from(bytes).toString())}`,
+  )
+
+it('a secret whose value was changed is read as it was stored, from the log and from a snapshot', () => {
+  const log = stored.entries.reduce((state, entry) => afterEntry(state, bytesOf(entry)).state, emptyCluster)
+  const snapshot = inSnapshot(bytesOf(stored.snapshot))
+  for (const { secrets, managers } of [log, snapshot]) {
+    expect(secretVersions(secrets, 'db')).toEqual([
+      { valueVersion: 5, state: 'current', sizeBytes: 4, createdAt: 5 },
+      { valueVersion: 4, state: 'previous', sizeBytes: 4, createdAt: 4 },
+      { valueVersion: 3, state: 'retired', sizeBytes: 3, createdAt: 3, from: 1, retiredAt: 7 },
+      { valueVersion: 2, state: 'former', sizeBytes: 3, createdAt: 2, expiresAt: 9000 },
+      { valueVersion: 1, state: 'retired', sizeBytes: 3, createdAt: 1, retiredAt: 7 },
+    ])
+    expect(given(secrets)).toEqual(['db.t1=two'])
+    expect(managers.get('m1')).toEqual({ address: '10.0.0.1:4242', reads: 2 })
+  }
+})

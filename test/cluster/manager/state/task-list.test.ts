@@ -1,0 +1,257 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import {
+  findTask,
+  hasEnded,
+  listTasks,
+  livingOn,
+  type TaskCommand,
+  type TaskList,
+  type TaskSecret,
+  taskEvents,
+  taskList,
+} from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+
+const secret = (target: string): TaskSecret => ({
+  secretId: 's1',
+  name: 'db',
+  target,
+  uid: null,
+  gid: null,
+  mode: 0o400,
+})
+const runOf = (id: string, more: Partial<Extract<TaskCommand, { type: 'run' }>> = {}): TaskCommand => ({
+  type: 'run',
+  id,
+  nodeId: 'node-a',
+  command: ['sleep', '1'],
+  secrets: [],
+  now: 7,
+  ...more,
+})
+const after = (tasks: TaskList, ...commands: readonly TaskCommand[]): TaskList =>
+  commands.reduce((state, command) => taskList.decide(state, command).reduce(taskList.evolve, state), tasks)
+const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' }>> = {}): TaskCommand => ({
+  type: 'report',
+  id,
+  nodeId: 'node-a',
+  state: 'running',
+  exitCode: null,
+  message: '',
+  now: 8,
+  ...more,
+})
+
+describe('the task list', () => {
+  it('keeps a task as it was asked for, assigned at first', () => {
+    const tasks = after(taskList.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
+    expect(listTasks(tasks)).toEqual([
+      {
+        id: 't1',
+        nodeId: 'node-a',
+        command: ['sleep', '1'],
+        secrets: [secret('a'), secret('b')],
+        createdAt: 7,
+        state: 'assigned',
+        exitCode: null,
+        message: '',
+      },
+    ])
+  })
+
+  it.each([
+    ['no word', []],
+    ['an empty program', ['']],
+    ['a zero byte', ['sh', '-c', 'a\0b']],
+    ['more than 64 KiB', ['sh', 'x'.repeat(64 * 1024)]],
+    ['more than 64 KiB of wide characters', ['sh', 'é'.repeat(32 * 1024)]],
+  ])('refuses a command of %s', (_what, command) => {
+    expect(() => taskList.decide(taskList.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
+  })
+
+  it('takes a command of exactly 64 KiB, and empty words after the first', () => {
+    expect(after(taskList.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
+    expect(after(taskList.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
+  })
+
+  it('refuses two secrets with one target, and an id that is taken', () => {
+    expect(() => taskList.decide(taskList.initial, runOf('t1', { secrets: [secret('a'), secret('a')] }))).toThrowCode(
+      'TASK_INVALID',
+    )
+    expect(() => taskList.decide(after(taskList.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
+  })
+
+  it('takes 50,000 tasks of one node and no more, and others go on', () => {
+    let tasks = taskList.initial
+    const task = { ...findTask(after(tasks, runOf('t')), 't')! }
+    for (let at = 1; at < 50_000; at += 1)
+      tasks = taskList.evolve(tasks, { type: 'task-created', task: { ...task, id: `t${at}` } })
+    const full = after(tasks, runOf('last'))
+    expect(() => taskList.decide(full, runOf('more'))).toThrowCode('NODE_FULL')
+    expect(taskList.decide(full, runOf('more', { nodeId: 'node-b' }))).toHaveLength(1)
+    expect(taskList.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
+  })
+
+  it('refuses to remove what is not there', () => {
+    expect(() => taskList.decide(taskList.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
+  })
+
+  it('says when a task has begun and ended, also after a snapshot, and counts what lives on each node', () => {
+    const tasks = after(
+      taskList.initial,
+      ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
+      ...[report('t1', { state: 'starting', now: 9 }), report('t1', { now: 10 })],
+      ...[report('t1', { state: 'failed', now: 11 }), report('t2', { state: 'rejected', now: 12 })],
+    )
+    for (const state of [tasks, [...taskEvents(tasks)].reduce(taskList.evolve, taskList.initial)]) {
+      expect(findTask(state, 't1')).toMatchObject({ startedAt: 9, endedAt: 11 })
+      expect(findTask(state, 't2')).toMatchObject({ endedAt: 12 })
+      expect(findTask(state, 't2')).not.toHaveProperty('startedAt')
+      expect([livingOn(state, 'node-a'), livingOn(state, 'node-b'), livingOn(state, 'node-c')]).toEqual([1, 1, 0])
+    }
+    const less = after(tasks, { type: 'remove', id: 't1' }, { type: 'remove', id: 't4' })
+    expect(livingOn(less, 'node-a')).toBe(0)
+    expect(livingOn(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
+  })
+
+  it('lets a node speak of its own tasks only', () => {
+    const tasks = after(taskList.initial, runOf('t1'))
+    expect(taskList.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
+    expect(taskList.decide(tasks, report('t2'))).toEqual([])
+  })
+
+  it.each(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'] as const)(
+    'never wakes a task that is %s',
+    (state) => {
+      const ended = after(taskList.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
+      expect(hasEnded(findTask(ended, 't1')!)).toBe(true)
+      expect(taskList.decide(ended, report('t1', { state: 'running' }))).toEqual([])
+    },
+  )
+
+  it('writes nothing down for news that are none', () => {
+    const tasks = after(taskList.initial, runOf('t1'), report('t1'))
+    expect(taskList.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
+    expect(taskList.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
+  })
+
+  it('writes down each step of a task once, however often its node goes back and forth', () => {
+    const [start, run] = [report('t1', { state: 'starting' }), report('t1')]
+    const tasks = after(taskList.initial, runOf('t1'), start, run)
+    expect(taskList.decide(tasks, start)).toEqual([])
+    expect(taskList.decide(tasks, report('t1', { exitCode: 1 }))).toEqual([])
+    expect(findTask(tasks, 't1')?.state).toBe('running')
+    expect(findTask(after(tasks, report('t1', { state: 'failed' })), 't1')?.state).toBe('failed')
+  })
+
+  it('cuts what a node says to 512 characters', () => {
+    const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
+    expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
+  })
+
+  describe('of a node that is removed', () => {
+    const before = after(
+      taskList.initial,
+      ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
+      ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
+    )
+
+    it('keeps the ended tasks, and makes the living ones orphans', () => {
+      const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
+      expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
+      expect(listTasks(tasks).slice(1)).toMatchObject([
+        { state: 'orphaned', endedAt: 20, message: expect.stringContaining('while it ran') as unknown },
+        { state: 'orphaned', endedAt: 20, message: expect.stringContaining('before it had reported') as unknown },
+        { state: 'assigned' },
+      ])
+      expect(after(tasks, { type: 'forget-node', nodeId: 'node-a', now: 30 })).toEqual(tasks)
+    })
+
+    it('forgets all its tasks when an earlier release has written the event', () => {
+      const tasks = taskList.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
+      expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
+    })
+  })
+
+  it('notes once that the worker of a running task stops', () => {
+    const stops = report('t1', { state: 'running', message: 'the worker stops' })
+    const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
+    expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
+    expect(taskList.decide(tasks, stops)).toEqual([])
+  })
+
+  it('remembers the tasks that ended last, as many as the operator says', () => {
+    const ids = Array.from({ length: 6 }, (_, at) => `t${at}`)
+    const ends = (id: string): TaskCommand => report(id, { state: 'complete' })
+    const all = after(taskList.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
+    // The order in which they ended counts, and a living one stays.
+    const three = after(all, ends('t5'), ends('t1'), ends('t0'))
+    expect(listTasks(three)).toHaveLength(6)
+    const left = after(three, ends('t3'), { type: 'remove', id: 't1' }, ends('t2'), ends('t4'))
+    expect(listTasks(left).map(({ id }) => id)).toEqual(['t2', 't3', 't4'])
+  })
+
+  it('takes a history of 1 to 100,000 tasks, and lets those beyond a lower number go a hundred at a time', () => {
+    for (const limit of [0, 100_001, 1.5])
+      expect(() => taskList.decide(taskList.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
+    expect(after(taskList.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
+    const ids = Array.from({ length: 252 }, (_, at) => `t${at}`)
+    const ended = ids.slice(2).map((id) => report(id, { state: 'failed' }))
+    const many = after(taskList.initial, ...ids.map((id) => runOf(id)), ...ended, { type: 'set-history', limit: 1 })
+    expect(many.byId.size).toBe(252)
+    const fewer = after(many, report('t0', { state: 'complete' }))
+    expect(fewer.byId.size).toBe(152)
+    expect(findTask(fewer, 't0')?.state).toBe('complete')
+  })
+
+  it('forgets the same tasks after it was restored from its shortest history', () => {
+    const ids = ['t1', 't2', 't3', 't4']
+    const [limit, ends] = [{ type: 'set-history', limit: 2 } as const, ids.slice(1).reverse()]
+    const state = after(taskList.initial, limit, ...ids.map((id) => runOf(id)))
+    const some = after(state, ...ends.slice(0, 2).map((id) => report(id, { state: 'complete' })))
+    const restored = [...taskEvents(some)].reduce(taskList.evolve, taskList.initial)
+    const next = report('t2', { state: 'complete' })
+    expect(taskList.decide(restored, next)).toEqual(taskList.decide(some, next))
+    expect(taskList.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
+  })
+
+  it('is the same after a replay, and no state is changed in place', () => {
+    const ids = fc.constantFrom('t1', 't2', 't3')
+    const nodes = fc.constantFrom('node-a', 'node-b')
+    const command: fc.Arbitrary<TaskCommand> = fc.oneof(
+      fc.tuple(ids, nodes).map(([id, nodeId]) => runOf(id, { nodeId })),
+      fc
+        .tuple(
+          ids,
+          nodes,
+          fc.constantFrom('running', 'complete', 'failed', 'preparing' as const),
+          fc.option(fc.integer({ min: 0, max: 255 })),
+        )
+        .map(([id, nodeId, state, exitCode]) => report(id, { nodeId, state, exitCode })),
+      ids.map((id) => ({ type: 'remove', id }) as const),
+      nodes.map((nodeId) => ({ type: 'forget-node', nodeId, now: 20 }) as const),
+      fc.integer({ min: 1, max: 2 }).map((limit) => ({ type: 'set-history', limit }) as const),
+    )
+    fc.assert(
+      fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
+        let state = taskList.initial
+        const journal = []
+        const seen: { readonly state: TaskList; readonly then: string }[] = []
+        for (const one of commands) {
+          seen.push({ state, then: JSON.stringify(listTasks(state)) })
+          try {
+            const events = taskList.decide(state, one)
+            state = events.reduce(taskList.evolve, state)
+            journal.push(...events)
+          } catch (error) {
+            expect(['TASK_INVALID', 'NOT_FOUND']).toContain((error as { code: string }).code)
+          }
+        }
+        expect(journal.reduce(taskList.evolve, taskList.initial)).toEqual(state)
+        const restored = [...taskEvents(state)].reduce(taskList.evolve, taskList.initial)
+        expect([...taskEvents(restored)]).toEqual([...taskEvents(state)])
+        for (const earlier of seen) expect(JSON.stringify(listTasks(earlier.state))).toBe(earlier.then)
+      }),
+    )
+  })
+})

@@ -1,0 +1,114 @@
+import { authorityEvents, rootIdOf, trustBundleOf } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { listSecrets } from '@leastwise/secrets'
+import { beforeAll, describe, expect, it } from 'vitest'
+import {
+  openSharedStore,
+  type SharedStoreOptions,
+} from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
+import { type ClusterEvent, historyOf } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { crossed, founded, foundedOn, type TestRoot, testRoot } from '../../../identity/rotation-support.ts'
+import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
+import { createSecret } from '../../support/cluster-support.ts'
+
+const now = Date.UTC(2026, 10, 21, 12)
+let ours: TestRoot
+let next: TestRoot
+let his: TestRoot
+beforeAll(async () => {
+  ours = await testRoot('swarm-ca', now)
+  next = await testRoot('swarm-ca-2', now)
+  his = await testRoot('swarm-ca-3', now)
+})
+
+const authority = (root: TestRoot): readonly ClusterEvent[] =>
+  authorityEvents(foundedOn(root, now)).map((event) => ({ part: 'authority', event }))
+const changeTo = ({ certificate, privateKey }: TestRoot, crossSigned: string): ClusterEvent => ({
+  part: 'authority',
+  event: {
+    type: 'rotation-started',
+    root: { certificate: certificate.pem, privateKey },
+    rootId: rootIdOf(certificate),
+    crossSigned,
+    at: now,
+  },
+})
+const bundle = (store: Store): string => trustBundleOf(founded(store.state().authority))
+
+const open = async (
+  log: Parameters<typeof openSharedStore>[0],
+  options: Partial<SharedStoreOptions> = {},
+): Promise<Store> =>
+  await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
+
+describe('whoever can write to the log', () => {
+  it('brings in no root that the one in force has not signed, and all go on', async () => {
+    const twin = await crossed(next, ours, now)
+    const strange: readonly ClusterEvent[] = [
+      changeTo(his, his.certificate.pem),
+      ...authority(his),
+      { part: 'authority', event: { type: 'rotation-restored', aims: 7, bridges: [], rotation: null } },
+    ]
+    const log = await testCluster().create()
+    const store = await open(log)
+    const file = memoryLog()
+    for (const events of [authority(ours), strange]) {
+      await log.append([encodePlain(events)])
+      await file.append([encodePlain(events)])
+    }
+    await store.commit(() => [createSecret('after')])
+    expect([bundle(store), bundle(await openStore(file))]).toEqual([ours.certificate.pem, ours.certificate.pem])
+    expect(founded(store.state().authority).aims).toBe(0)
+    expect(listSecrets(store.state().secrets).map(({ name }) => name)).toEqual(['after'])
+
+    await log.append([encodePlain([changeTo(next, twin.pem)])])
+    await store.upToDate()
+    expect(bundle(store)).toBe(ours.certificate.pem + next.certificate.pem)
+  })
+
+  it('makes no root of the intermediate that a cluster issues from, whose key is in the log', async () => {
+    const twin = (await crossed(next, ours, now)).pem
+    const log = await testCluster().create()
+    const brought = authority(ours).map((event) =>
+      event.part === 'authority' && event.event.type === 'authority-founded'
+        ? { ...event, event: { ...event.event, intermediates: [twin] } }
+        : event,
+    )
+    await log.append([encodePlain(brought)])
+    await log.append([encodePlain([changeTo(next, twin)])])
+    const store = await open(log)
+    expect(bundle(store)).toBe(ours.certificate.pem)
+  })
+
+  it('brings one in by no snapshot either, for those who start and for those who lag behind', async () => {
+    const cluster = testCluster()
+    const log = await cluster.create()
+    await log.append([encodePlain(authority(ours))])
+    const store = await open(log)
+    const trustBundle = bundle(store)
+    await open(log, { trustBundle })
+    await expect(open(log, { trustBundle: his.certificate.pem })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
+
+    const state = { ...store.state(), authority: foundedOn(his, now) }
+    await log.append([encodePlain([])])
+    await log.saveSnapshot({ index: 2n, term: 1n, data: encodePlain([...historyOf(state)]) })
+    await log.compact(2n)
+    await expect(open(log, { trustBundle })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
+    // One that was following and fell behind is given the snapshot in the place of entries.
+    const [first, data] = [encodePlain(authority(ours)), encodePlain([...historyOf(state)])]
+    const lagging = Object.create(log, {
+      follow: {
+        value: async function* () {
+          yield await Promise.resolve({ kind: 'entries', entries: [{ index: 1n, term: 1n, data: first }] })
+          yield { kind: 'snapshot', snapshot: { index: 2n, term: 1n, data } }
+        },
+      },
+    }) as typeof log
+    await expect(open(lagging)).rejects.toThrowCode('ROOT_NOT_VOUCHED')
+    const made = encodePlain([...authority(ours), changeTo(his, his.certificate.pem)])
+    await log.saveSnapshot({ index: 2n, term: 1n, data: made })
+    await expect(open(log, { trustBundle })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
+  })
+})

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest'
+import type { AwaitedTask } from '../../../../packages/cluster/src/contract/answers.ts'
+import { untilLost } from '../../../../packages/cluster/src/manager/tasks/lost-node.ts'
+import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
+
+it('a manager calls a node lost only once it can reach its log', async () => {
+  let reads = 0
+  const upToDate = async (): Promise<void> => {
+    reads += 1
+    await (reads < 3 ? Promise.reject(new Error('etcd is away')) : Promise.resolve())
+  }
+  const inspect = () => ({ state: 'running', message: '', nodeState: 'unknown' }) as AwaitedTask
+  const lost = untilLost({ store: { upToDate }, clock: createTestClock(), inspect }, 1, new AbortController().signal)
+  await expect(lost).rejects.toMatchObject({ code: 'NODE_LOST' })
+  expect(reads).toBe(3)
+})

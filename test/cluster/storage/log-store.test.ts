@@ -1,0 +1,50 @@
+import { memoryLog } from '@leastwise/raftlog'
+import { describe, expect, it } from 'vitest'
+import { openLogStore } from '../../../packages/cluster/src/storage/log-store.ts'
+
+const ENTRIES = 5_000
+const TEXT = 'x'.repeat(96)
+/** With the marks of JSON around its text. */
+const ENTRY_BYTES = 100
+
+/** At which entries a state was kept whose snapshots take so many bytes, and of which so many can be removed again. */
+async function keptAt(snapshotBytes: number, sizeOf: (count: number) => number = () => 0): Promise<readonly bigint[]> {
+  const log = memoryLog()
+  const kept: bigint[] = []
+  const store = await openLogStore<number, string, string>(
+    {
+      ...log,
+      saveSnapshot: async (snapshot) => {
+        kept.push(snapshot.index)
+        await log.saveSnapshot(snapshot)
+      },
+    },
+    {
+      initial: 0,
+      decide: (_count, commands) => commands,
+      evolve: (count) => count + 1,
+      replay: (count) => count + 1,
+      restore: () => 0,
+      snapshotOf: async (_count, index, term) =>
+        await Promise.resolve({ index, term, data: new Uint8Array(snapshotBytes) }),
+      sizeOf,
+    },
+  )
+  for (let count = 0; count < ENTRIES; count += 1) await store.commit(() => [TEXT])
+  return kept
+}
+
+describe('a state in a log', () => {
+  it('is kept as a snapshot after 1,000 entries', async () => {
+    expect(await keptAt(100)).toEqual([1_000n, 2_000n, 3_000n, 4_000n, 5_000n])
+  })
+
+  it('is kept more rarely when it is large: after entries of the same size', async () => {
+    expect(await keptAt(2_500 * ENTRY_BYTES)).toEqual([1_000n, 3_500n])
+  })
+
+  it('is kept sooner when much was removed from it', async () => {
+    const sizeOf = (count: number): number => (count < 2_200 ? 200_000 : 0)
+    expect(await keptAt(2_500 * ENTRY_BYTES, sizeOf)).toEqual([1_000n, 2_200n, 4_700n])
+  })
+})

@@ -1,0 +1,71 @@
+import { randomUUID } from 'node:crypto'
+import { chownSync, existsSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { clearLeftovers } from '../../../../packages/cluster/src/worker/secrets/leftovers.ts'
+import { isRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+
+const missing = tmpfsMissing()
+
+/** The files of a worker that delivers to a root of its own; `sign` says whether it lives. */
+async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead' | null } = {}): Promise<string> {
+  const root = `/dev/shm/leastwise-${process.geteuid?.() ?? 0}-test-${randomUUID()}`
+  mkdirSync(join(root, 'task'), { recursive: true, mode: 0o700 })
+  writeFileSync(join(root, 'task', 'password'), 'secret', { mode: 0o400 })
+  if (sign !== null) {
+    const server = createServer()
+    await new Promise<void>((resolve) => {
+      server.listen(`${root}.first`, resolve)
+    })
+    linkSync(`${root}.first`, `${root}.alive`)
+    if (sign === 'dead') server.close()
+    onTestFinished(() => void server.close())
+  }
+  onTestFinished(() => {
+    for (const path of [root, `${root}.first`, `${root}.alive`]) rmSync(path, { recursive: true, force: true })
+  })
+  return root
+}
+
+describe.skipIf(missing !== null)(
+  `a worker that starts on a machine${missing === null ? '' : ` (skipped: ${missing})`}`,
+  () => {
+    it('wipes what dead ones left on tmpfs, and nothing of one that lives or may live', async () => {
+      const [dead, living, older, own] = await Promise.all([
+        deliveryRoot({ sign: 'dead' }),
+        deliveryRoot({ sign: 'answers' }),
+        // Release 0.1.0 put up no sign.
+        deliveryRoot(),
+        deliveryRoot({ sign: 'dead' }),
+      ])
+      const alone = await deliveryRoot({ sign: 'dead' })
+      rmSync(alone, { recursive: true })
+      const told: unknown[] = []
+      const leave = await clearLeftovers(own, (fact) => told.push('root' in fact ? fact.root : fact))
+      expect([dead, living, older, own].map((root) => existsSync(join(root, 'task', 'password')))).toEqual([
+        false,
+        true,
+        true,
+        true,
+      ])
+      expect(existsSync(dead)).toBe(false)
+      expect(told).toContain(dead)
+      expect(existsSync(`${alone}.alive`)).toBe(false)
+      // Now it is a living one itself.
+      const next = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)
+      expect(existsSync(own)).toBe(true)
+      next()
+      leave()
+      expect(existsSync(`${own}.alive`)).toBe(false)
+    })
+
+    it.runIf(isRoot)('as root wipes also what the workers of other users left', async () => {
+      const theirs = await deliveryRoot({ sign: 'dead' })
+      chownSync(theirs, 65_534, 65_534)
+      const leave = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)
+      expect(existsSync(theirs)).toBe(false)
+      leave()
+    })
+  },
+)

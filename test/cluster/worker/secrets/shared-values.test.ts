@@ -1,0 +1,19 @@
+import { Secret } from '@leastwise/secrets'
+import { expect, it } from 'vitest'
+import { sharedValuesOf } from '../../../../packages/cluster/src/worker/secrets/shared-values.ts'
+
+const valueOf = (text: string): Secret => Secret.copyOf(Buffer.from(text))
+
+it('keeps a value that several tasks have once, until the last of them is over', () => {
+  const worker = {}
+  const [first, second] = [valueOf('one'), valueOf('one')]
+  const shared = sharedValuesOf(worker).share('db', first)
+  expect(sharedValuesOf(worker).share('db', second)).toBe(shared)
+  expect([first.wiped, second.wiped]).toEqual([false, true])
+  const other = sharedValuesOf(worker).share('db', valueOf('two'))
+  sharedValuesOf(worker).giveBack(shared)
+  expect(shared.wiped).toBe(false)
+  sharedValuesOf(worker).giveBack(shared)
+  expect([shared.wiped, other.wiped]).toEqual([true, false])
+  expect(sharedValuesOf(worker).share('db', valueOf('one')).wiped).toBe(false)
+})

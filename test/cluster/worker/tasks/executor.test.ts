@@ -1,0 +1,40 @@
+import { systemClock } from '@leastwise/identity/node'
+import { openTmpfsMount } from '@leastwise/secrets/node'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createExecutor } from '../../../../packages/cluster/src/worker/tasks/executor.ts'
+import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
+import { freshRoot, isRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+
+const missing = tmpfsMissing()
+
+describe.skipIf(missing !== null)(
+  `what a worker is assigned${missing === null ? '' : ` (skipped: ${missing})`}`,
+  () => {
+    it('leaves no secret in the message that brought it', async () => {
+      const mount = openTmpfsMount(freshRoot())
+      const history = await openTaskHistory(tempDir())
+      const executor = createExecutor({
+        mount,
+        capabilities: { root: isRoot, levels: [], runSecrets: false, programs: {} as never },
+        dataDirectory: '/nowhere',
+        share: [],
+        nodeId: 'n'.repeat(25),
+        history,
+        echo: null,
+        announce: () => undefined,
+        clock: systemClock,
+      })
+      onTestFinished(async () => {
+        await executor.wipe()
+        await history.close()
+        mount[Symbol.dispose]()
+      })
+      const value = new TextEncoder().encode('marked secret')
+      const item = { kind: 'secret', secret: { id: 's1', name: 'db', labels: {}, value } } as const
+      const set = { kind: 'complete', appliesTo: '', resultsIn: '1', changes: [{ action: 'update', item }] } as const
+      await executor.worker.applyAssignments(set, { signal: new AbortController().signal })
+      expect(value.every((byte) => byte === 0)).toBe(true)
+    })
+  },
+)

@@ -1,0 +1,69 @@
+import { systemClock } from '@leastwise/identity/node'
+import type { AssignmentChange } from '@leastwise/swarm'
+import { describe, expect, it } from 'vitest'
+import { createAssignmentCheck } from '../../../../packages/cluster/src/worker/tasks/assignment-check.ts'
+import { until } from '../../../support/until.ts'
+import { secret, startExecutor, task } from '../../support/executor-support.ts'
+
+const { signal } = new AbortController()
+
+it('a worker begins no task of a session that has ended, and goes by the next complete set', async () => {
+  const { worker, announced, endOf, files } = await startExecutor()
+  const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
+    const changes = [secret(Buffer.from('plover')), ...tasks]
+    await worker.applyAssignments({ kind: 'complete', appliesTo: '', resultsIn: '1', changes }, { signal, confirm })
+  }
+  let refusals = 0
+  const refuse = async (): Promise<void> => {
+    refusals += 1
+    await Promise.reject(new Error('the session is unknown'))
+  }
+  const accept = async (): Promise<void> => {
+    await Promise.resolve()
+  }
+  await apply(refuse, task('removed', ['true']), task('kept', ['true']))
+  await until('the refusal', () => refusals > 0)
+  await apply(accept, task('kept', ['true']))
+  expect(await endOf('kept')).toMatchObject({ state: 'complete' })
+  expect(announced.filter(({ event }) => event === 'task-started')).toMatchObject([{ taskId: 'kept' }])
+  expect(await files.list()).toEqual([])
+})
+
+describe('the confirmation of assignments', () => {
+  /** @param answerMs - How long each answer takes on the clock. */
+  function checkWith(answerMs: (request: number) => number) {
+    const state = { now: 0, requests: 0 }
+    const check = createAssignmentCheck({ ...systemClock, now: () => state.now })
+    const receive = (): number =>
+      check.received(async () => {
+        state.requests += 1
+        state.now += answerMs(state.requests)
+        await Promise.resolve()
+      })
+    return { state, check, receive }
+  }
+
+  it('serves all earlier sets for a second, and no later set', async () => {
+    const { state, check, receive } = checkWith(() => 1)
+    const [first, second] = [receive(), receive()]
+    for (const set of [first, second, second]) await check.confirmed(set, signal)
+    expect(state.requests).toBe(1)
+    await check.confirmed(receive(), signal)
+    expect(state.requests).toBe(2)
+    state.now += 2000
+    await check.confirmed(first, signal)
+    expect(state.requests).toBe(3)
+  })
+
+  it('is asked for again when the worker was suspended before it read the answer', async () => {
+    const { state, check, receive } = checkWith((request) => (request === 1 ? 60_000 : 1))
+    await check.confirmed(receive(), signal)
+    expect(state.requests).toBe(2)
+  })
+
+  it('comes about also with a manager that is always slow', async () => {
+    const { state, check, receive } = checkWith(() => 3000)
+    await check.confirmed(receive(), signal)
+    expect(state.requests).toBeLessThanOrEqual(3)
+  })
+})

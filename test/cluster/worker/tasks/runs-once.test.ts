@@ -1,0 +1,128 @@
+import { appendFileSync, cpSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { secret, startExecutor, task } from '../../support/executor-support.ts'
+
+const value = (): Uint8Array => new Uint8Array([1])
+
+/** A job that notes each of its runs. */
+function job() {
+  const path = join(tempDir(), 'runs')
+  appendFileSync(path, '')
+  return {
+    command: ['/bin/sh', '-c', `echo run >>${path}; exit 3`],
+    runs: () => readFileSync(path, 'utf8').split('\n').length - 1,
+  }
+}
+
+describe('a task runs once', () => {
+  it('when release 0.2 has stored an exit code for it that the protocol cannot carry', async () => {
+    const { command, runs } = job()
+    const data = tempDir()
+    const lines = [
+      { format: 'leastwise-task-history', version: 1 },
+      ['t1', { state: 'failed', exitCode: 2 ** 31, error: 'exit code 2147483648' }],
+    ]
+    appendFileSync(join(data, 'tasks.jsonl'), lines.map((line) => `${JSON.stringify(line)}\n`).join(''))
+    const worker = await startExecutor(data)
+    await worker.apply(secret(value()), task('t1', command, 'running'))
+    expect(await worker.endOf('t1')).toMatchObject({ state: 'failed', exitCode: null, error: 'exit code 2147483648' })
+    expect(runs()).toBe(0)
+  })
+
+  it('when it ended while no manager listened and its worker is started again, which then says how it ended', async () => {
+    const { command, runs } = job()
+    const first = await startExecutor()
+    await first.apply(secret(value()), task('t1', command))
+    await first.saw('task-ended', 't1')
+    await first.stop()
+
+    const second = await startExecutor(first.data)
+    await second.apply(secret(value()), task('t1', command))
+    expect(await second.endOf('t1')).toMatchObject({ state: 'failed', exitCode: 3, error: 'exit code 3' })
+    expect(runs()).toBe(1)
+    expect(await second.files.list()).toEqual([])
+  })
+
+  it('when its worker was stopped in its middle, which says so', async () => {
+    const first = await startExecutor()
+    await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
+    await first.saw('task-started', 't1')
+    await first.stop()
+
+    const second = await startExecutor(first.data)
+    await second.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
+    const end = await second.endOf('t1')
+    expect(end).toMatchObject({ state: 'failed', error: 'ended by SIGKILL when its worker was stopped' })
+    expect(second.announced.filter(({ event }) => event === 'task-started')).toEqual([])
+  })
+
+  it('when its worker died while it ran: its end is unknown, and reported as that', async () => {
+    const { command, runs } = job()
+    const first = await startExecutor()
+    await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
+    await first.saw('task-started', 't1')
+    // What a worker that is killed in this moment leaves.
+    const left = tempDir()
+    cpSync(first.data, left, { recursive: true })
+
+    const second = await startExecutor(left)
+    await second.apply(secret(value()), task('t1', command))
+    const end = await second.endOf('t1')
+    expect(end).toMatchObject({
+      state: 'failed',
+      exitCode: null,
+      error: expect.stringMatching(/^unknown end: /) as string,
+    })
+    expect(runs()).toBe(0)
+  })
+
+  it('when the disk of its worker was set back, but the manager knows that the task was begun', async () => {
+    const { command, runs } = job()
+    const worker = await startExecutor()
+    await worker.apply(secret(value()), task('t1', command, 'running'), task('t2', command, 'starting'))
+    expect(await worker.endOf('t1')).toMatchObject({
+      state: 'failed',
+      error: expect.stringMatching(/^unknown end: /) as string,
+    })
+    expect(await worker.endOf('t2')).toMatchObject({ state: 'failed' })
+    expect(runs()).toBe(0)
+  })
+
+  it('when it was put off before it began: the next worker begins it', async () => {
+    const { command, runs } = job()
+    const first = await startExecutor()
+    const blocking = Array.from({ length: 20 }, (_, at) => task(`before-${at}`, ['/bin/true']))
+    await first.apply(secret(value()), ...blocking, task('t1', command))
+    await first.stop()
+    expect(runs()).toBe(0)
+
+    const second = await startExecutor(first.data)
+    await second.apply(secret(value()), task('t1', command))
+    expect(await second.endOf('t1')).toMatchObject({ exitCode: 3 })
+    expect(runs()).toBe(1)
+  })
+})
+
+describe('a worker that is given many tasks at once', () => {
+  it('hears the end of the first before it starts the last', async () => {
+    const worker = await startExecutor()
+    const all = Array.from({ length: 20 }, (_, at) => task(`t${at}`, ['/bin/true']))
+    await worker.apply(secret(value()), ...all)
+    await worker.saw('task-ended', 't19')
+    const order = worker.announced.map(({ event }) => event)
+    expect(order.indexOf('task-ended')).toBeLessThan(order.lastIndexOf('task-started'))
+  })
+
+  it('stops in the middle of them when it is told to', async () => {
+    const worker = await startExecutor()
+    const all = Array.from({ length: 200 }, (_, at) => task(`t${at}`, ['/bin/sleep', '1000']))
+    await worker.apply(secret(value()), ...all)
+    await worker.saw('task-started', 't0')
+    await worker.stop()
+    const startedOnes = worker.announced.filter(({ event }) => event === 'task-started')
+    expect(startedOnes.length).toBeLessThan(100)
+    expect(await worker.files.list()).toEqual([])
+  })
+})

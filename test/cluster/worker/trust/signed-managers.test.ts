@@ -1,0 +1,150 @@
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Manager, type Node, type NodeOptions, openManager, openNode } from '@leastwise/cluster'
+import { clearWrapper } from '@leastwise/identity/node'
+import type { MetadataSource } from '@leastwise/trust'
+import { createPublisher, directorySource, type Publisher, systemTrust } from '@leastwise/trust/node'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { callManager } from '../../../../packages/cluster/src/operator/client.ts'
+import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+import { until } from '../../../support/until.ts'
+
+const missing = tmpfsMissing()
+const DAY_MS = 24 * 60 * 60 * 1000
+type AnyManager = Manager<Record<string, never>>
+
+describe.skipIf(missing !== null)(
+  `a node that believes only managers for whom its operators have signed${missing === null ? '' : ` (skipped: ${missing})`}`,
+  () => {
+    let directory: string
+    let manager: AnyManager
+    let thief: AnyManager
+    let publisher: Publisher
+    let node: Node
+    let now = Date.now
+    let isSourceStuck = false
+    /** The codes with which its connections ended. */
+    const ends: string[] = []
+    const place = (name: string): string => join(directory, name)
+    const renew = async (data: string, { id }: AnyManager): Promise<unknown> =>
+      await callManager(place(data), { path: 'node/renew', body: { node: id } })
+    const source: MetadataSource = {
+      fetch: async (name, maxBytes) =>
+        isSourceStuck
+          ? await new Promise<never>(() => undefined)
+          : await directorySource(place('trust/public')).fetch(name, maxBytes),
+    }
+    const optionsFor = (name: string, managers: readonly string[]): NodeOptions => ({
+      directory: place(name),
+      managers,
+      trust: {
+        root: readFileSync(place('trust/public/root.json')),
+        ...systemTrust({ file: place(`${name}-seen`), source }),
+        now: () => now(),
+      },
+      onEvent: (event) => {
+        if (event.event === 'disconnected') ends.push(event.code)
+      },
+    })
+    const isReady = (): boolean => manager.nodes.list().some(({ id, state }) => id === node.id && state === 'ready')
+    const sign = async (managers: readonly string[]): Promise<void> => {
+      await publisher.setPolicy({ ...(await publisher.policy()), managers })
+    }
+    /** A task makes the node look for news. */
+    const look = async (): Promise<string> => {
+      const { id } = await manager.tasks.create({ nodeId: node.id, command: ['/bin/true'] })
+      return id
+    }
+
+    beforeAll(async () => {
+      directory = mkdtempSync(join(tmpdir(), 'lw-'))
+      publisher = await createPublisher({ directory: place('trust'), wrapper: clearWrapper })
+      manager = await openManager({ directory: place('manager'), listen: '127.0.0.1:0' })
+      await sign([await manager.pinKey()])
+      const { token } = await manager.tokens.create({ role: 'worker' })
+      node = await openNode({ ...optionsFor('node', [manager.address]), token })
+      // Key, memory and disk of the manager, the key of the CA among them. What it has not is a key of its own that counts.
+      cpSync(place('manager'), place('stolen'), { recursive: true, filter: (path) => !path.endsWith('.sock') })
+      thief = await openManager({ directory: place('stolen'), listen: '127.0.0.1:0' })
+      await renew('stolen', thief)
+    })
+    afterAll(async () => {
+      await node.close()
+      await thief.close()
+      await manager.close()
+      rmSync(directory, { recursive: true, force: true })
+    })
+
+    it('joins nobody else, and tells him nothing', async () => {
+      const { token, id } = await thief.tokens.create({ role: 'worker' })
+      const joining = openNode({ ...optionsFor('victim', [thief.address]), token })
+      await expect(joining).rejects.toMatchObject({ code: 'MANAGER_UNSIGNED' })
+      expect(thief.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 0 })
+      // Whoever trusts the CA alone takes him for a manager.
+      const { trust: _, ...trusting } = optionsFor('trusting', [thief.address])
+      await (await openNode({ ...trusting, token })).close()
+    })
+
+    it('joins with the right root after a wrong one, which it could verify nothing with', async () => {
+      await createPublisher({ directory: place('others'), wrapper: clearWrapper })
+      const { token } = await manager.tokens.create({ role: 'worker' })
+      const right = { ...optionsFor('corrected', [manager.address]), token }
+      const root = readFileSync(place('others/public/root.json'))
+      const joining = openNode({ ...right, trust: { ...right.trust!, root } })
+      await expect(joining).rejects.toMatchObject({
+        code: 'MANAGER_UNSIGNED',
+        message: expect.stringContaining('METADATA_UNSIGNED') as string,
+      })
+      await (await openNode(right)).close()
+    })
+
+    it('opens no session with anybody else', async () => {
+      await node.close()
+      ends.length = 0
+      node = await openNode(optionsFor('node', [thief.address]))
+      await until('he is refused', () => ends.includes('MANAGER_UNSIGNED'))
+      expect(thief.nodes.list().find(({ id }) => id === node.id)?.state).not.toBe('ready')
+      await node.close()
+      node = await openNode(optionsFor('node', [manager.address]))
+      await until('it is back', isReady)
+    })
+
+    it('leaves a manager for whom nobody signs any more, and comes back when somebody does', async () => {
+      const key = await manager.pinKey()
+      await sign(['0'.repeat(64)])
+      ends.length = 0
+      const task = await look()
+      await until('it is away', () => !isReady())
+      await sign([key])
+      await until('it is back', isReady)
+      await manager.tasks.remove(task)
+      expect(ends.filter((code) => code !== 'MANAGER_UNSIGNED').length).toBeLessThanOrEqual(1)
+    })
+
+    it('knows a manager again that has renewed by itself, and not one that was given another key', async () => {
+      const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
+      const [key, before] = [await manager.pinKey(), serial()]
+      const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }
+      await callManager(place('manager'), { path: 'cluster/update', body: shorter })
+      await until('the manager has renewed', () => serial() !== before)
+      expect(await manager.pinKey()).toBe(key)
+      expect(await renew('manager', manager)).toEqual({ id: manager.id, unpinned: true })
+      const next = await manager.pinKey()
+      expect(next).not.toBe(key)
+      await sign([next])
+    })
+
+    it('believes nobody once the policy has expired, also while the source does not answer', async () => {
+      // The node looks for news before it answers, and so knows the last list.
+      await manager.tasks.ended(await look())
+      isSourceStuck = true
+      now = () => Date.now() + 15 * DAY_MS
+      const task = await look()
+      await until('it is away', () => !isReady())
+      now = Date.now
+      await until('it is back', isReady)
+      await manager.tasks.remove(task)
+    })
+  },
+)
