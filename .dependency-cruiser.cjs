@@ -32,6 +32,40 @@ const DOORS = [
   { module: 'node-webcrypto-p11', from: '^packages/identity/src/node/' },
 ]
 
+const CLUSTER = 'packages/cluster/src/'
+
+/** The folders of `cluster`. A folder imports only from later rows. Type imports count. */
+const LAYERS = [
+  ['cli', 'testing', 'etcd', 'root'],
+  ['api'],
+  ['manager', 'worker'],
+  ['operator'],
+  ['services', 'sources'],
+  ['events', 'storage'],
+  ['contract'],
+  ['system'],
+]
+
+/** The folders of `cluster/src/manager`, by the same rule. */
+const MANAGER_LAYERS = 'startup server operations log tasks secrets nodes ca ports keys state'
+  .split(' ')
+  .map((folder) => [folder])
+
+/** One rule for each folder. It forbids all but the allowed folders, so a folder without a row cannot be imported. */
+const layers = (root, rows) =>
+  rows.flatMap((row, at) =>
+    row.map((folder) => ({
+      name: `layer-of-${folder}`,
+      comment: `${root}${folder} imports only from lower layers`,
+      severity: 'error',
+      from: { path: `^${root}${folder}/` },
+      to: {
+        path: `^${root}`,
+        pathNot: [`^${root}(${[folder, ...rows.slice(at + 1).flat()].join('|')})/`, `^${CLUSTER}errors\\.ts$`],
+      },
+    })),
+  )
+
 const escape = (text) => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&')
 
 const arrows = Object.entries(ARROWS).map(([name, allowed]) => ({
@@ -54,6 +88,8 @@ module.exports = {
   forbidden: [
     ...arrows,
     ...doors,
+    ...layers(CLUSTER, LAYERS),
+    ...layers(`${CLUSTER}manager/`, MANAGER_LAYERS),
     {
       name: 'core-is-pure',
       comment: 'pure code never imports what touches the world',
@@ -105,7 +141,7 @@ module.exports = {
       name: 'no-cycles',
       severity: 'error',
       from: { pathNot: '/gen/' },
-      to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+      to: { circular: true },
     },
     { name: 'resolvable', severity: 'error', from: {}, to: { couldNotResolve: true } },
     {
@@ -119,9 +155,9 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    // The old place of packages/cluster is a link, and the programs run where the whole is installed.
+    // The programs run where the whole is installed.
     exclude: {
-      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(orchestrator|programs|postgresql|mariadb)/)',
+      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(programs|postgresql|mariadb)/)',
     },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {

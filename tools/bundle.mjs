@@ -10,7 +10,7 @@ import { rolldown } from 'rolldown'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
-  cluster: ['main', 'start'],
+  cluster: ['start'],
   identity: ['node/batch/issue-worker'],
   raftlog: ['node/tools/log-command', 'node/keepers/kms-client'],
   tokens: ['node/leak-command'],

@@ -1,11 +1,12 @@
 import fc from 'fast-check'
 import { describe, it } from 'vitest'
 import { clusterCommands } from './commands/cluster.ts'
+import { type Command, command } from './commands/command.ts'
 import { ownStateCommands } from './commands/own-state.ts'
 import { secretCommands } from './commands/secrets.ts'
 import { taskCommands } from './commands/tasks.ts'
 import { checkAlways, settle } from './laws.ts'
-import { type Command, command, emptyModel } from './model.ts'
+import { emptyModel } from './model.ts'
 import { System } from './system.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

@@ -1,6 +1,3 @@
-import type fc from 'fast-check'
-import type { System } from './system.ts'
-
 /** Every value of a secret contains this string, so one search finds any of them. */
 export const MARK = 's3cr3t'
 
@@ -63,12 +60,3 @@ export function newValue(model: Model): string {
   model.counter += 1
   return `${model.counter}/${MARK}=`
 }
-
-export type Command = fc.AsyncCommand<Model, System>
-
-/** A command that can always run. Its title is what a failure prints. */
-export const command = (title: string, run: (model: Model, system: System) => Promise<void>): Command => ({
-  check: () => true,
-  run,
-  toString: () => title,
-})

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The doorstep of `leastwise`, as bin.js is that of `leastwise-orchestrator`.
+// Starts `leastwise`. It is plain JavaScript, so that npm can link it before anything is built.
 import { existsSync } from 'node:fs'
 
 const built = new URL('../dist/start.js', import.meta.url)

@@ -217,7 +217,7 @@ export { CROSS_SIGNED_LIFETIME_MS, crossSignRoot } from './rotation/cross-sign.t
 export type { FoundedAuthority } from './rotation/founded.ts'
 export type { ImportOptions } from './rotation/import-authority.ts'
 export { importAuthority } from './rotation/import-authority.ts'
-export type { MemberBehind, MembersBehind, RotationMembers } from './rotation/members-behind.ts'
+export type { MemberBehind, MembersBehind, RotationMember, RotationMembers } from './rotation/members-behind.ts'
 export type { ObserveOptions } from './rotation/observe.ts'
 export { observePresented } from './rotation/observe.ts'
 export type { PlanOptions, RotationBlocker, RotationBlockerCode, RotationPlan } from './rotation/plan.ts'
@@ -227,13 +227,7 @@ export { DEFAULT_ROTATION_POLICY } from './rotation/policy.ts'
 export { rootIdOf } from './rotation/root-id.ts'
 export type { RosterOptions, RotationRoster } from './rotation/roster.ts'
 export { createRotationRoster } from './rotation/roster.ts'
-export type {
-  IssuingLoad,
-  RootObservation,
-  RotationCommand,
-  RotationEvent,
-  RotationMember,
-} from './rotation/rotation-messages.ts'
+export type { IssuingLoad, RootObservation, RotationCommand, RotationEvent } from './rotation/rotation-messages.ts'
 export type {
   AuthorityRoot,
   NodeProgress,

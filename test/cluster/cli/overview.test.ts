@@ -16,7 +16,7 @@ import {
   createConditionBoard,
 } from '../../../packages/cluster/src/manager/operations/health/condition-board.ts'
 import { currentOverview, overviewOf } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
-import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operations.ts'
+import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { newCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceBoard } from '../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'

@@ -13,7 +13,7 @@ import { reasonFor } from '../../../packages/cluster/src/cli/output/task-in-word
 import type { AwaitedTask } from '../../../packages/cluster/src/contract/answers.ts'
 import { taskAnswer } from '../../../packages/cluster/src/manager/operations/task-operations.ts'
 import { serveOperator } from '../../../packages/cluster/src/manager/server/operator-server.ts'
-import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import { taskList } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { taskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
 import { taskToItsEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'

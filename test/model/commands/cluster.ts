@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { checkAlways, settle } from '../laws.ts'
-import { type Command, command, MACHINES, type Machine } from '../model.ts'
+import { MACHINES, type Machine } from '../model.ts'
+import { type Command, command } from './command.ts'
 
 const closeManager = command('close the manager', async (_model, system) => {
   await system.closeManager()

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { type Command, command } from '../model.ts'
 import type { Entry } from '../system.ts'
+import { type Command, command } from './command.ts'
 
 const trouble = fc.constantFrom<Entry['trouble']>('decide throws', 'evolve throws', 'not storable', 'no state')
 

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { type Command, command, MACHINES, type Model, newValue, SECRETS, type SecretName } from '../model.ts'
+import { MACHINES, type Model, newValue, SECRETS, type SecretName } from '../model.ts'
 import type { System } from '../system.ts'
+import { type Command, command } from './command.ts'
 
 /** Creates the secret if the model lacks it, so that most commands have an effect. */
 export async function existingSecret(model: Model, system: System, name: SecretName) {

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { type Command, command, MACHINES, type Machine, SECRETS } from '../model.ts'
+import { MACHINES, type Machine, SECRETS } from '../model.ts'
 import { ENDINGS, type Spec } from '../work.ts'
+import { type Command, command } from './command.ts'
 import { existingSecret } from './secrets.ts'
 
 const create = ([machine, spec]: [Machine, Spec]): Command =>

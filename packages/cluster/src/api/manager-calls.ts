@@ -10,10 +10,10 @@ import type {
   TaskAnswer,
   TokenAnswer,
 } from '../contract/answers.ts'
+import type { OperatorRequest } from '../contract/operator-request.ts'
 import { ClusterError, codeOf } from '../errors.ts'
 import type { Operations } from '../manager/operations/find-operation.ts'
 import { taskAnswer } from '../manager/operations/task-operations.ts'
-import type { OperatorRequest } from '../manager/server/operator-server.ts'
 import { findTask, hasEnded } from '../manager/state/parts/task-list.ts'
 import type { Store } from '../manager/state/store.ts'
 import { untilLost } from '../manager/tasks/lost-node.ts'

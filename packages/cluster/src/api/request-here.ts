@@ -1,4 +1,4 @@
-import type { OperatorRequest } from '../manager/server/operator-server.ts'
+import type { OperatorRequest } from '../contract/operator-request.ts'
 
 /** A request of this process to its own manager. */
 export const requestOf = (

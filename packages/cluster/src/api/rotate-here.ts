@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { OperatorRequest, Parts } from '../manager/server/operator-server.ts'
+import type { OperatorRequest, Parts } from '../contract/operator-request.ts'
 import { type RotationEnd, rotateSecret, rotationCalls } from '../operator/rotate-secret.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { requestOf } from './request-here.ts'

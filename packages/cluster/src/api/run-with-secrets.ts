@@ -11,6 +11,7 @@ import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { canProveMemory, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
 import { clearLeftovers } from '../worker/secrets/leftovers.ts'
+import type { ProgramEnd } from '../worker/tasks/task-handler.ts'
 
 /** Options of {@link runWithSecrets}. */
 export interface RunWithSecretsOptions {
@@ -24,12 +25,6 @@ export interface RunWithSecretsOptions {
   readonly stopGraceMs?: number
   /** See the symbol. */
   readonly [dangerouslyWriteSecretsToDisk]?: true
-}
-
-/** How the program ended: one of the two is `null`. */
-export interface ProgramEnd {
-  readonly code: number | null
-  readonly signal: NodeJS.Signals | null
 }
 
 const OPTIONS = {

@@ -1,5 +1,5 @@
 import type { RotationPlan } from '@leastwise/identity'
-import type { Reach } from '@leastwise/secrets'
+import type { Reach, SecretVersion } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 
 /** What a manager answers to its operator. Instants are epoch milliseconds; no secret value is ever among them. */
@@ -327,4 +327,14 @@ export interface OperatorIdentityAnswer {
   readonly trustBundle: string
   /** A block in the form of PEM: who is evicted, so that the operator believes no manager that was removed. Earlier managers give none. */
   readonly evictions?: string
+}
+
+/** A version of a secret, with the tasks that use the secret now. */
+export interface VersionHolders extends SecretVersion {
+  /** Ids of the tasks that are to have it. */
+  readonly granted: readonly string[]
+  /** Of those that have it, as their nodes say. */
+  readonly held: readonly string[]
+  /** Of those that have it and whose program was told. */
+  readonly taken: readonly string[]
 }

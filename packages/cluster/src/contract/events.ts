@@ -237,3 +237,15 @@ export type ManagerEvent = At<ManagerAnnouncement>
 
 /** What a node tells; `event` names the kind. */
 export type NodeEvent = At<NodeAnnouncement>
+
+/** How the parts of a manager tell what an operator should know of. */
+export type Announce = (announcement: ManagerAnnouncement) => void
+
+/** The same for the parts of a node. */
+export type AnnounceNode = (announcement: NodeAnnouncement) => void
+
+/** An event of any kind. */
+export interface Announcement {
+  readonly event: string
+  readonly [fact: string]: unknown
+}

@@ -37,3 +37,20 @@ export function undoneVersion([newest, before]: readonly SecretVersion[]): numbe
   const isUndone = newest?.from !== undefined && before?.state === 'retired' && newest.from !== before.valueVersion
   return isUndone ? before.valueVersion : null
 }
+
+/** A task that a step of a rotation waits for. */
+export interface AwaitedReader {
+  readonly taskId: string
+  readonly nodeId: string
+  /** The task has the value and may be using it, but has not said so. */
+  readonly hasIt: boolean
+  /** The task has the other value in a variable, which cannot change while it runs. */
+  readonly inVariable?: true
+  /** Why the node holds the value back from the task. */
+  readonly refused?: string
+}
+
+/** A secret with two valid values. */
+export interface SecretRotation extends RotationStage {
+  readonly waitsFor: readonly AwaitedReader[]
+}

@@ -1,9 +1,6 @@
 import { constants } from 'node:os'
 import { ClusterError } from '../errors.ts'
 
-/** The label with the signal that tells the program of a task about new secrets. */
-export const SIGNAL_LABEL = 'leastwise.signal'
-
 /** No program can handle these. */
 const DEAF: ReadonlySet<string> = new Set(['SIGKILL', 'SIGSTOP'])
 

@@ -1,4 +1,4 @@
-import type { Announcement } from '../cli/output/announce.ts'
+import type { Announcement } from '../contract/events.ts'
 
 /** How often something was told. */
 export interface EventCount {

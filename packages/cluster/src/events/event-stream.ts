@@ -1,6 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import type { Announcement } from '../cli/output/announce.ts'
-import type { Missed } from '../contract/events.ts'
+import type { Announcement, Missed } from '../contract/events.ts'
 import { knownOptions } from '../system/options.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { createEventCounts, type EventCount } from './event-counts.ts'

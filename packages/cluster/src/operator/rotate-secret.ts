@@ -1,9 +1,14 @@
 import type { Clock } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
 import type { SecretAnswer } from '../contract/answers.ts'
-import { type RotationStage, stageOf, undoneVersion } from '../contract/rotation-stage.ts'
+import {
+  type AwaitedReader,
+  type RotationStage,
+  type SecretRotation,
+  stageOf,
+  undoneVersion,
+} from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
-import type { AwaitedReader, SecretRotation } from '../manager/secrets/secret-holders.ts'
 import type { OperatorCall } from './client.ts'
 
 /** What a rotation asks of a manager, in this process or of one elsewhere. */

@@ -1,3 +1,3 @@
-export type { ExternalRootOptions } from '../cli/flags/external-ca-flags.ts'
-export type { HsmSettings } from '../cli/flags/hsm-flags.ts'
+export type { HsmSettings } from '../manager/ca/root/hsm-signer.ts'
 export { externalRoot, fileRoot, hsmRoot } from '../manager/ca/root/root-place.ts'
+export type { ExternalRootOptions } from '../manager/ports/root-signer.ts'

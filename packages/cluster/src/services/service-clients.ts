@@ -15,7 +15,7 @@ import {
 } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
 import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
-import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-tls.ts'
+import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
 /** What each client of one callee uses. */
 interface Caller {

@@ -1,22 +1,8 @@
 import { createServer, type Server, type TLSSocket } from 'node:tls'
-import type { GrpcInjector, HotTls } from '@leastwise/identity/node'
+import type { HotTls } from '@leastwise/identity/node'
 import { checkMember } from '../system/options.ts'
-import type { Admission, Connection, Peer, ServiceTls } from './service-tls.ts'
-
-/** What is used of a server of `@grpc/grpc-js`. */
-export interface GrpcServer {
-  createConnectionInjector: (credentials: never) => GrpcInjector
-}
-
-/** What is used of the module `@grpc/grpc-js` for servers; pass the module itself. */
-export interface GrpcServerModule {
-  readonly ServerCredentials: { readonly createInsecure: () => unknown }
-}
-
-/** A call, as a server of `@grpc/grpc-js` gives it to its handlers. */
-export interface GrpcCall {
-  getAuthContext: () => { readonly sslPeerCertificate?: { readonly fingerprint256: string } | undefined }
-}
+import type { Peer } from './service-connections.ts'
+import type { Admission, Connection, GrpcCall, ServiceTls } from './service-types.ts'
 
 export interface GrpcService extends Pick<ServiceTls, 'serveGrpc'> {
   readonly peerOf: (call: GrpcCall) => Peer | null

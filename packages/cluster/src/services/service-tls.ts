@@ -1,20 +1,5 @@
-import type { IncomingMessage } from 'node:http'
-import type { Agent } from 'node:https'
 import { Server, TLSSocket, type TlsOptions } from 'node:tls'
-import type { Role } from '@leastwise/identity'
-import type {
-  AlpnProtocol,
-  ClosableDispatcher,
-  Connector,
-  DialSettings,
-  GrpcChannel,
-  GrpcModule,
-  HotAgentOptions,
-  HotGrpcOptions,
-  HotTls,
-  TlsIdentity,
-} from '@leastwise/identity/node'
-import { contextSettingsOf } from '@leastwise/identity/node'
+import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
 import type { PeerRefused } from '../contract/events.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
 import { tell } from '../events/listener.ts'
@@ -28,99 +13,8 @@ import {
   type ServiceConnections,
   viewOf,
 } from './service-connections.ts'
-import { createGrpcService, type GrpcCall, type GrpcServer, type GrpcServerModule } from './service-grpc.ts'
-
-export type { Peer }
-
-/** Why a connection was refused. */
-export interface Refusal {
-  /** The node; `null` if the other end has not proven to be a node of this cluster. */
-  readonly peer: Peer | null
-  /** The IP address at the other end. */
-  readonly address: string
-  readonly code: string
-  /** The same in words. */
-  readonly reason: string
-}
-
-/** What is used of the module `undici`; pass the module itself. */
-export interface UndiciModule<Dispatcher> {
-  readonly Agent: new (options: { readonly connect: Connector }) => Dispatcher
-}
-
-/** Options of an `Agent` of `undici`. `connect` holds settings of TLS and TCP, and no function. */
-export interface DispatcherOptions {
-  readonly connect?: DialSettings
-  readonly [option: string]: unknown
-}
-
-/** The node that a client wants to call: a worker of this zone, or `{ role: 'manager' }`. */
-export type Callee = { readonly zone: string } | { readonly role: Role }
-
-/** Who may call a service. */
-export interface Admission {
-  /** Only `true` admits the caller: a promise or a throw refuses it. The peer is `null` for a caller without a certificate. */
-  readonly admit: (peer: Peer | null) => boolean
-  /** Called for each refused caller, each failed handshake, and each connection that was cut because its peer lost its rights. */
-  readonly onRefused?: (refusal: Refusal) => void
-}
-
-/** A connection by its socket or by what came over it, such as a request. */
-export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
-
-/** Mutual TLS between the services of a cluster, under the identity of this manager or node. */
-export interface ServiceTls {
-  /**
-   * For a new server of `node:tls`, `node:https` or `node:http2`. It answers nobody before {@link ServiceTls.serve} was called.
-   *
-   * @param protocols - What is spoken; `['http/1.1']` unless given.
-   */
-  readonly serverOptions: (protocols?: readonly AlpnProtocol[]) => TlsOptions
-  /**
-   * Opens the server to callers for whom `admit` gives `true`. A certificate that is not valid any more, such as that of an evicted node, is refused before
-   * `admit` is asked. If that happens later, the connection is cut. The server keeps its settings, such as `minVersion`.
-   *
-   * @throws TypeError for a server that is open already.
-   */
-  readonly serve: (server: Server, options: Admission) => void
-  /**
-   * The same for a server of `@grpc/grpc-js`, with the module itself.
-   *
-   * @returns A server to `listen` with. Its `close` also lets the calls end that are open.
-   */
-  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer, options: Admission) => Server
-  /**
-   * The node at the other end of a request, a socket or an open call of gRPC. `null` for a caller without a certificate, and for a connection that was not
-   * admitted here.
-   */
-  readonly peerOf: (connection: Connection | GrpcCall) => Peer | null
-  /**
-   * For requests of `node:https`. If another node answers, it does not get the request, which fails with `PEER_WRONG_ZONE`.
-   *
-   * @param options - Those of `new Agent`, such as `maxSockets`. With options each call makes a new agent. Without, all calls for one callee share one.
-   * @throws IdentityError `ZONE_MALFORMED` if the text is not the name of a zone.
-   */
-  readonly agent: (callee: Callee, options?: Omit<HotAgentOptions, 'servername'>) => Agent
-  /**
-   * For `fetch` and `request` of `undici`, as their option `dispatcher`, with the module itself. If another node answers, they throw an error with the cause `PEER_WRONG_ZONE`.
-   *
-   * @param options - Those of `new undici.Agent`. With options each call makes a new dispatcher. Without, all calls for one callee share one until it is closed.
-   */
-  readonly dispatcher: <Dispatcher extends ClosableDispatcher>(
-    undici: UndiciModule<Dispatcher>,
-    callee: Callee,
-    options?: DispatcherOptions,
-  ) => Dispatcher
-  /**
-   * For clients of `@grpc/grpc-js`, as their option `channelOverride`, with the module itself. If another node answers, calls end with `UNAVAILABLE`.
-   *
-   * @param options - The callee, the `target` as gRPC takes it, such as `10.0.0.7:8443`, and options of the `channel`.
-   */
-  readonly grpcChannel: <Channel extends GrpcChannel>(
-    grpc: GrpcModule<Channel>,
-    options: Callee & Omit<HotGrpcOptions, 'servername'>,
-  ) => Channel
-}
+import { createGrpcService } from './service-grpc.ts'
+import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
 /** {@link ServiceTls}, and what its owner tells it. */
 export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {

@@ -2,9 +2,9 @@ import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { guardedListen } from '@leastwise/identity/node'
 import { shareConnections } from '@leastwise/swarm/node'
-import type { AnnounceNode } from '../cli/output/announce.ts'
+import type { AnnounceNode } from '../contract/events.ts'
 import { type Address, formatAddress } from '../system/address.ts'
-import type { ServiceTls } from './service-tls.ts'
+import type { ServiceTls } from './service-types.ts'
 
 /** Each request that is under way has one. */
 const CONNECTIONS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }

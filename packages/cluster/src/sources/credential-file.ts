@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises'
-import { secretBytesAt, unreadable } from '../cli/flags/file-flags.ts'
 import { ClusterError } from '../errors.ts'
+import { secretBytesAt, unreadable } from '../system/read-file.ts'
 import { decodeText } from '../system/typed-text.ts'
 
 /** Tokens and identities are far smaller. */

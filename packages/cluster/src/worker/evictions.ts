@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity'
 import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../cli/output/announce.ts'
+import type { AnnounceNode } from '../contract/events.ts'
 
 const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions')
 

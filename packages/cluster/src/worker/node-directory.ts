@@ -9,7 +9,7 @@ import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey, ser
 import { prepareDataDirectory } from '../system/data-directory.ts'
 import { takeDirectory } from '../system/take-directory.ts'
 import { forgetEvictions, openEvictions } from './evictions.ts'
-import type { BeginTrust, NodeHome, NodeSettings } from './run-node.ts'
+import type { BeginTrust, NodeHome, NodeSettings } from './node-settings.ts'
 import { openDeliveryPlace, openMount } from './secrets/mount.ts'
 import { forgetTaskHistory, openTaskHistory } from './tasks/task-history.ts'
 import type { SignedPolicy } from './trust/node-trust.ts'

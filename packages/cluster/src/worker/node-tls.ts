@@ -1,7 +1,7 @@
 import { type HeldEvictions, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../cli/output/announce.ts'
+import type { AnnounceNode } from '../contract/events.ts'
 import { type Door, trustOfConnection } from '../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
 import type { SignedPolicy } from './trust/node-trust.ts'

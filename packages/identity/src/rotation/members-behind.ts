@@ -1,5 +1,4 @@
 import { hasCome, isUnderWay, lastAsked, progressOf } from './progress.ts'
-import type { RotationMember } from './rotation-messages.ts'
 import type { NodeProgress, Rotation } from './rotation-state.ts'
 
 /** A member that has not shown a certificate of the root that nodes move to. */
@@ -54,3 +53,10 @@ export const memberList = (members: readonly RotationMember[]): RotationMembers 
 
 /** By the instant at which they were asked; not by a difference, which of two that were never asked is no number. */
 export const inTurn = (a: number, b: number): number => (a < b ? -1 : a > b ? 1 : 0)
+
+/** A member of the cluster, as far as a rotation is concerned. */
+export interface RotationMember {
+  readonly nodeId: string
+  /** Whether it has a session now: who has none is not asked, and hears of the rotation when it comes back. */
+  readonly reachable: boolean
+}

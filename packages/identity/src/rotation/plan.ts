@@ -1,9 +1,10 @@
 import { parseCertificate } from '../certificate/certificate.ts'
 import { mayVouchForRoots } from './check-target.ts'
 import type { FoundedAuthority } from './founded.ts'
+import type { RotationMember } from './members-behind.ts'
 import { DEFAULT_ROTATION_POLICY, type RotationPolicy } from './policy.ts'
 import { asksNodes } from './progress.ts'
-import type { IssuingLoad, RotationMember } from './rotation-messages.ts'
+import type { IssuingLoad } from './rotation-messages.ts'
 import type { RotationPhase } from './rotation-state.ts'
 import { areTooMany, evictionDeadline, type Straggler, stragglersOf } from './stragglers.ts'
 

@@ -1,13 +1,6 @@
-import type { RotationMembers } from './members-behind.ts'
+import type { RotationMember, RotationMembers } from './members-behind.ts'
 import type { RotationPolicy } from './policy.ts'
 import type { AuthorityRoot, NodeProgress, RootBridge, Rotation } from './rotation-state.ts'
-
-/** A member of the cluster, as far as a rotation is concerned. */
-export interface RotationMember {
-  readonly nodeId: string
-  /** Whether it has a session now: who has none is not asked, and hears of the rotation when it comes back. */
-  readonly reachable: boolean
-}
 
 /** How busy the issuing side is, as the host measures it. */
 export interface IssuingLoad {

@@ -1,8 +1,8 @@
 import type { FoundedAuthority } from './founded.ts'
+import type { RotationMember } from './members-behind.ts'
 import { type MembersBehind, membersOf, type RotationMembers } from './members-behind.ts'
 import type { RotationPolicy } from './policy.ts'
 import { aimOf, asksNodes, isUnderWay } from './progress.ts'
-import type { RotationMember } from './rotation-messages.ts'
 import type { NodeProgress, Rotation } from './rotation-state.ts'
 
 /**

@@ -1,5 +1,5 @@
+import type { Placeholder, Template } from './placeholder.ts'
 import { inShell } from './places.ts'
-import type { Placeholder, Template } from './template.ts'
 
 /** A secret in the text of a template, where one letter stands for it. */
 export interface Mark {

@@ -1,6 +1,6 @@
 import type { Secret } from '../secret.ts'
 import { ESCAPES } from './escapes.ts'
-import type { Placeholder, Template } from './template.ts'
+import type { Placeholder, Template } from './placeholder.ts'
 
 const encoder = new TextEncoder()
 /** No reader gives these a meaning, with quotes around them or without. */

@@ -2,8 +2,8 @@ import { SecretsError } from '../errors.ts'
 import { utf8Length } from '../limits.ts'
 import { envParts, type Mark } from './env-parts.ts'
 import type { Escape } from './escapes.ts'
+import type { Placeholder, Template } from './placeholder.ts'
 import { anywhere, type FindPlaces, inConfigparser, inIni, inJson, inShell, inUrl } from './places.ts'
-import type { Placeholder, Template } from './template.ts'
 import { inYaml } from './yaml-places.ts'
 
 /** Longest text of a template in bytes; configuration files are much shorter. */

@@ -2,26 +2,8 @@ import { SecretsError } from '../errors.ts'
 import { MAX_SECRET_BYTES } from '../limits.ts'
 import { Secret } from '../secret.ts'
 import { forEnvReaders } from './env-quotes.ts'
-import { ESCAPES, type Escape } from './escapes.ts'
-
-/** Where the value of a secret goes, and how it is written there. */
-export interface Placeholder {
-  /** The name that the secret's file has in the task. */
-  readonly file: string
-  readonly as: Escape
-  /**
-   * In a `.env` file, whose quotes depend on the value. `value`: the nearest parts that are a single quote enclose the
-   * whole value of a variable. `part`: the two neighbouring parts quote this secret alone.
-   */
-  readonly env?: 'part' | 'value'
-  /** The `.env` file has syntax of a shell. A value that the other readers cannot get is written for the shell. */
-  readonly orShell?: true
-  /** For Python's `configparser`, which reads a percent sign as the start of a reference. */
-  readonly percent?: 'doubled' | 'refused'
-}
-
-/** A file of a task in which values of its secrets stand, ready to be put together. {@link parseTemplate} makes it. */
-export type Template = readonly (string | Placeholder)[]
+import { ESCAPES } from './escapes.ts'
+import type { Placeholder, Template } from './placeholder.ts'
 
 const encoder = new TextEncoder()
 

@@ -4,7 +4,8 @@ import type { SecretReader } from '../ports.ts'
 import { DEFAULT_FILE_MODE } from '../reference.ts'
 import type { Secret } from '../secret.ts'
 import { ESCAPES } from './escapes.ts'
-import { filesOf, type Placeholder, renderTemplate, type Template } from './template.ts'
+import type { Placeholder, Template } from './placeholder.ts'
+import { filesOf, renderTemplate } from './template.ts'
 
 /** The files that a task finds, and what gives their contents. */
 export interface TaskFiles {

@@ -25,14 +25,16 @@ import { createId, hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { decodeIssuer, ISSUER } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
 import { proveRequest, REQUEST_LIFE_MS } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
-import { createIssuing, foundedCluster } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
+import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createOwnIssuer } from '../../../../packages/cluster/src/manager/ca/issuing/own-issuer.ts'
 import { renewOwn } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
 import { signForManagers } from '../../../../packages/cluster/src/manager/ca/issuing/sign-for-managers.ts'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { type ClusterCommand, decide } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
   issuerList,
   issuersIn,

@@ -1,10 +1,6 @@
 import { expect, it } from 'vitest'
-import {
-  type ClusterCommand,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)

@@ -19,7 +19,6 @@ import {
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { createId, hashPublicKey } from '@leastwise/tokens'
 import { expect, it } from 'vitest'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { signed } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
 import { encodeSigned } from '../../../../packages/cluster/src/manager/log/etcd/admission-statement.ts'
@@ -36,6 +35,7 @@ import {
 } from '../../../../packages/cluster/src/manager/log/etcd/shared-presence.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
   createPresenceBoard,
   type PresenceBoard,

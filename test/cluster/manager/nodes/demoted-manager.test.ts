@@ -10,7 +10,7 @@ import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/
 import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import { etcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operations.ts'
+import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { roleOperations } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'

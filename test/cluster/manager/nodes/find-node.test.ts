@@ -1,11 +1,8 @@
 import { parseNodeId } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { findNode } from '../../../../packages/cluster/src/manager/nodes/find-node.ts'
-import {
-  type ClusterState,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 
 const idOf = (beginning: string): string => beginning.padEnd(25, '0')
 

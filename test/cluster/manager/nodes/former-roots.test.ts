@@ -1,10 +1,10 @@
 import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { formerRootsDrain, rootExposedBy } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
 import { startRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 
 type Step = 'finish' | 'planned' | 'remove a manager' | 'unplanned'

@@ -17,13 +17,8 @@ import {
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createIdentifying } from '../../../../packages/cluster/src/manager/nodes/identify.ts'
 import { createStanding } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
-import {
-  type ClusterCommand,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { DAY, deps, type IssuingManager, issuingManager, leafNamed } from '../../../identity/intermediate-support.ts'
 import { dial, identityOf, listen, type TestServer } from '../../../identity/tls-support.ts'

@@ -1,12 +1,7 @@
 import { expect, it } from 'vitest'
 import { stepsAfterTheft } from '../../../../packages/cluster/src/manager/operations/reach/blast-radius.ts'
-import {
-  type ClusterCommand,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const START = Date.UTC(2026, 11, 1)

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ListPage } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { OperatorRequest } from '../../../../packages/cluster/src/contract/operator-request.ts'
 import { answerList, type Listing, placeInTime } from '../../../../packages/cluster/src/manager/operations/lists.ts'
-import type { OperatorRequest } from '../../../../packages/cluster/src/manager/server/operator-server.ts'
 
 interface Item {
   readonly id: string

@@ -5,13 +5,12 @@ import { checkReceipts, signedReceipts } from '../../../../packages/cluster/src/
 import { reportOrders, singleReports } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import {
-  type ClusterCommand,
-  type ClusterState,
   decide,
   emptyCluster,
   evolve,
   historyOf,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { eventsIn } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
 import {
   MAX_RECEIPTS,

@@ -3,13 +3,8 @@ import type { AssignmentSet } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { assignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import {
-  type ClusterCommand,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { hasEnded, listTasks } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createSecretWithId, goingThrough, nodeId, runTask } from '../../support/cluster-support.ts'
 

@@ -2,13 +2,8 @@ import { createCsr, parseNodeId } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
 import { listSecrets } from '@leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
-import {
-  type ClusterCommand,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { livingOn } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'

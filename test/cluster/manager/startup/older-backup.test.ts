@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { digestIn } from '../../../../packages/cluster/src/cli/commands/run-restore.ts'
 import type { BackupAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
-import { digestIn } from '../../../../packages/cluster/src/manager/startup/restore.ts'
 import { run, Sandbox } from '../../support/cluster-processes.ts'
 
 describe('a restore that is given the digest of the backup', () => {

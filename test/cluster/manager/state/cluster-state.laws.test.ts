@@ -4,13 +4,12 @@ import { listSecrets } from '@leastwise/secrets'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  type ClusterCommand,
-  type ClusterState,
   decide,
   emptyCluster,
   evolve,
   historyOf,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { decodePlain, encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { testCluster } from '../../../support/test-authority.ts'

@@ -2,13 +2,11 @@ import { setImmediate } from 'node:timers/promises'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { announceAgain } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
-import {
-  type ClusterCommand,
-  type ClusterEvent,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
+import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type {
+  ClusterCommand,
+  ClusterEvent,
+  ClusterState,
 } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'

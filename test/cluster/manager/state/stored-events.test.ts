@@ -1,6 +1,6 @@
 import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
-import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import { afterEntry, inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import stored from '../../../vectors/secrets/changed-secret.json' with { type: 'json' }
 

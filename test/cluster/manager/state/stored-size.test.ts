@@ -1,13 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  type ClusterCommand,
-  type ClusterState,
   decide,
   emptyCluster,
   evolve,
   historyOf,
-} from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { MAX_STORED_BYTES } from '../../../../packages/cluster/src/manager/state/stored-size.ts'
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecret, createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'

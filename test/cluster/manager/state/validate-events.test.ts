@@ -6,7 +6,8 @@ import {
   openSharedStore,
   type SharedStoreOptions,
 } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { type ClusterEvent, historyOf } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { historyOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterEvent } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { crossed, founded, foundedOn, type TestRoot, testRoot } from '../../../identity/rotation-support.ts'

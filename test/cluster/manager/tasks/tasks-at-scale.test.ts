@@ -1,6 +1,7 @@
 import { assert, beforeAll, describe, expect, it } from 'vitest'
 import { assignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import { type ClusterState, emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import {
   listTasks,
   type TaskCommand,

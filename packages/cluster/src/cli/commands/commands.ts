@@ -1,4 +1,5 @@
-import type { CommandName, OperatorCommand } from '../flags/command.ts'
+import type { CommandName } from '../../contract/command-name.ts'
+import type { OperatorCommand } from '../flags/command.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'

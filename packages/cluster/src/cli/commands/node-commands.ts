@@ -1,5 +1,6 @@
 import type { EvictionsAnswer, NodeAnswer, RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
-import { type CommandName, command, filterOption, listCall, type OperatorCommand } from '../flags/command.ts'
+import type { CommandName } from '../../contract/command-name.ts'
+import { command, filterOption, listCall, type OperatorCommand } from '../flags/command.ts'
 
 const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
 

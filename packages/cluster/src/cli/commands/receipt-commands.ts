@@ -11,8 +11,9 @@ type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
 async function* checked(given: Given, file: string, target: Parameters<LocalCall['parts']>[0]) {
-  const [{ bytesAt, namedPem }, { decodeText }, { checkReceipts }] = await Promise.all([
+  const [{ namedPem }, { bytesAt }, { decodeText }, { checkReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),
+    import('../../system/read-file.ts'),
     import('../../system/typed-text.ts'),
     import('../../manager/secrets/receipts-file.ts'),
   ])

@@ -1,5 +1,5 @@
+import type { SecretRotation } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
-import type { SecretRotation } from '../../manager/secrets/secret-holders.ts'
 import { callManager, followManager } from '../../operator/client.ts'
 import type { RotateOptions, RotationEnd } from '../../operator/rotate-secret.ts'
 import { command, type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'

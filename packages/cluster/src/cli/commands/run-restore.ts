@@ -1,7 +1,8 @@
+import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
-import { digestIn, restoreManager } from '../../manager/startup/restore.ts'
+import { restoreManager } from '../../manager/startup/restore.ts'
 import { json, print } from '../../system/print.ts'
-import { type CommandName, type Given, misfit, textOf } from '../flags/command.ts'
+import { type Given, misfit, textOf } from '../flags/command.ts'
 import { etcdOptions, etcdSettings } from '../flags/etcd-flags.ts'
 import { readStandardInput } from '../flags/standard-input.ts'
 import { typedUnlockKey } from '../flags/unlock-key.ts'
@@ -33,4 +34,17 @@ export async function runRestore(given: Given, command: CommandName): Promise<nu
   const next = command === 'leastwise' ? `\n${afterRestoring(data)}` : ''
   await print(given.options['json'] === true ? json(restored) : `${words}${next}`)
   return 0
+}
+
+/**
+ * What `backup` printed, as it is given to `restore`: in capitals or small letters, in groups with blanks, colons or hyphens
+ * between them, in quotes.
+ */
+export function digestIn(given: Given): Uint8Array | null {
+  const text = textOf(given, 'digest')
+  if (text === undefined) return null
+  const digits = text.replaceAll(/[\s:"'`\u200b-]/g, '').replace(/^0x/i, '')
+  if (!/^[0-9a-f]{64}$/i.test(digits))
+    throw new ClusterError('USAGE', 'the digest does not have 64 hexadecimal digits; copy it as backup printed it')
+  return Uint8Array.from(Buffer.from(digits, 'hex'))
 }

@@ -1,19 +1,11 @@
 import { basename } from 'node:path'
 import type { AwaitedTask, TaskAnswer, TaskDetails, TaskProgress } from '../../contract/answers.ts'
+import type { CommandName } from '../../contract/command-name.ts'
 import { WHEN_STOPPED } from '../../contract/task-message.ts'
 import { ClusterError } from '../../errors.ts'
 import type { TaskLine } from '../../manager/tasks/task-lines.ts'
 import { formatDuration, parseDuration } from '../../system/duration.ts'
-import {
-  type CommandName,
-  command,
-  filterOption,
-  listCall,
-  listOf,
-  type OperatorCommand,
-  type Style,
-  textOf,
-} from '../flags/command.ts'
+import { command, filterOption, listCall, listOf, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
 import { facts } from '../output/table.ts'
 import { reasonFor, waitsFor } from '../output/task-in-words.ts'
 
@@ -36,7 +28,7 @@ async function templateOf(given: string): Promise<readonly [string, object]> {
   if (source === undefined || Object.keys(others).length > 0)
     throw new ClusterError('USAGE', 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]')
   const [{ bytesAt }, { decodeText }] = await Promise.all([
-    import('../flags/file-flags.ts'),
+    import('../../system/read-file.ts'),
     import('../../system/typed-text.ts'),
   ])
   return [target ?? basename(source), { text: decodeText(bytesAt(source, `the template ${source}`)), format }]

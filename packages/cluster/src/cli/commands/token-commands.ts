@@ -1,15 +1,7 @@
 import type { NewTokenAnswer, TokenAnswer } from '../../contract/answers.ts'
+import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
-import {
-  type CommandName,
-  command,
-  countOf,
-  durationOf,
-  type Given,
-  type OperatorCommand,
-  type Style,
-  textOf,
-} from '../flags/command.ts'
+import { command, countOf, durationOf, type Given, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
 
 function roleOf(given: Given): 'manager' | 'worker' {
   const role = given.positionals[0]

@@ -12,12 +12,14 @@ import {
   type PublisherOptions,
   type PublisherStatus,
 } from '@leastwise/trust/node'
+import type { CommandName } from '../../contract/command-name.ts'
 import { asError, ClusterError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import { json, print, readable } from '../../system/print.ts'
+import { bytesAt } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
-import { type CommandName, type Given, listOf, misfit, type Style, textOf } from '../flags/command.ts'
-import { bytesAt, namedSecretLine } from '../flags/file-flags.ts'
+import { type Given, listOf, misfit, type Style, textOf } from '../flags/command.ts'
+import { namedSecretLine } from '../flags/file-flags.ts'
 import { trustHelp } from '../help/trust-help.ts'
 import { styleOf } from '../output/style.ts'
 import { table } from '../output/table.ts'

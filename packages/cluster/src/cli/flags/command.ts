@@ -1,11 +1,9 @@
 import type { ParseArgsConfig } from 'node:util'
+import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ListCall, OperatorCall, PartsCall } from '../../operator/client.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseDuration } from '../../system/duration.ts'
-
-/** The names under which the command is installed. `leastwise-orchestrator` keeps the defaults and the output of the first release. */
-export type CommandName = 'leastwise' | 'leastwise-orchestrator'
 
 /** How answers are written for people. */
 export interface Style {

@@ -1,9 +1,10 @@
 import { acceptRolledBackLog } from '@leastwise/raftlog'
+import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EtcdLogOptions } from '../../manager/startup/etcd-log.ts'
 import { formatPrivateKey } from '../../system/private-key.ts'
 import { acceptedEpoch } from './anchor-flags.ts'
-import { type CommandName, type Given, textOf } from './command.ts'
+import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
 
 /** The options of `manager` that are about etcd. */
@@ -40,14 +41,5 @@ export function etcdSettings(given: Given, command: CommandName): EtcdLogOptions
       ...(serverName === undefined ? {} : { serverName }),
     },
     ...(accepted === null ? {} : { [acceptRolledBackLog]: accepted }),
-  }
-}
-
-/** Runs what connects to etcd; words for settings that it cannot use. */
-export function usingEtcd<T>(connect: () => T): T {
-  try {
-    return connect()
-  } catch (cause) {
-    throw new ClusterError('USAGE', 'the addresses or certificates for etcd cannot be used; look at --etcd*', { cause })
   }
 }

@@ -1,28 +1,9 @@
 import { type CfsslUrl, parseCfsslUrl, type RequestAuthenticator } from '@leastwise/identity'
 import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
+import type { ExternalCaSettings } from '../../manager/ports/root-signer.ts'
 import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey, namedSecretLine } from './file-flags.ts'
-
-/** How a manager reaches an external CA. Give this at each start. */
-export interface ExternalRootOptions {
-  /** Endpoints of cfssl that sign, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
-  readonly urls: readonly string[]
-  /** PEM of the root that a new cluster is founded on. */
-  readonly root?: string | undefined
-  /** PEM of the roots for the servers' own certificates, if the cluster's root has not issued these. */
-  readonly serverRoots?: string | undefined
-  /** The client certificate and its key; those of this manager unless given. */
-  readonly client?: ClientIdentity | undefined
-  /** Authenticates requests for endpoints that want this. */
-  readonly authenticator?: RequestAuthenticator | undefined
-  /** The CA has the key of the next root, not of the present one. A root rotation moves to it. */
-  readonly forNextRoot?: boolean | undefined
-}
-
-export interface ExternalCaSettings extends Omit<ExternalRootOptions, 'urls'> {
-  readonly urls: readonly CfsslUrl[]
-}
 
 /** The options of `manager` that are about an external CA. */
 export const externalCaOptions = [

@@ -1,16 +1,7 @@
 import { ClusterError } from '../../errors.ts'
+import type { HsmSettings } from '../../manager/ca/root/hsm-signer.ts'
 import { type Given, textOf } from './command.ts'
 import { namedSecretLine } from './file-flags.ts'
-
-/** The key in an HSM. Give this at each start. */
-export interface HsmSettings {
-  /** Path of the PKCS #11 library. */
-  readonly library: string
-  readonly token: string
-  /** Label of the first root's key. Keys of later roots have this label and a number. */
-  readonly key: string
-  readonly pin: string
-}
 
 /** The options of `manager` that are about an HSM. */
 export const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const

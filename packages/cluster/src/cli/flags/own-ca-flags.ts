@@ -1,14 +1,7 @@
 import { ClusterError } from '../../errors.ts'
+import type { OwnCa } from '../../manager/ca/root/new-root.ts'
 import type { Given } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
-
-/** A root, or an intermediate and its root, that the operator brings along. */
-export interface OwnCa {
-  /** PEM. */
-  readonly certificates: string
-  /** PKCS #8 DER, of the root, or of the intermediate if there is one; null when somebody else has it. */
-  readonly privateKey: Uint8Array<ArrayBuffer> | null
-}
 
 /** The options that name one, as `docker swarm ca` has them. */
 export const ownCaOptions = ['ca-cert', 'ca-key'] as const

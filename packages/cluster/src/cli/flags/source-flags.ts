@@ -5,8 +5,8 @@ import { ageSource } from '../../sources/age-source.ts'
 import { directorySource } from '../../sources/directory-source.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import { vaultSource } from '../../sources/vault-source.ts'
+import { bytesAt } from '../../system/read-file.ts'
 import { type Given, listOf } from './command.ts'
-import { bytesAt } from './file-flags.ts'
 
 export const SECRET_SOURCE = 'secret-source'
 

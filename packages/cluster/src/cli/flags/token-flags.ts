@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs'
 import { ClusterError } from '../../errors.ts'
+import { unreadable } from '../../system/read-file.ts'
 import { decodeText, typedCredential } from '../../system/typed-text.ts'
 import { type Given, textOf } from './command.ts'
-import { unreadable } from './file-flags.ts'
 
 /** A token takes 86 letters; there may be words around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024

@@ -1,8 +1,10 @@
+import type { CommandName } from '../../contract/command-name.ts'
 import { json } from '../../system/print.ts'
 import { operatorCommands } from '../commands/commands.ts'
-import type { CommandName, OperatorCommand } from '../flags/command.ts'
+import type { OperatorCommand } from '../flags/command.ts'
 import { formerUsage } from './former-usage.ts'
-import { type ProcessHelp, processes } from './processes.ts'
+import type { ProcessHelp } from './process-help.ts'
+import { processes } from './processes.ts'
 import { unknownCommand } from './unknown-command.ts'
 
 const FIRST_STEPS = `leastwise keeps the machines of a cluster apart from strangers, and gives each its own secrets.

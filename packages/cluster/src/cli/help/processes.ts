@@ -1,13 +1,5 @@
+import type { ProcessHelp } from './process-help.ts'
 import { trustHelp } from './trust-help.ts'
-
-/** A command that the manager of this machine is not asked for: it runs by itself. */
-export interface ProcessHelp {
-  readonly name: string
-  readonly usage: string
-  readonly summary: string
-  /** Each option with its value, and what it means. */
-  readonly options: readonly (readonly [option: string, meaning: string])[]
-}
 
 const etcd = [
   ['--engine etcd', 'keep the log in etcd, where several managers share it'],

@@ -1,4 +1,4 @@
-import type { ProcessHelp } from './processes.ts'
+import type { ProcessHelp } from './process-help.ts'
 
 const common = [
   [

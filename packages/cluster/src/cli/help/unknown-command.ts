@@ -1,6 +1,6 @@
+import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import { operatorCommands } from '../commands/commands.ts'
-import type { CommandName } from '../flags/command.ts'
 import { nearest } from './nearest.ts'
 import { processes } from './processes.ts'
 

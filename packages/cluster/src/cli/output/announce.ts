@@ -1,19 +1,7 @@
-import type { ManagerAnnouncement, NodeAnnouncement } from '../../contract/events.ts'
+import type { CommandName } from '../../contract/command-name.ts'
+import type { Announcement } from '../../contract/events.ts'
 import { formatDuration } from '../../system/duration.ts'
 import { json as inJson, onOneLine } from '../../system/print.ts'
-import type { CommandName } from '../flags/command.ts'
-
-/** How the parts of a manager tell what an operator should know of. */
-export type Announce = (announcement: ManagerAnnouncement) => void
-
-/** The same for the parts of a node. */
-export type AnnounceNode = (announcement: NodeAnnouncement) => void
-
-/** An event of any kind. */
-export interface Announcement {
-  readonly event: string
-  readonly [fact: string]: unknown
-}
 
 const shown = (value: unknown): string => {
   if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)

@@ -1,7 +1,8 @@
 import type { Writable } from 'node:stream'
 import type { WriteStream } from 'node:tty'
 import { styleText } from 'node:util'
-import type { CommandName, Style } from '../flags/command.ts'
+import type { CommandName } from '../../contract/command-name.ts'
+import type { Style } from '../flags/command.ts'
 import { instant, table } from './table.ts'
 
 /** By the clock on the wall, to the minute; a dash for an instant that nobody noted. */

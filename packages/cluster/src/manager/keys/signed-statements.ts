@@ -12,15 +12,8 @@ import {
 } from '@leastwise/identity'
 import { openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { ClusterState } from '../state/cluster-state.ts'
+import type { Signed } from '../state/parts/issuer-list.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
-
-/** A statement with its proof. */
-export interface Signed {
-  readonly statement: Uint8Array
-  readonly signature: Uint8Array
-  /** PEM chain of the manager that signed, leaf first. */
-  readonly chain: string
-}
 
 /** Signs a statement with the manager's node key. */
 export function signed(statement: Uint8Array, { privateKey, certificateChain }: ManagerIdentity): Signed {

@@ -2,9 +2,9 @@ import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery }
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { RecoveryPort } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import type { Needs } from '../ports/parts.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
 import { checkOneHolder } from './two-holders.ts'
 
 export type RecoveringOptions = Needs<'issuing' | 'now' | 'store'>

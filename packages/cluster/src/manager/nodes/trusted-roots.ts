@@ -1,5 +1,5 @@
 import { type Certificate, rotationRootsOf, trustBundleOf } from '@leastwise/identity'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
 import type { Store } from '../state/store.ts'
 
 /** Gives the roots that a manager trusts now: the same array for as long as they stay the same. */

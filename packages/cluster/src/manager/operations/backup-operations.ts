@@ -3,11 +3,11 @@ import { createBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, systemRandom, writeBackupFile } from '@leastwise/raftlog/node'
 import type { BackupAnswer } from '../../contract/answers.ts'
 import { text } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import { encodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
-import type { Operation } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /** Writes backups: one file with the log and this manager's identity, under its unlock key. */
 export function backupOperations({

@@ -1,9 +1,9 @@
 import { formatSpiffeBundle, parseTrustBundle, trustBundleOf } from '@leastwise/identity'
 import type { BundleAnswer } from '../../contract/answers.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
-import type { Operation } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /** What the SPIFFE standard takes where nothing is said. */
 const REFRESH_HINT_MS = 300_000

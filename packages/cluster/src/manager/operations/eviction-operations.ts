@@ -1,11 +1,11 @@
 import { createCrl, evictionsIn, listEvictions } from '@leastwise/identity'
 import type { CrlAnswer, EvictionsAnswer } from '../../contract/answers.ts'
 import { wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import { issuerInForce } from '../ca/root/root-at-hand.ts'
-import type { Operation } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /** A day: whoever goes by the list fetches a new one every few hours. */
 const CRL_LIFE_MS = 86_400_000

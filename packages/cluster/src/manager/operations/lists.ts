@@ -1,7 +1,7 @@
 import type { ListPage } from '../../contract/answers.ts'
 import { text, texts } from '../../contract/fields.ts'
+import type { OperatorRequest } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import type { OperatorRequest } from '../server/operator-server.ts'
 
 /** So much text is in a page, and one item more. */
 const PAGE_CHARS = 4 * 1024 * 1024

@@ -2,11 +2,11 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import { lockWith, wrapperOf } from '../../storage/lock-wrapper.ts'
 import { unpins } from '../ca/issuing/pinned-key.ts'
-import type { Operation } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /**
  * Commands make the key and have it before the manager does; who asks without one gets it with the answer alone. Its bytes are

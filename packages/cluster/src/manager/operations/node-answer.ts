@@ -1,7 +1,7 @@
 import type { NodeRecord } from '@leastwise/identity'
 import type { NodeAnswer } from '../../contract/answers.ts'
 import { hasTwoHolders } from '../nodes/two-holders.ts'
-import type { OperationContext } from './operations.ts'
+import type { OperationContext } from './operation-context.ts'
 
 type Context = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
 

@@ -1,8 +1,6 @@
 import { joinBundlesOf, listNodes, nodeOf, parseZone } from '@leastwise/identity'
-import type { LogBroker } from '@leastwise/swarm'
 import { listTokens, trustDigestOf } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
-import type { ExternalCaSettings } from '../../cli/flags/external-ca-flags.ts'
 import {
   type CaAnswer,
   type IssuerAnswer,
@@ -11,43 +9,21 @@ import {
   type NodeAnswer,
   type TokenAnswer,
 } from '../../contract/answers.ts'
-import type { ManagerAnnouncement } from '../../contract/events.ts'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import type { EventStream } from '../../events/event-stream.ts'
-import { foundedCluster, rootOf } from '../ca/issuing/issuing.ts'
 import { pinKey, unpins } from '../ca/issuing/pinned-key.ts'
 import { rootExposedBy } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { newToken } from '../nodes/tokens.ts'
-import type { ManagerParts } from '../ports/parts.ts'
-import type { Outside } from '../secrets/sources/outside.ts'
-import type { Operation } from '../server/operator-server.ts'
 import { evictionOrders } from '../state/eviction-commands.ts'
+import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
 import { issuersIn } from '../state/parts/issuer-list.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
 import type { Store } from '../state/store.ts'
 import { warnNodesBelow } from '../state/withdraw-intermediates.ts'
 import { answerList, placeInTime } from './lists.ts'
 import { nodeAnswer, nodeStateOf } from './node-answer.ts'
-
-/** What the operations of an unlocked manager work on. */
-export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clusterId' | 'presence' | 'sleep'> {
-  /** Null when the log has the key of the root. */
-  readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen'>
-  /** Where values of secrets come from that are kept elsewhere. */
-  readonly outside: Outside
-  /** Reads what tasks print. */
-  readonly logs: Pick<LogBroker, 'read'>
-  /** Ends the wait of the manager's clock for a correction of the system's time. */
-  readonly believeClock: () => void
-  /** True once a write failed. */
-  readonly isReadOnly: () => boolean
-  readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
-  /** How many connections of a node are open. */
-  readonly connectionsOf: (nodeId: string) => number
-}
+import type { OperationContext } from './operation-context.ts'
 
 function caOperations({
   store,

@@ -19,15 +19,15 @@ import { systemRandom } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
 import type { OperatorAnswer, OperatorIdentityAnswer } from '../../contract/answers.ts'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatEvictions } from '../../operator/known-evictions.ts'
 import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import { issuerInForce, system } from '../ca/root/root-at-hand.ts'
 import type { RootSigner } from '../ports/root-signer.ts'
-import type { Operation } from '../server/operator-server.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 const MIN_PREFIX_CHARS = 4
 

@@ -1,7 +1,7 @@
-import { foundedCluster } from '../ca/issuing/issuing.ts'
+import type { Operation, Parts } from '../../contract/operator-request.ts'
 import { signedReceipts } from '../secrets/receipts-file.ts'
-import type { Operation, Parts } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 export const receiptOperations = ({
   store,

@@ -1,13 +1,13 @@
 import { listRecoveryClaims, MAX_RECOVERY_GRACE_MS, nodeOf, overlongNodes, recoveryClaimOf } from '@leastwise/identity'
 import type { ApprovedAnswer, ClusterSettingsAnswer, WaitingNodeAnswer } from '../../contract/answers.ts'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { hasTwoHolders } from '../nodes/two-holders.ts'
-import type { Operation } from '../server/operator-server.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /** The cluster's settings, and the nodes that come back too late. */
 export function recoveryOperations({ store, now, presence }: OperationContext): Record<string, Operation> {

@@ -1,13 +1,13 @@
 import { listNodes, type Role } from '@leastwise/identity'
 import type { RoleAnswer } from '../../contract/answers.ts'
 import { text } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import { rootExposedBy } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
-import type { Operation } from '../server/operator-server.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { warnNodesBelow, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
-import type { OperationContext } from './operations.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /**
  * Promotion and demotion. From the entry in the log on, every certificate of the node from before is refused; it is told to renew, and

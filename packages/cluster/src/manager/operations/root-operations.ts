@@ -1,12 +1,12 @@
 import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
-import type { OwnCa } from '../../cli/flags/own-ca-flags.ts'
 import type { RootAnswer } from '../../contract/answers.ts'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
+import type { Operation } from '../../contract/operator-request.ts'
+import type { OwnCa } from '../ca/root/new-root.ts'
 import { rotationMembers } from '../ca/root/rotation-driver.ts'
 import { startRotation } from '../ca/root/start-rotation.ts'
-import type { Operation } from '../server/operator-server.ts'
-import type { OperationContext } from './operations.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { OperationContext } from './operation-context.ts'
 
 /** The CA that came with the request; null when the cluster is to make one. */
 function ownCaIn(body: Readonly<Record<string, unknown>>): OwnCa | null {

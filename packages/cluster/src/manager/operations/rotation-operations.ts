@@ -1,10 +1,10 @@
 import { secretVersions } from '@leastwise/secrets'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation, Parts } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import type { Needs } from '../ports/parts.ts'
 import { rotationOf } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
-import type { Operation, Parts } from '../server/operator-server.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findSecret } from './secret-operations.ts'
 

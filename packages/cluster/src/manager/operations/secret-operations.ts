@@ -14,13 +14,13 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { SecretAnswer } from '../../contract/answers.ts'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
+import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import { versionHolders } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
-import type { Operation } from '../server/operator-server.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { answerList } from './lists.ts'
-import type { OperationContext } from './operations.ts'
+import type { OperationContext } from './operation-context.ts'
 
 const secretAnswer = (secret: SecretDetails): SecretAnswer => {
   const { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes, users } = secret

@@ -1,22 +1,6 @@
 import { ClusterError, codeOf } from '../../errors.ts'
+import type { Eraser } from '../ports/eraser.ts'
 import type { Needs } from '../ports/parts.ts'
-
-/**
- * Removes values that the state has dropped from the log, which still has the entries that brought them. Each erasure
- * writes the whole state, so erasures have a budget, and one erasure serves all values that were dropped before it.
- */
-export interface Eraser {
-  /** Erases now, whatever the budget says. @throws ClusterError `ERASING_DELAYED` */
-  readonly erase: () => Promise<void>
-  /** Erases now if a value waits and the budget allows it; otherwise `run` does. @throws ClusterError `ERASING_DELAYED` */
-  readonly eraseSoon: () => Promise<void>
-  /** Erases now if a value waits. A failure is announced. */
-  readonly flush: () => Promise<void>
-  /** Erases what `eraseSoon` has put off, before the manager ends. A failure is announced. */
-  readonly close: () => Promise<void>
-  /** Erases what no caller waits for, also what was left before this start, until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
 
 /** Values that are dropped within this time share one erasure, unless a caller waits for it. */
 export const ERASE_AFTER_MS = 30_000

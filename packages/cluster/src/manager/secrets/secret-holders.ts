@@ -1,21 +1,12 @@
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
-import { originOf, type RotationStage, stageOf } from '../../contract/rotation-stage.ts'
+import type { VersionHolders } from '../../contract/answers.ts'
+import { type AwaitedReader, originOf, type SecretRotation, stageOf } from '../../contract/rotation-stage.ts'
 import { lookUp } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { holdingOf, type Refusal } from '../state/parts/holdings.ts'
 import { keyOf } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { usesOf } from './secret-uses.ts'
-
-/** A version of a secret, with the tasks that use the secret now. */
-export interface VersionHolders extends SecretVersion {
-  /** Ids of the tasks that are to have it. */
-  readonly granted: readonly string[]
-  /** Of those that have it, as their nodes say. */
-  readonly held: readonly string[]
-  /** Of those that have it and whose program was told. */
-  readonly taken: readonly string[]
-}
 
 interface User {
   readonly taskId: string
@@ -62,23 +53,6 @@ export function versionHolders(state: ClusterState, id: string): readonly Versio
       taken: idsOf(({ has }) => has(valueVersion) === 'taken'),
     }
   })
-}
-
-/** A task that a step of a rotation waits for. */
-export interface AwaitedReader {
-  readonly taskId: string
-  readonly nodeId: string
-  /** The task has the value and may be using it, but has not said so. */
-  readonly hasIt: boolean
-  /** The task has the other value in a variable, which cannot change while it runs. */
-  readonly inVariable?: true
-  /** Why the node holds the value back from the task. */
-  readonly refused?: string
-}
-
-/** A secret with two valid values. */
-export interface SecretRotation extends RotationStage {
-  readonly waitsFor: readonly AwaitedReader[]
 }
 
 /**

@@ -1,7 +1,7 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
+import { ALL_SECRETS } from '../../contract/labels.ts'
 import { lookUp } from '../../storage/shared-map.ts'
-import { ALL_SECRETS } from '../../worker/secrets/secret-reports.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { keyOf, type Reported } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'

@@ -9,13 +9,17 @@ import {
   type Template,
 } from '@leastwise/secrets'
 import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
-import { SIGNAL_LABEL } from '../../contract/secret-signal.ts'
+import {
+  ENV_LABEL,
+  REACH_LABEL,
+  SIGNAL_LABEL,
+  SPEC_LABEL,
+  TEMPLATES_LABEL,
+  VERSION_LABEL,
+} from '../../contract/labels.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { differencesOf, emptySharedMap, lookUp, type SharedMap } from '../../storage/shared-map.ts'
-import { VERSION_LABEL } from '../../worker/secrets/held-set.ts'
-import { REACH_LABEL } from '../../worker/secrets/secret-reach.ts'
-import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../worker/tasks/task-handler.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { byAge, hasEnded, type TaskRecord, tasksOn } from '../state/parts/task-list.ts'
 import type { Store } from '../state/store.ts'

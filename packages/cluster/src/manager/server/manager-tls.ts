@@ -1,5 +1,5 @@
 import type { Certificate, Membership } from '@leastwise/identity'
-import type { Announce } from '../../cli/output/announce.ts'
+import type { Announce } from '../../contract/events.ts'
 import { type ChangingTrust, type Door, trustOfConnection } from '../../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../../services/service-tls.ts'
 import { tlsOf } from '../keys/identity-views.ts'

@@ -1,26 +1,11 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { isInParts, type Operation, type Parts } from '../../contract/operator-request.ts'
 import { ClusterError, publicFace } from '../../errors.ts'
 import { listenAlone } from '../../system/listen-alone.ts'
 import { traceOf } from '../../system/print.ts'
 import { operatorSocket } from '../../system/socket-paths.ts'
 import { checkFields } from './request-fields.ts'
-
-/** One request of the operator, already read. */
-export interface OperatorRequest {
-  readonly query: URLSearchParams
-  readonly bytes: Uint8Array
-  /** The body as JSON object; throws `USAGE` if it is none. */
-  readonly body: () => Readonly<Record<string, unknown>>
-}
-
-/** Does what a request asks for, and gives the answer: plain data, or {@link Parts}. */
-export type Operation = (request: OperatorRequest) => unknown
-
-/** An answer that comes part by part, until it ends or the signal fires. No other answer is a function. */
-export type Parts = (signal: AbortSignal) => AsyncIterable<unknown> | Iterable<unknown>
-
-export const isInParts = (answer: unknown): answer is Parts => typeof answer === 'function'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 const MAX_BODY_BYTES = 1024 * 1024

@@ -1,7 +1,8 @@
 import { TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
-import type { Announce } from '../../cli/output/announce.ts'
+import type { Announce } from '../../contract/events.ts'
+import { isInParts, type Operation } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 import { type Address, formatAddress } from '../../system/address.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -9,7 +10,7 @@ import type { Store } from '../state/store.ts'
 import { askedBy } from './asking.ts'
 import { listen } from './listen.ts'
 import { createOperatorPort } from './operator-port.ts'
-import { answerOperator, isInParts, type Operation } from './operator-server.ts'
+import { answerOperator } from './operator-server.ts'
 
 /** What the endpoint for operators from afar works with. */
 export interface OperatorEndpointOptions {

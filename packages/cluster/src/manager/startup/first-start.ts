@@ -1,20 +1,14 @@
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { ClusterError } from '../../errors.ts'
-import { type Address, formatAddress } from '../../system/address.ts'
+import { formatAddress } from '../../system/address.ts'
 import { foundOutside } from '../ca/root/external-ca.ts'
 import { importOwnCa, makeRoot } from '../ca/root/new-root.ts'
-import type { KeyOutside } from '../ports/root-signer.ts'
+import type { FoundingAuthority, KeyOutside } from '../ports/root-signer.ts'
 import { foundCluster } from './found.ts'
-import { type FoundingAuthority, foundOn } from './genesis.ts'
+import { foundOn } from './genesis.ts'
 import { EARLIEST_TIME } from './manager-clock.ts'
-import type { ManagerSettings } from './start-manager.ts'
-
-/** The managers of a cluster that is there, and what lets another one in. */
-export interface JoinAsManager {
-  readonly managers: readonly Address[]
-  readonly token: (need?: 'optional') => string
-}
+import type { ManagerSettings } from './manager-settings.ts'
 
 /** Where the cluster's state and its key are to be. */
 export interface FirstStartOptions

@@ -6,16 +6,16 @@ import {
   openAuthority,
   parseClusterId,
   parseNodeId,
-  type SigningAuthority,
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
 import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
-import { makeRoot, type NewRoot } from '../ca/root/new-root.ts'
+import { makeRoot } from '../ca/root/new-root.ts'
 import { partsOf, system } from '../ca/root/root-at-hand.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { newToken } from '../nodes/tokens.ts'
+import type { FoundingAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 /** A cluster that was not there before: nothing of it is kept yet. */
@@ -27,11 +27,6 @@ export interface Genesis {
   readonly orders: readonly ClusterCommand[]
   /** One token for each role; they are kept nowhere, so show them now. */
   readonly tokens: readonly NewTokenAnswer[]
-}
-
-/** What a cluster is founded on. */
-export interface FoundingAuthority extends Pick<NewRoot, 'discard' | 'root'> {
-  readonly signing: SigningAuthority
 }
 
 /** Founds a cluster on a root whose key is at hand. */

@@ -1,6 +1,6 @@
 import { type Certificate, type Clock, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import type { Announce } from '../../cli/output/announce.ts'
+import type { Announce } from '../../contract/events.ts'
 
 /** Node 20.19, the oldest that runs this program, is from March 2025: no clock that is right says less. */
 export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)

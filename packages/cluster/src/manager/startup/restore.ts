@@ -4,8 +4,6 @@ import { openKeyFile } from '@leastwise/identity/node'
 import { type KeyStore, type SealedLog, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
 import { etcdClient } from '@leastwise/raftlog-etcd/node'
-import { type Given, textOf } from '../../cli/flags/command.ts'
-import { usingEtcd } from '../../cli/flags/etcd-flags.ts'
 import { ClusterError } from '../../errors.ts'
 import { wrapperOf } from '../../storage/lock-wrapper.ts'
 import { encodePlain } from '../../storage/plain-data.ts'
@@ -13,9 +11,10 @@ import { prepareDataDirectory } from '../../system/data-directory.ts'
 import { RING } from '../keys/manager-keys.ts'
 import { decodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
+import { usingEtcd } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
 import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
-import { decide } from '../state/cluster-state.ts'
+import { decide } from '../state/cluster-decider.ts'
 import { openStore } from '../state/store.ts'
 import type { EtcdLogOptions } from './etcd-log.ts'
 import { isFounded, makeState } from './found.ts'
@@ -34,19 +33,6 @@ export interface RestoreOptions {
   /** Where the log is to be; null for the data directory. */
   readonly etcd: EtcdLogOptions | null
   readonly signal: AbortSignal
-}
-
-/**
- * What `backup` printed, as it is given to `restore`: in capitals or small letters, in groups with blanks, colons or hyphens
- * between them, in quotes.
- */
-export function digestIn(given: Given): Uint8Array | null {
-  const text = textOf(given, 'digest')
-  if (text === undefined) return null
-  const digits = text.replaceAll(/[\s:"'`\u200b-]/g, '').replace(/^0x/i, '')
-  if (!/^[0-9a-f]{64}$/i.test(digits))
-    throw new ClusterError('USAGE', 'the digest does not have 64 hexadecimal digits; copy it as backup printed it')
-  return Uint8Array.from(Buffer.from(digits, 'hex'))
 }
 
 /** Nodes have heard of evictions that the backup does not know, under numbers that must not be given again. */

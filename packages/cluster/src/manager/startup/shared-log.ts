@@ -1,8 +1,7 @@
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
 import type { JoinOptions } from '@leastwise/swarm/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
-import type { ManagerKeys } from '../keys/manager-keys.ts'
-import type { Engine } from '../log/engine.ts'
+import type { Engine, LogMember } from '../ports/engine.ts'
 import type { FoundOptions } from './found.ts'
 
 /** A log that several managers have together, outside their data directories, and how one of them gets at it. */
@@ -13,15 +12,4 @@ export interface SharedLog {
   readonly join: (directory: string, options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'>) => Promise<void>
   /** @param manager - With the wrapper of its unlock key, null when there is no lock. */
   readonly open: (manager: LogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<Engine>
-}
-
-/** A manager that shares the log. */
-export interface LogMember {
-  readonly clusterId: string
-  readonly nodeId: string
-  readonly keys: ManagerKeys
-  /** What the key file keeps of this manager's part in the log. */
-  readonly bytes: Uint8Array
-  readonly now: () => number
-  readonly signal: AbortSignal
 }

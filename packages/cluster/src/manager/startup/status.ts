@@ -1,7 +1,7 @@
 import type { StatusAnswer } from '../../contract/answers.ts'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
+import type { Operation, Parts } from '../../contract/operator-request.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import type { Operation, Parts } from '../server/operator-server.ts'
 import type { Serving } from './serve.ts'
 
 /** How a manager is; without `serving` it is what `before` says. */

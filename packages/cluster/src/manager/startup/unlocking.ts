@@ -2,14 +2,14 @@ import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
 import { openLog } from '@leastwise/raftlog/node'
-import { throwWithWayOut } from '../../cli/flags/anchor-flags.ts'
 import { ClusterError } from '../../errors.ts'
 import { managerKeys, openSealed } from '../keys/manager-keys.ts'
 import { fileEngine } from '../log/engine.ts'
 import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
+import { throwWithWayOut } from '../log/rollback-refusal.ts'
 import type { Needs } from '../ports/parts.ts'
 import { statePlaces } from './found.ts'
-import type { ManagerSettings } from './start-manager.ts'
+import type { ManagerSettings } from './manager-settings.ts'
 
 /** What an unlocked manager works on. */
 export interface Opened extends Needs<'engine' | 'keys' | 'nodeId'> {

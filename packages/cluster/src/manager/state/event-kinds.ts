@@ -92,9 +92,6 @@ const EFFECTS: { readonly [Part in Typed['part']]: Readonly<Record<KindOf<Part>,
   host: { 'host-recorded': 'takes', 'host-kept': 'kept' },
 }
 
-/** Each release that adds a case to {@link generationOf} counts this up. */
-export const EVENT_GENERATION = 3
-
 /** Since which generation a kind of event is there, as far as a manager that does not know it would lose a part of its state over it. Release 0.1 has the first. */
 const LATER_KINDS: ReadonlyMap<string, number> = new Map([
   ['value-updated', 2],

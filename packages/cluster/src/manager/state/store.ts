@@ -2,7 +2,8 @@ import { setImmediate } from 'node:timers/promises'
 import type { SealedLog, Snapshot } from '@leastwise/raftlog'
 import { type LogStore, openLogStore } from '../../storage/log-store.ts'
 import { writeList } from '../../storage/plain-data.ts'
-import { type ClusterCommand, type ClusterState, decide, emptyCluster, evolve, historyOf } from './cluster-state.ts'
+import { decide, emptyCluster, evolve, historyOf } from './cluster-decider.ts'
+import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { afterEntry, inSnapshot } from './validate-events.ts'
 
 /** The cluster's state and the only way to change it. */

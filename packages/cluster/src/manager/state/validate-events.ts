@@ -1,7 +1,8 @@
 import { comesFromRoots, isRootVouchedFor, parseTrustBundle } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
-import { type ClusterEvent, type ClusterState, emptyCluster, evolve } from './cluster-state.ts'
+import { emptyCluster, evolve } from './cluster-decider.ts'
+import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { eventsIn, isKept, readEvents } from './event-kinds.ts'
 
 /**

@@ -1,8 +1,8 @@
 import type { LogBroker } from '@leastwise/swarm'
 import { openManagerLink, readLogsThrough } from '@leastwise/swarm/node'
-import { foundedCluster } from '../ca/issuing/issuing.ts'
 import { validityOf } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 import type { Store } from '../state/store.ts'
 

@@ -1,7 +1,7 @@
 import { existsSync, rmdirSync } from 'node:fs'
 import { SecretsError } from '@leastwise/secrets'
 import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/node'
-import type { DeliveryMount } from './mount.ts'
+import type { DeliveryMount } from './delivery-place.ts'
 
 /**
  * **Danger**: lets tasks find their secrets on an ordinary disk where the system has no memory for them, to develop on a Mac. Whoever gets the disk can read them,

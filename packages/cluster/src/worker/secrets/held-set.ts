@@ -1,13 +1,11 @@
 import { type AssignedTask, Secret, type AssignmentSet as SecretSet } from '@leastwise/secrets'
 import type { AssignmentSet, Task } from '@leastwise/swarm'
+import { VERSION_LABEL } from '../../contract/labels.ts'
 
 /** A task as the hold has it, with all that its manager said of it. */
 export interface HeldTask extends AssignedTask {
   readonly task: Task
 }
-
-/** The label with the version of a secret's value; managers that know one version alone do not send it. */
-export const VERSION_LABEL = 'leastwise.version'
 const VERSION = /^[1-9]\d{0,14}$/
 
 /** Whether a manager of ours sends more of what changed with the next set. */

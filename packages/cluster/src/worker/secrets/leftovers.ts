@@ -2,7 +2,7 @@ import { lchownSync, lstatSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openTmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
 import { holdSocket } from '../../system/listen-alone.ts'
 

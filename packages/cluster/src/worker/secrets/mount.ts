@@ -1,19 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExchangeableMount } from '@leastwise/secrets'
-import { chooseTmpfs, type IsolationCapabilities, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import { chooseTmpfs, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
+import type { AnnounceNode } from '../../contract/events.ts'
+import type { DeliveryPlace } from './delivery-place.ts'
 import { canProveMemory, openTaskDirectories, WITHOUT_ISOLATION } from './disk-mount.ts'
 import { clearLeftovers } from './leftovers.ts'
-
-/** Where tasks find their secrets. */
-export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'root'>
-
-export interface DeliveryPlace {
-  readonly mount: DeliveryMount
-  /** How far tasks are kept apart there. */
-  readonly capabilities: IsolationCapabilities
-}
 
 /** Options of {@link openDeliveryPlace}. */
 export interface DeliveryPlaceOptions {

@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
 
 const FIRST_PAUSE_MS = 100

@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
-import type { DeliveryMount } from './mount.ts'
+import type { DeliveryMount } from './delivery-place.ts'
 
 /** How often a worker checks that the files of its tasks are still there. */
 const LOOK_MS = 2_000

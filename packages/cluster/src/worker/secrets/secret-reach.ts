@@ -1,10 +1,8 @@
 import { parseCertificateChain, parseNodeSubject, readNodeNames } from '@leastwise/identity'
 import { checkPlace, type Reach } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
+import { REACH_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
-
-/** The label that says which zones and services alone may get a secret of the task, as a JSON list with an entry for each such secret. */
-export const REACH_LABEL = 'leastwise.reach'
 
 /** The zone that a node's own certificate names. */
 export function zoneOfNode(certificateChain: string): string | undefined {

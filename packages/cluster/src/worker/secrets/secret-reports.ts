@@ -4,11 +4,9 @@ import {
   type SecretReportQueue,
   type SecretReportState,
 } from '@leastwise/swarm'
+import { ALL_SECRETS } from '../../contract/labels.ts'
 import { secretOf } from './task-contents.ts'
 import type { Versions } from './task-secrets.ts'
-
-/** In a report `wiped`, in the place of an id: every version of every secret. Managers before 0.3 pass over it. */
-export const ALL_SECRETS = 'all'
 
 /** Tells the manager which task has which version of a secret, each change once. */
 export interface SecretNews {

@@ -1,5 +1,5 @@
 import type { Clock } from '@leastwise/identity'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
 import type { SecretNews } from './secret-reports.ts'
 import type { Uptake } from './secret-uptake.ts'

@@ -7,7 +7,7 @@ import {
   SecretsError,
   type Template,
 } from '@leastwise/secrets'
-import type { DeliveryMount } from './mount.ts'
+import type { DeliveryMount } from './delivery-place.ts'
 import { createPrintableValues } from './printable-values.ts'
 import { sharedValuesOf } from './shared-values.ts'
 import { type HeldValue, type HeldValues, secretOf, taskContents, type Unfit } from './task-contents.ts'

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/identity'
 import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
 import { stopGracefully } from '../../contract/stop-grace.ts'
 import type { SecretNews } from '../secrets/secret-reports.ts'
 import { createRenewal } from '../secrets/secret-updates.ts'

@@ -12,13 +12,14 @@ import {
   startTask,
 } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
-import type { AnnounceNode } from '../../cli/output/announce.ts'
-import { parseSignal, SIGNAL_LABEL } from '../../contract/secret-signal.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { ENV_LABEL, SIGNAL_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
+import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { openOutputPipes } from '../output/output-pipes.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
-import type { DeliveryMount } from '../secrets/mount.ts'
+import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { PutBack } from '../secrets/restore-files.ts'
 import type { SecretNews } from '../secrets/secret-reports.ts'
 import { environmentOf, withPathsTo } from '../secrets/task-environment.ts'
@@ -26,7 +27,7 @@ import { openTaskSecrets } from '../secrets/task-secrets.ts'
 import { type AttendedTask, attendTask } from './attend-task.ts'
 import { type ProgramPlace, runHandler } from './run-handler.ts'
 import type { HandledExit } from './task-end.ts'
-import { ENV_LABEL, SPEC_LABEL, type TaskHandler, TEMPLATES_LABEL } from './task-handler.ts'
+import type { TaskHandler } from './task-handler.ts'
 
 /** What a worker starts its tasks with. */
 export interface LaunchOptions {

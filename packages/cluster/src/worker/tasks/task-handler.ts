@@ -1,5 +1,3 @@
-import type { ProgramEnd } from '../../api/run-with-secrets.ts'
-
 /** How a program of a task ended, and what it printed. */
 export interface ProgramOutput extends ProgramEnd {
   readonly stdout: string
@@ -64,11 +62,8 @@ export type TaskHandler<Spec = unknown> = (
   // biome-ignore lint/suspicious/noConfusingVoidType: a function may return nothing
 ) => Promise<TaskResult | ProgramEnd | void> | TaskResult | ProgramEnd | void
 
-/** The label in which a task's specification travels; engines of others leave it alone. */
-export const SPEC_LABEL = 'leastwise.spec'
-
-/** The label in which the templates of a task travel, as JSON by the names of their files. */
-export const TEMPLATES_LABEL = 'leastwise.templates'
-
-/** The label for variables in which secrets stand, as JSON by their names. */
-export const ENV_LABEL = 'leastwise.env'
+/** How the program ended: one of the two is `null`. */
+export interface ProgramEnd {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+}

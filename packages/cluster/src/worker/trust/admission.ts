@@ -1,8 +1,8 @@
 import { readTemplates, type Template } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
 import { admit, type Denial, type Verdict } from '@leastwise/trust'
+import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
-import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../tasks/task-handler.ts'
 import { digestsOf } from './file-digests.ts'
 import type { SignedPolicy } from './node-trust.ts'
 

@@ -5,8 +5,8 @@ import { firstOf } from '../../agent/first-of.ts'
 import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
 import { nameOf } from '../../wire/status.ts'
-import type { AgentSessionOptions } from './agent-session.ts'
 import { streamOf } from './manager-link.ts'
+import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link followEvictions}. */
 export interface FollowEvictionsOptions

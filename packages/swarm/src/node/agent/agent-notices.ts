@@ -5,8 +5,8 @@ import type { ManagerPool } from '../../agent/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
 import { codeOf, nameOf } from '../../wire/status.ts'
-import type { AgentSessionOptions } from './agent-session.ts'
 import { createSaving } from './saving.ts'
+import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link createNotices}. */
 export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {

@@ -5,8 +5,8 @@ import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../gen/doc
 import type { LogSubscription, TaskOutput } from '../../task-output.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
 import { decodeSubscription, encodeOutput } from '../../wire/task-output.ts'
-import type { AgentSessionOptions } from './agent-session.ts'
 import { streamOf } from './manager-link.ts'
+import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link publishOutput}. */
 export type PublishOutputOptions = Pick<

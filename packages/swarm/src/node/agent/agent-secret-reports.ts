@@ -3,8 +3,8 @@ import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
 import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
 import { encodeSecretReport } from '../../wire/secret-report.ts'
 import { nameOf } from '../../wire/status.ts'
-import type { AgentSessionOptions } from './agent-session.ts'
 import { call } from './manager-link.ts'
+import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link sendSecretReports}. */
 export type SendSecretReportsOptions = Pick<

@@ -1,12 +1,9 @@
-import type { HeldEvictions } from '@leastwise/identity'
 import { linkSignals, onAbort, until } from '../../abortable.ts'
 import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
-import type { AgentEvent, Worker } from '../../agent/events.ts'
 import { firstOf } from '../../agent/first-of.ts'
 import { createBeatPauses } from '../../agent/spread.ts'
 import { SwarmError } from '../../errors.ts'
-import type { NodeDescription } from '../../node-description.ts'
-import type { Clock, RandomSource } from '../../ports.ts'
+import type { Clock } from '../../ports.ts'
 import type { TaskStatusUpdate, UnreadableItem } from '../../task.ts'
 import { isRefusedReport } from '../../wire/answer.ts'
 import { joinParts, NO_FAILURE, PARTS_HEADER } from '../../wire/assignment-parts.ts'
@@ -14,47 +11,20 @@ import { decodeAssignmentSet } from '../../wire/assignments.ts'
 import { encodeDescription } from '../../wire/description.ts'
 import { isId } from '../../wire/fields.ts'
 import { durationMs } from '../../wire/instant.ts'
-import { decodeSessionMessage, type SessionNotice } from '../../wire/session-message.ts'
+import { decodeSessionMessage } from '../../wire/session-message.ts'
 import { codeOf, nameOf } from '../../wire/status.ts'
 import { encodeTaskStatus, statusBatches } from '../../wire/task-status.ts'
 import { followEvictions } from './agent-evictions.ts'
 import { publishOutput } from './agent-output.ts'
 import { sendSecretReports } from './agent-secret-reports.ts'
-import { CALL_TIMEOUT_MS, call, type ManagerLink, streamOf } from './manager-link.ts'
+import { CALL_TIMEOUT_MS, call, streamOf } from './manager-link.ts'
+import type { AgentSessionOptions } from './session-options.ts'
 
 /** Shortest pause between heartbeats, whatever the manager asks for, in milliseconds. */
 const MIN_HEARTBEAT_MS = 50
 
 /** Longest pause between heartbeats, in milliseconds. */
 const MAX_HEARTBEAT_MS = 60_000
-
-/** What one session works with. */
-export interface AgentSessionOptions {
-  readonly address: string
-  readonly nodeId: string
-  /** Carries the streams, for as long as the session lives. */
-  readonly streams: ManagerLink
-  /** Carries the short calls; after a renewal it is a connection with the new identity. */
-  readonly calls: () => ManagerLink
-  readonly description: NodeDescription
-  /** The last session that this process has had, '' for none: a manager that meets another holder of the identity can tell. */
-  readonly last: string
-  /** How long the manager may take to begin the session, in milliseconds. */
-  readonly patienceMs: number
-  /** Ends the session before this one, which uses the same worker. */
-  readonly takeOver: () => Promise<void>
-  readonly worker: Worker
-  /** `null` for a node that goes by no evictions. */
-  readonly evictions: HeldEvictions | null
-  /** PEM of the roots that the node trusts now. */
-  readonly trustBundle: () => Uint8Array
-  readonly clock: Clock
-  readonly random: RandomSource
-  readonly emit: (event: AgentEvent) => void
-  /** Acts on what the manager says; the next message waits for it. */
-  readonly onNotice: (notice: SessionNotice) => Promise<void>
-  readonly signal: AbortSignal
-}
 
 type Running = AgentSessionOptions & { readonly sessionId: string }
 

@@ -10,7 +10,7 @@ import type { ServerLimits } from '../limits.ts'
 import { createCallHandler } from './adapter.ts'
 import { createPeerShares, type PeerShare } from './peer-share.ts'
 import { createPlaces, networkOf, type Places } from './places.ts'
-import type { ServedSession, SwarmServerOptions } from './server.ts'
+import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 import { createTurns } from './turns.ts'
 
 /** A node needs two, and for some seconds four when it renews its certificate. */

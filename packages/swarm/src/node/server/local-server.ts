@@ -10,7 +10,8 @@ import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity'
 import { callerKey, reachedKey } from '../../access.ts'
 import { clientsOf, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
-import type { ServedSession, SwarmServer, SwarmServerOptions } from './server.ts'
+import type { SwarmServer } from './server.ts'
+import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** The node protocol in this process, without a network: for the tests of a host. */
 export interface LocalSwarmServer extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {

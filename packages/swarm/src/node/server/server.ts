@@ -1,14 +1,13 @@
-import {
-  type Http2SecureServer,
-  type IncomingHttpHeaders,
-  type SecureServerOptions,
-  type ServerHttp2Session,
-  type ServerHttp2Stream,
+import type {
+  Http2SecureServer,
+  IncomingHttpHeaders,
+  SecureServerOptions,
+  ServerHttp2Session,
+  ServerHttp2Stream,
 } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import type { ConnectRouter } from '@connectrpc/connect'
-import type { Authorizer, PeerIdentity } from '@leastwise/identity'
+import type { PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
 import { callOf } from '../http2/call-stream.ts'
 import { ServedConnection } from '../http2/connection.ts'
@@ -17,30 +16,7 @@ import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { acceptWithoutAlpn } from './alpn.ts'
 import { createGuests, type Guest } from './guests.ts'
 import { createHandshakes, limitHandshakes } from './handshakes.ts'
-
-/** Options of {@link createSwarmServer}. */
-export interface SwarmServerOptions {
-  /** Usually made by {@link createSwarmRoutes}. */
-  readonly routes: (router: ConnectRouter) => void
-  /**
-   * Proves who is behind a connection, once when it opens; `null` for a caller without a certificate. Throwing cuts the
-   * connection. Usually `peerOf` of `@leastwise/identity/node`.
-   */
-  readonly identify: (socket: TLSSocket) => PeerIdentity | null
-  /** The same authorizer as the routes use; {@link SwarmServer.recheck} asks it about every open connection. */
-  readonly authorize: Authorizer
-  readonly limits?: Partial<ServerLimits>
-  /**
-   * Told of each connection that `identify` refused, and why, and of those for which there was no place: once a minute for each address or node. The peer itself only sees its connection
-   * end. Must not throw.
-   */
-  readonly onRefused?: (refusal: RefusedConnection) => void
-  /**
-   * **Danger**: without this, a connection that comes in on a public address of this machine is cut before its first byte, wherever the
-   * host lets the server listen. See the symbol.
-   */
-  readonly [dangerouslyExposeManagerToTheInternet]?: true
-}
+import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** A connection that was cut because of the certificate it came with, or because there were too many. */
 export interface RefusedConnection {
@@ -49,13 +25,6 @@ export interface RefusedConnection {
   readonly nodeId?: string
   /** What `identify` threw, or `CONNECTIONS_TOO_MANY`. */
   readonly error: unknown
-}
-
-/** One open connection. */
-export interface ServedSession {
-  /** `null` for a caller without a certificate. */
-  readonly peer: PeerIdentity | null
-  readonly address: string
 }
 
 /** The node protocol on a host's server. */

@@ -1,10 +1,10 @@
 import { type Certificate, parseCertificateChain } from '@leastwise/identity'
 import { decodePlain, encodePlain } from '../../../storage/plain-data.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { managerNowBehind, type Signed, signed } from '../../keys/signed-statements.ts'
+import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import type { IssuerRecord } from '../../state/parts/issuer-list.ts'
-import { foundedCluster } from './issuing.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
+import type { IssuerRecord, Signed } from '../../state/parts/issuer-list.ts'
 
 /**
  * Whoever writes the log can write a request in the name of any manager, and an intermediate in another one's name would outlive the eviction of who

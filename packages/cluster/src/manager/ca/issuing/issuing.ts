@@ -1,54 +1,27 @@
 import {
-  type Certificate,
   type Csr,
-  type FoundedAuthority,
   formatCertificateChain,
-  type IssuingLoad,
   type IssuingParts,
   issuingPartsOf,
   localAuthority,
   MIN_LIFETIME_MS,
   nodeOf,
-  parseCertificate,
   parseClusterId,
   parseCsr,
   type SigningAuthority,
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { ClusterError, codeOf } from '../../../errors.ts'
+import { codeOf } from '../../../errors.ts'
+import type { Issuing, OwnIssuer } from '../../ports/issuing.ts'
 import type { Needs } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
-import type { ClusterState } from '../../state/cluster-state.ts'
+import { founded } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
 import { revokedIssuers } from '../../state/revoked-issuers.ts'
 import { rootAtHand, system } from '../root/root-at-hand.ts'
 import { fingerprintOf } from './fingerprint.ts'
-import type { OwnIssuer } from './own-issuer.ts'
 import { createRetryQueue, type Refusal } from './retry-queue.ts'
 import { unsignedIn } from './unsigned.ts'
-
-/** Signs what waits to be signed. */
-export interface Issuing {
-  /** How it fares, for whoever decides how many nodes are asked to renew. */
-  readonly load: () => IssuingLoad
-  /**
-   * Signs the node's pending request; resolves when the certificate is durable. Does nothing when none is pending.
-   *
-   * When nothing but time has to pass it resolves as well: the request stays pending and is signed later, by this manager or one that has the
-   * key for it. Other refusals reject.
-   *
-   * @param request - The same request, if it is at hand: what was proven of it is not proven again.
-   */
-  readonly issueOrRetry: (nodeId: string, request?: Csr) => Promise<void>
-  /** As {@link issueOrRetry}, but rejects whenever nothing could be signed, and leaves it at that. */
-  readonly issueNow: (nodeId: string) => Promise<void>
-  /** Signs whatever a crash left unsigned. What is refused is tried again later. */
-  readonly issueAll: (nodeIds: Iterable<string>) => Promise<void>
-  /** How many requests were put off, and the code of the last refusal. */
-  readonly putOff: () => { readonly requests: number; readonly code: string | null }
-  /** Tries again what was put off, until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
 
 /** What issuing needs to hand. */
 export interface IssuingOptions extends Needs<'now' | 'store'>, Partial<Needs<'sleep'>> {
@@ -61,21 +34,8 @@ export interface IssuingOptions extends Needs<'now' | 'store'>, Partial<Needs<'s
   readonly onPutOff?: (refusal: Refusal) => void
 }
 
-const founded = (state: ClusterState): FoundedAuthority => {
-  if (state.authority.phase === 'unfounded')
-    throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no cluster; restore the data directory from a backup')
-  return state.authority
-}
-
 // A slow moment counts for some certificates to come.
 const LATENCY_DECAY = 0.9
-
-export const foundedCluster = founded
-
-/** Root certificate and lifetime as they stand in `state`. */
-export function rootOf(state: ClusterState): Certificate {
-  return parseCertificate(founded(state).roots[0].certificate)
-}
 
 /** Whoever signs now: the key in the log, or the one who keeps it. */
 const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Promise<SigningAuthority> =>

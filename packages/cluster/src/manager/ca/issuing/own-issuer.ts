@@ -14,7 +14,9 @@ import {
 import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identity/node'
 import { ClusterError, codeOf } from '../../../errors.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
+import type { OwnIssuer } from '../../ports/issuing.ts'
 import type { Needs } from '../../ports/parts.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf } from '../../state/parts/trust-domain.ts'
 import { warnNodesBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
@@ -28,24 +30,6 @@ import {
   openIntermediate,
 } from './issuer-key.ts'
 import { proveRequest, REQUEST_LIFE_MS } from './issuer-request.ts'
-import { foundedCluster } from './issuing.ts'
-
-/** The intermediate that this manager issues from. */
-export interface OwnIssuer {
-  /**
-   * What signs for workers now.
-   *
-   * @throws ClusterError `INTERMEDIATE_MISSING` while there is none below the root that issues now.
-   */
-  readonly authority: (parts: IssuingParts) => Promise<SigningAuthority>
-  /**
-   * The key in use has lain open, or lies under a key that is to be worth nothing: it is replaced, and then ends with all that it has issued. Durable when it
-   * resolves. Until another one is signed, this manager goes on with it.
-   */
-  readonly expose: () => Promise<void>
-  /** Asks for an intermediate, and in time for the next one, until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
 
 export interface OwnIssuerOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'>, Partial<Needs<'sleep'>> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveSealed' | 'sealed'>

@@ -3,8 +3,8 @@ import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
 import type { Needs } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
-import { foundedCluster } from './issuing.ts'
 
 export interface ShorteningOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceBoard, 'get'>

@@ -11,11 +11,11 @@ import {
 } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
 import type { Needs } from '../../ports/parts.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
 import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
 import { hasRootKey, rootAtHand, system } from '../root/root-at-hand.ts'
 import { provenManager } from './issuer-request.ts'
-import { foundedCluster } from './issuing.ts'
 
 export type SignForManagersOptions = Needs<'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
   Partial<Needs<'sleep'>>

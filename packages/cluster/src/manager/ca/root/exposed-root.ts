@@ -1,7 +1,7 @@
 import { DEFAULT_ROTATION_POLICY, type FoundedAuthority, nodeOf } from '@leastwise/identity'
-import type { Engine } from '../../log/engine.ts'
+import type { Engine } from '../../ports/engine.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../issuing/issuing.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 
 /** Whether the log has the key of the root that stays: the one that is coming, or else the one in force. */
 const hasKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>

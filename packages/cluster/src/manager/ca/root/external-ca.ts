@@ -8,9 +8,8 @@ import {
 } from '@leastwise/identity'
 import { type ClientIdentity, createNodeKey, httpsPost } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
-import type { ExternalCaSettings } from '../../../cli/flags/external-ca-flags.ts'
 import { ClusterError } from '../../../errors.ts'
-import type { FoundingAuthority } from '../../startup/genesis.ts'
+import type { ExternalCaSettings, FoundingAuthority } from '../../ports/root-signer.ts'
 import { nothing, soleRoot } from './new-root.ts'
 import { system } from './root-at-hand.ts'
 

@@ -1,6 +1,5 @@
 import { type Certificate, IdentityError, type IdentityErrorCode, type Signer } from '@leastwise/identity'
 import { openPkcs11, type Pkcs11Token } from '@leastwise/identity/node'
-import type { HsmSettings } from '../../../cli/flags/hsm-flags.ts'
 import { ClusterError } from '../../../errors.ts'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 
@@ -61,4 +60,14 @@ async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Si
     `the token has no key of the root of this cluster${others}; give the one that the cluster was founded with, or rotated to`,
     { cause: unusable[0] },
   )
+}
+
+/** The key in an HSM. Give this at each start. */
+export interface HsmSettings {
+  /** Path of the PKCS #11 library. */
+  readonly library: string
+  readonly token: string
+  /** Label of the first root's key. Keys of later roots have this label and a number. */
+  readonly key: string
+  readonly pin: string
 }

@@ -1,26 +1,15 @@
 import {
-  type AuthorityRoot,
   type Certificate,
   importAuthority,
   parseCertificateChain,
   parseTrustBundle,
-  type Signer,
   selfSignedRoot,
   verifyTrustBundleRoots,
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node'
-import type { OwnCa } from '../../../cli/flags/own-ca-flags.ts'
 import { ClusterError } from '../../../errors.ts'
-import type { RootSigner } from '../../ports/root-signer.ts'
+import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { system } from './root-at-hand.ts'
-
-/** A root to found a cluster on, or to rotate to, with its key. */
-export interface NewRoot {
-  readonly root: AuthorityRoot
-  readonly signer: Signer
-  /** Takes back what was made for it elsewhere, when nothing came of it. */
-  readonly discard: () => Promise<void>
-}
 
 export const nothing = async (): Promise<void> => {
   await Promise.resolve()
@@ -69,4 +58,12 @@ export async function soleRoot(pem: string, now: number, refusal: string): Promi
   const [root, ...others] = bundle.roots
   if (root === undefined || others.length > 0) throw new ClusterError('USAGE', refusal)
   return root
+}
+
+/** A root, or an intermediate and its root, that the operator brings along. */
+export interface OwnCa {
+  /** PEM. */
+  readonly certificates: string
+  /** PKCS #8 DER, of the root, or of the intermediate if there is one; null when somebody else has it. */
+  readonly privateKey: Uint8Array<ArrayBuffer> | null
 }

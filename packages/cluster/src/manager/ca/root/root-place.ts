@@ -1,9 +1,7 @@
 import { parseCfsslUrl } from '@leastwise/identity'
-import type { ExternalCaSettings, ExternalRootOptions } from '../../../cli/flags/external-ca-flags.ts'
-import type { HsmSettings } from '../../../cli/flags/hsm-flags.ts'
 import { checkArgument, knownOptions } from '../../../system/options.ts'
-import type { LocalRootSigner } from '../../ports/root-signer.ts'
-import { openHsm } from './hsm-signer.ts'
+import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '../../ports/root-signer.ts'
+import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
 
 /** Who has the key of the cluster's root, or is to have the next one's, when the log has not. */

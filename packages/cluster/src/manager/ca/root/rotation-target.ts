@@ -6,11 +6,10 @@ import {
   parseCertificate,
   type Signer,
 } from '@leastwise/identity'
-import type { OwnCa } from '../../../cli/flags/own-ca-flags.ts'
 import { ClusterError } from '../../../errors.ts'
-import type { RootSigner } from '../../ports/root-signer.ts'
+import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { tryOut } from './external-ca.ts'
-import { importOwnCa, makeRoot, type NewRoot, nothing, soleRoot } from './new-root.ts'
+import { importOwnCa, makeRoot, nothing, type OwnCa, soleRoot } from './new-root.ts'
 import { issuerInForce, NOT_HERE, system } from './root-at-hand.ts'
 
 const SERIAL_BYTES = 20

@@ -1,9 +1,9 @@
 import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity'
-import type { OwnCa } from '../../../cli/flags/own-ca-flags.ts'
 import type { Needs } from '../../ports/parts.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import { issuersIn } from '../../state/parts/issuer-list.ts'
-import { foundedCluster } from '../issuing/issuing.ts'
 import { mayDrain } from './exposed-root.ts'
+import type { OwnCa } from './new-root.ts'
 import { rotationTarget } from './rotation-target.ts'
 
 export interface RotationStart extends Needs<'rootSigner' | 'now' | 'store'> {

@@ -1,5 +1,5 @@
 import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
-import type { Signed } from '../../keys/signed-statements.ts'
+import type { Signed } from '../../state/parts/issuer-list.ts'
 
 /**
  * What two managers say to each other through etcd, which both can reach and neither has to trust: each statement is signed with

@@ -4,9 +4,10 @@ import { systemClock } from '@leastwise/raftlog/node'
 import { type EtcdClient, EtcdLogError, type KeyPin, type KeyRange, type SharedLog } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
 import { deadlineOf } from '../../../system/deadline.ts'
-import { foundedCluster } from '../../ca/issuing/issuing.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { managerBehind, managerNowBehind, type Signed, signed } from '../../keys/signed-statements.ts'
+import { managerBehind, managerNowBehind, signed } from '../../keys/signed-statements.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
+import type { Signed } from '../../state/parts/issuer-list.ts'
 import type { Store } from '../../state/store.ts'
 import {
   type AdmissionRequest,

@@ -1,16 +1,16 @@
 import { createSerialQueue } from '@leastwise/base'
 import { clearWrapper, type SnapshotSource } from '@leastwise/raftlog'
 import { systemClock, systemRandom } from '@leastwise/raftlog/node'
-import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey, type SharedLog } from '@leastwise/raftlog-etcd'
+import { createMemberKey, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
 import { codeOf } from '../../../errors.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
-import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import { twoHolders } from '../../nodes/two-holders.ts'
-import type { Engine } from '../engine.ts'
+import type { Engine } from '../../ports/engine.ts'
 import { dropEntries } from './drop-entries.ts'
 import { isReadByManagersAlone, leadForAll, untilAllEnd } from './leading.ts'
 import { isMemberOf, memberIdOf } from './member-id.ts'
+import type { EtcdMember } from './open-log.ts'
 import { encodeMembership, MEMBERSHIP, type OwnMembership } from './own-membership.ts'
 import { removeMembers } from './remove-members.ts'
 import { hearPresence, tellPresence } from './shared-presence.ts'
@@ -18,14 +18,6 @@ import { openSharedStore } from './shared-store.ts'
 
 /** How soon a removal that failed is tried again. */
 const SETTLE_MS = 1000
-
-/** This manager as a member of the shared log. */
-export interface EtcdMember {
-  readonly nodeId: string
-  readonly etcd: EtcdClient
-  readonly log: SharedLog
-  readonly keys: ManagerKeys
-}
 
 /** Several managers, their log in etcd. */
 export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {

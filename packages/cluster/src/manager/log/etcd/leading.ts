@@ -1,14 +1,14 @@
 import { type Membership, nodeOf } from '@leastwise/identity'
 import { systemClock } from '@leastwise/raftlog/node'
 import { EtcdLogError, type Leadership, type SharedLog } from '@leastwise/raftlog-etcd'
-import type { Announce } from '../../../cli/output/announce.ts'
+import type { Announce } from '../../../contract/events.ts'
 import { codeOf } from '../../../errors.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
 import { unsignedIn } from '../../ca/issuing/unsigned.ts'
-import type { BackgroundWork } from '../engine.ts'
+import type { BackgroundWork } from '../../ports/engine.ts'
 import { admitManagers } from './admission.ts'
-import type { EtcdMember } from './etcd-engine.ts'
 import { isMemberOf } from './member-id.ts'
+import type { EtcdMember } from './open-log.ts'
 import { removeMembers } from './remove-members.ts'
 
 /** A silent leader is replaced after that long. */

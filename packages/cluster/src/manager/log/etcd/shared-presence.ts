@@ -1,9 +1,9 @@
 import type { Clock } from '@leastwise/raftlog'
 import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
-import { foundedCluster } from '../../ca/issuing/issuing.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
 import type { Needs } from '../../ports/parts.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import { decodeSigned, encodeSigned } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
 

@@ -6,14 +6,8 @@ import { asError } from '../../../errors.ts'
 import { createFollow } from '../../../storage/follow.ts'
 import { entryOf } from '../../../storage/log-store.ts'
 import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
-import {
-  type ClusterCommand,
-  type ClusterEvent,
-  type ClusterState,
-  decide,
-  emptyCluster,
-  evolve,
-} from '../../state/cluster-state.ts'
+import { decide, emptyCluster, evolve } from '../../state/cluster-decider.ts'
+import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
 import { takesAway } from '../../state/event-kinds.ts'
 import { type Store, snapshotOf } from '../../state/store.ts'
 import { afterEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'

@@ -1,7 +1,7 @@
 import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
-import { foundedCluster, rootOf } from '../../ca/issuing/issuing.ts'
 import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
 import type { Needs } from '../../ports/parts.ts'
+import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
 
 export type RevokingOptions = Needs<'announce' | 'rootSigner' | 'sleep' | 'store'>
 

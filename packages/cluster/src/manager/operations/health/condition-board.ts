@@ -1,22 +1,11 @@
 import type { SecretSummary } from '@leastwise/secrets'
 import { CONDITION_KINDS, type Condition, subjectOf } from '../../../contract/condition.ts'
 import { codeOf } from '../../../errors.ts'
+import type { ConditionBoard } from '../../ports/condition-board.ts'
 import type { Needs } from '../../ports/parts.ts'
 import type { Outside } from '../../secrets/sources/outside.ts'
 import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './find-conditions.ts'
-
-/** The one list of conditions of a manager. Each change of the list is announced once. */
-export interface ConditionBoard {
-  /** The conditions now, the gravest kind first. For the log it has the result of the last `checkLog`. */
-  readonly list: () => readonly Condition[]
-  /** The part of the list that is about one secret, without a pass over all nodes. */
-  readonly ofSecret: (secret: SecretSummary) => readonly Condition[]
-  /** Asks the log, and says whether it has answered in time. Never rejects. */
-  readonly checkLog: () => Promise<boolean>
-  /** Announces changes although no operator looks, until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
 
 export interface ConditionParts
   extends Needs<'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {

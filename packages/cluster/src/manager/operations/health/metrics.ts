@@ -3,11 +3,11 @@ import type { TaskState } from '@leastwise/swarm'
 import type { NodeAnswer } from '../../../contract/answers.ts'
 import { CONDITION_KINDS, type Condition } from '../../../contract/condition.ts'
 import { valuesOf } from '../../../storage/shared-map.ts'
-import { rootOf } from '../../ca/issuing/issuing.ts'
 import { validityOf } from '../../keys/identity-views.ts'
+import { rootOf } from '../../state/founded-cluster.ts'
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
 import { nodeStateOf } from '../node-answer.ts'
-import type { OperationContext } from '../operations.ts'
+import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
 
 interface Sample {

@@ -2,11 +2,11 @@ import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/ident
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
 import { valuesOf } from '../../../storage/shared-map.ts'
-import { foundedCluster, rootOf } from '../../ca/issuing/issuing.ts'
 import { hasTwoHolders } from '../../nodes/two-holders.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
 import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
-import type { OperationContext } from '../operations.ts'
+import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
 
 /** Nodes renew before four fifths of a certificate's life are over. */

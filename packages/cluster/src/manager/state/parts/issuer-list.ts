@@ -1,5 +1,4 @@
 import { ClusterError } from '../../../errors.ts'
-import type { Signed } from '../../keys/signed-statements.ts'
 
 /** An intermediate that was made for a manager and has not ended. */
 export interface IssuedIntermediate {
@@ -133,4 +132,12 @@ export function* issuerEvents(list: IssuerList): Generator<IssuerEvent, void, vo
     if (pending !== null) yield { type: 'intermediate-requested', managerId, ...pending }
     if (isGone) yield { type: 'issuer-forgotten', managerId }
   }
+}
+
+/** A statement with its proof. */
+export interface Signed {
+  readonly statement: Uint8Array
+  readonly signature: Uint8Array
+  /** PEM chain of the manager that signed, leaf first. */
+  readonly chain: string
 }

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../../errors.ts'
-import { EVENT_GENERATION } from '../event-kinds.ts'
+import { EVENT_GENERATION } from '../event-generation.ts'
 
 /** What a manager says of itself. */
 export interface ListedManager {

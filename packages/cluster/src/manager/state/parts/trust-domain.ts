@@ -2,31 +2,11 @@ import {
   type Certificate,
   type NodeId,
   parseSpiffeId,
-  parseTrustDomain,
   type SpiffeId,
   spiffeIdOf,
   type TrustDomain,
 } from '@leastwise/identity'
-import { type Given, textOf } from '../../../cli/flags/command.ts'
 import { ClusterError } from '../../../errors.ts'
-
-/** The option of `manager` that makes workloads of nodes. */
-export const TRUST_DOMAIN = 'spiffe-trust-domain'
-
-// What a constraint on hosts in an intermediate can say; the standard also lets underscores stand in a trust domain.
-const HOST = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
-
-/**
- * Reads it; null when it is not given.
- *
- * @throws ClusterError `USAGE`, IdentityError `SPIFFE_ID_MALFORMED`
- */
-export function trustDomainIn(given: Given): TrustDomain | null {
-  const text = textOf(given, TRUST_DOMAIN)
-  if (text === undefined) return null
-  if (!HOST.test(text)) throw new ClusterError('USAGE', `--${TRUST_DOMAIN} takes a host name in lower case`)
-  return parseTrustDomain(text)
-}
 
 /** The cluster's trust domain; null for a cluster that is none. */
 export type ClusterTrustDomain = TrustDomain | null

@@ -1,5 +1,5 @@
-import { keepDebuggerShut } from '../system/debugger.ts'
-import type { CommandName } from './flags/command.ts'
+import type { CommandName } from './contract/command-name.ts'
+import { keepDebuggerShut } from './system/debugger.ts'
 
 /** Those that run until they are stopped. */
 const SERVERS: readonly string[] = ['manager', 'worker']
@@ -12,7 +12,7 @@ export async function start(command: CommandName): Promise<void> {
   // Whoever waits for a write is told of its failure; a process goes on although nobody reads what it announces.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   // Not before: what it brings along takes its time.
-  const { run } = await import('./command-line.ts')
+  const { run } = await import('./cli/command-line.ts')
   const [, , ...args] = process.argv
   process.exitCode = await run(command, args)
   if (SERVERS.includes(args[0] ?? ''))

@@ -1,0 +1,16 @@
+import { type Certificate, type FoundedAuthority, parseCertificate } from '@leastwise/identity'
+import { ClusterError } from '../../errors.ts'
+import type { ClusterState } from './cluster-state.ts'
+
+export const founded = (state: ClusterState): FoundedAuthority => {
+  if (state.authority.phase === 'unfounded')
+    throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no cluster; restore the data directory from a backup')
+  return state.authority
+}
+
+export const foundedCluster = founded
+
+/** Root certificate and lifetime as they stand in `state`. */
+export function rootOf(state: ClusterState): Certificate {
+  return parseCertificate(founded(state).roots[0].certificate)
+}

@@ -1,0 +1,63 @@
+import { readFileSync, realpathSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { ClusterError, codeOf } from '../errors.ts'
+import { decodeText } from './typed-text.ts'
+
+/** PEM files and keys are far smaller. */
+const MAX_FILE_BYTES = 64 * 1024
+
+const REASONS: Readonly<Record<string, string>> = {
+  ENOENT: 'does not exist',
+  EACCES: 'may not be read by this user',
+  EISDIR: 'is a directory',
+}
+
+/** Why the system did not let a file be read. */
+export const unreadable = (cause: unknown): string => REASONS[codeOf(cause) ?? ''] ?? 'cannot be read'
+
+/** As {@link namedBytes}, for a file that no option names. @param name - What it is called in messages. */
+export function bytesAt(path: string, name: string, maxBytes: number = MAX_FILE_BYTES): Uint8Array {
+  let bytes: Uint8Array
+  try {
+    bytes = readFileSync(path)
+  } catch (cause) {
+    throw new ClusterError('USAGE', `${name} ${unreadable(cause)}; name another one`, { cause })
+  }
+  if (bytes.length > maxBytes) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
+  return bytes
+}
+
+const OTHERS_READ_OR_WRITE = 0o006
+const OTHERS_PASS = 0o001
+
+/** Whether users beside its owner and group get at a file: by its own mode, and by those of all directories above it. */
+function isOpenToOthers(path: string): boolean {
+  // Where there are no such users, as on Windows, modes say nothing.
+  if (process.getuid === undefined) return false
+  const file = realpathSync(path)
+  const stat = statSync(file)
+  if (!stat.isFile() || (stat.mode & OTHERS_READ_OR_WRITE) === 0) return false
+  for (let at = dirname(file); ; at = dirname(at)) {
+    if ((statSync(at).mode & OTHERS_PASS) === 0) return false
+    if (at === dirname(at)) return true
+  }
+}
+
+/** As {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless `warn` is given. */
+export function secretBytesAt(path: string, name: string, warn?: (message: string) => void): Uint8Array {
+  const content = bytesAt(path, name)
+  if (!isOpenToOthers(path)) return content
+  const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
+  if (warn === undefined) throw new ClusterError('USAGE', message)
+  warn(message)
+  return content
+}
+
+/** The one line of text in the file of a secret. */
+export function secretLineAt(path: string, name: string, warn?: (message: string) => void): string {
+  const [line = '', ...more] = decodeText(secretBytesAt(path, name, warn))
+    .split(/[\r\n]+/)
+    .filter((each) => each.trim() !== '')
+  if (more.length === 0) return line.trimEnd()
+  throw new ClusterError('USAGE', `${name} has several lines; leave only the right one`)
+}

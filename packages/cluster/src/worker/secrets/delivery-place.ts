@@ -1,0 +1,11 @@
+import type { ExchangeableMount } from '@leastwise/secrets'
+import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node'
+
+/** Where tasks find their secrets. */
+export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'root'>
+
+export interface DeliveryPlace {
+  readonly mount: DeliveryMount
+  /** How far tasks are kept apart there. */
+  readonly capabilities: IsolationCapabilities
+}
