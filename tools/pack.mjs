@@ -11,9 +11,16 @@ for (const part of ['devDependencies', 'scripts', 'workspaces']) delete manifest
 // The README installs `leastwise-*.tgz`, so only one version may be here.
 for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rmSync(join(root, name))
 
+/** The paths of an entry of `files`, in which one `*` can stand for each name in a folder. */
+function expand(entry) {
+  const [folder, rest] = entry.split('*')
+  return rest === undefined ? [entry] : readdirSync(join(root, folder)).map((name) => join(folder, name, rest))
+}
+
 const stage = mkdtempSync(join(tmpdir(), 'leastwise-'))
 try {
-  for (const part of ['LICENSE', 'README.md', 'dist']) cpSync(join(root, part), join(stage, part), { recursive: true })
+  for (const part of ['LICENSE', 'README.md', ...manifest.files.flatMap(expand)])
+    cpSync(join(root, part), join(stage, part), { recursive: true })
   writeFileSync(join(stage, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
   execFileSync('npm', ['pack', stage], { cwd: root, stdio: 'inherit' })
 } finally {

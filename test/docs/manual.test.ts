@@ -51,6 +51,17 @@ function anchors(text: string): ReadonlySet<string> {
   return new Set([...headings, ...[...text.matchAll(/<a id="([^"]+)"/g)].map(([, id]) => id!)])
 }
 
+/** The links of a page to files of the repository. */
+const linksOf = (
+  page: string,
+  text: string,
+): readonly { link: string; target: string; fragment: string | undefined }[] =>
+  [...withoutCode(text).matchAll(/\]\((?![a-z]+:)([^)\s#]*)(?:#([^)\s]+))?\)/g)].map(([link, path, fragment]) => ({
+    link,
+    target: path === '' ? page : join(dirname(page), path!),
+    fragment,
+  }))
+
 describe('the manual', () => {
   it.each(QUESTIONS)('answers below a heading: %s', (question, answer) => {
     const found = [...pages.values()].flatMap((text) => text.split(`\n## ${question}\n`).slice(1))
@@ -60,16 +71,25 @@ describe('the manual', () => {
 
   it('has no link that leads nowhere', () => {
     const broken = [...pages].flatMap(([page, text]) =>
-      [...withoutCode(text).matchAll(/\]\((?![a-z]+:)([^)\s#]*)(?:#([^)\s]+))?\)/g)]
-        .filter(([, path, fragment]) => {
-          const target = path === '' ? page : join(dirname(page), path!)
+      linksOf(page, text)
+        .filter(({ target, fragment }) => {
           if (!existsSync(join(ROOT, target))) return true
-          const text = pages.get(target)
-          return fragment !== undefined && text !== undefined && !anchors(text).has(fragment)
+          const linked = pages.get(target)
+          return fragment !== undefined && linked !== undefined && !anchors(linked).has(fragment)
         })
-        .map(([link]) => `${page}: ${link}`),
+        .map(({ link }) => `${page}: ${link}`),
     )
     expect(broken).toEqual([])
+  })
+
+  it('is in the installed package, with every file that a page links to', () => {
+    const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { files: readonly string[] }
+    // npm always packs the first two.
+    const entries = ['LICENSE', 'README.md', ...files].map(
+      (entry) => new RegExp(`^${entry.replaceAll('.', '\\.').replace('*', '[^/]+')}(/|$)`),
+    )
+    const linked = [...pages].flatMap(([page, text]) => linksOf(page, text).map(({ target }) => target))
+    expect(linked.filter((path) => !entries.some((entry) => entry.test(path)))).toEqual([])
   })
 
   it('has code that a test runs, or that says why none does: ```sh no-run needs etcd', () => {
