@@ -105,7 +105,7 @@ describe('what was recorded', () => {
   })
 })
 
-/** Written from docs/log-format.md alone, with a table of logarithms instead of masks. */
+/** Written from docs/formats/log-format.md alone, with a table of logarithms instead of masks. */
 describe('a second reader', () => {
   const exp: number[] = []
   for (let power = 1; exp.length < 255; ) {

@@ -1,4 +1,4 @@
-/** Every code that this package gives; `docs/errors.md` explains each. */
+/** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Cause: The manager was started twice, or another service has the port. Remedy: Stop it, or choose another port.
   'ADDRESS_IN_USE',
@@ -104,11 +104,11 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was set back. Remedy: Use a manager that runs the new version, or update this one.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on what is stored. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on what is stored. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
-  // The operators have not signed the task, or not with its secrets. The message says why. Cause: The command is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or `leastwise trust renew`. See [content trust](content-trust.md).
+  // The operators have not signed the task, or not with its secrets. The message says why. Cause: The command is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
   // The node has not joined yet, and has no join token. Cause: It is its first start. Remedy: Give it one with `--token-file FILE`.
   'TOKEN_NEEDED',

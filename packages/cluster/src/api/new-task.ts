@@ -6,7 +6,33 @@ export interface PinnedSecret {
   readonly version: number
 }
 
-/** A new task for one node, or for the ready worker with the fewest tasks, of a zone or of all. */
+/**
+ * A new task for one node, or for the ready worker with the fewest tasks, of a zone or of all.
+ *
+ * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
+ * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.
+ *
+ * - **A value that those readers read differently,** such as `A=x password={{ db }}` without quotes, can hold only a
+ *   secret of letters, digits and `% + , - . / : = @ _`.
+ * - **A file that only a shell reads** can hold every value with the format `shell`. That is also the format if the
+ *   command of the task has `. FILE` or `source FILE`.
+ * - **A file with syntax of a shell,** such as `set -a`, or `$HOST` in the line of a secret, refuses only a zero byte.
+ *   A value that does not suit all three readers is written for the shell.
+ * - **A worker of release 0.2** writes single quotes for a shell. Node and `dotenv` then misread a value with an
+ *   apostrophe.
+ *
+ * Without quotes, the format `ini` takes only values that Python's `configparser` and other programs read alike. Double
+ * quotes hold more, but `configparser` keeps them as a part of the value. For Python, leave the quotes out and give the
+ * format `configparser`. It writes `%` as `%%`, as `ConfigParser` expects and `RawConfigParser` does not. A worker of
+ * release 0.2 does not know that format.
+ *
+ * The `secretSignal` goes to the uppermost programs of the task that handle it, also to those that a function has
+ * started. Shells, `npm`, `yarn`, `pnpm` and `node --run` are passed over. A script gets the signal itself if no
+ * program below it handles it, and if its `trap` for that signal does not also name `TERM` or `EXIT`.
+ *
+ * If no program handles the signal after two seconds, `leastwise status` names the task as held back. The program still
+ * gets the signal once it handles it.
+ */
 export interface NewTask {
   readonly nodeId?: string
   readonly zone?: string
@@ -20,7 +46,14 @@ export interface NewTask {
   readonly secrets?: Readonly<Record<string, PinnedSecret | string>>
   /** Sent to the program when its secrets have new values, such as `SIGHUP`, and only if the program handles that signal. */
   readonly secretSignal?: string
-  /** When the task is stopped, it has so long after SIGTERM or the abort of its signal. Ten seconds unless given, at most one hour; 0 kills at once. */
+  /**
+   * When the task is stopped, it has so long after SIGTERM or the abort of its signal. Ten seconds unless given, at
+   * most one hour; 0 kills at once.
+   *
+   * A shell or `npm start` around the program is paused until the program has ended, so it starts no further command.
+   * The task has the program's exit code; a worker that is root needs `CAP_SYS_PTRACE` to read it there. Signed work
+   * needs no signature for this field.
+   */
   readonly stopGraceMs?: number
   /**
    * Configuration files by their names, in which the secrets stand as `{{ FILE }}`. Each value is escaped for the format, which the end of the name tells, or `format`:

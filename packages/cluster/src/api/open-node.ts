@@ -17,7 +17,14 @@ import { dangerouslyWriteSecretsToDisk } from '../worker/secrets/disk-mount.ts'
 import type { TaskHandler } from '../worker/tasks/task-handler.ts'
 import type { NodeTrust } from '../worker/trust/node-trust.ts'
 
-/** Options of {@link openNode}. */
+/**
+ * Options of {@link openNode}.
+ *
+ * A node or manager that has joined needs no `token`, and starts with its used one. If the token names another root
+ * than the data directory, the event `token-unused` says so. That is harmless after a rotation of the root. If the
+ * manager at the given address proves to be of the token's cluster and not of the node's, the process ends with
+ * `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its identity; use an empty one to join.
+ */
 export interface NodeOptions {
   /** The node's own directory; its last part is made when it is missing. One of a `leastwise-orchestrator` worker opens, too. */
   readonly directory: string

@@ -6,7 +6,14 @@ import { type RotationEnd, rotateSecret, rotationCalls } from '../operator/rotat
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { requestOf } from './request-here.ts'
 
-/** How a secret is rotated. */
+/**
+ * How a secret is rotated.
+ *
+ * A rotation that goes back keeps that direction: another `back` waits again, and `continue` ends it with the old
+ * value. The manager's log holds step and direction, so you can repeat a command that was killed, also at another
+ * manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command prints it in its
+ * last line. If its standard input stays open, the command says after two seconds that it waits.
+ */
 export interface RotateSecret<Value extends string | Uint8Array = string> {
   /** Makes the new value valid at its source, beside the former one. Needed until the rotation has switched; called again if it continues before that. */
   readonly change?: (news: { readonly next: Value; readonly signal: AbortSignal }) => Promise<void>

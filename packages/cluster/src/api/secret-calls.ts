@@ -14,7 +14,17 @@ import { checkArgument, knownOptions, noneUndefined } from '../system/options.ts
 import { requestOf } from './request-here.ts'
 import { type RotateSecret, rotateHere } from './rotate-here.ts'
 
-/** The calls for secrets. Each takes the name or the id of a secret. */
+/**
+ * The calls for secrets. Each takes the name or the id of a secret.
+ *
+ * Erasure of values:
+ *
+ * - **A long series.** Each erasure writes the whole state of the cluster. After erasures have taken 2 seconds, they
+ *   get a tenth of the time, and one erasure serves many removals. The last values of a series then leave the log after
+ *   about 30 seconds, or when the manager is closed; in a very large cluster after some minutes.
+ * - **Failures.** A command whose erasure fails ends with `ERASING_DELAYED`. The manager tries again, also after a
+ *   crash.
+ */
 export interface SecretCalls {
   /** Makes a secret. If there is the same one with the same value, nothing changes. So a program can call this at each start. */
   readonly create: (secret: {

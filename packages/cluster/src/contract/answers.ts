@@ -329,7 +329,22 @@ export interface OperatorIdentityAnswer {
   readonly evictions?: string
 }
 
-/** A version of a secret, with the tasks that use the secret now. */
+/**
+ * A version of a secret, with the tasks that use the secret now.
+ *
+ * The moment at which a task has taken up a version depends on how it reads the secret:
+ *
+ * - a file or a template, in a command: when the program has got its signal.
+ * - a variable: never.
+ * - `task.secrets.watch`, of the secret or a template: when each such loop asks for the next value.
+ * - `task.secret`: when the function has read each file with that secret again that it had read before.
+ * - `task.spawn`: when a program was started with it, and each older one has ended or has got the signal.
+ *
+ * Every way that a task uses has to have the version. A function that watches a secret answers for its own earlier
+ * reads, and for programs without a signal.
+ *
+ * After a rollback, the former version is `retired`, and a newer version has its value.
+ */
 export interface VersionHolders extends SecretVersion {
   /** Ids of the tasks that are to have it. */
   readonly granted: readonly string[]

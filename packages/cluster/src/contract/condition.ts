@@ -1,4 +1,17 @@
-/** Something that is stale or out of reach while the manager works. `status`, events and metrics show the same list. */
+/**
+ * Something that is stale or out of reach while the manager works. `status`, events and metrics show the same list.
+ *
+ * - `log-unreachable` begins when this manager gets an error from etcd, or no answer for 5 seconds (2 seconds if a
+ *   command asks). It ends when etcd answers.
+ * - `zone-not-ready` begins when a zone has workers, and none is ready. Without `zone`: workers have no zone, and no
+ *   worker at all is ready. A worker has 10 seconds to connect after its join and after the start of the manager. It
+ *   ends when a worker is ready, or the last one is removed.
+ * - `secret-stale` begins when the source of a secret gives no value. It ends when the source gives one.
+ * - `secret-expired` begins when the current value of a secret, or its lease, has expired. It ends when the secret has
+ *   a new value.
+ * - `task-held-back` begins when a node cannot give a task the current or next version of a secret, for example because
+ *   it does not fit a template. It ends when the task gets that version or a later one, or ends.
+ */
 export interface Condition {
   /**
    * `log-unreachable`: this manager cannot reach the shared log. `zone-not-ready`: no worker of `zone` is ready; without

@@ -2,7 +2,7 @@ import type { AgentEvent } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
 
 /**
- * What managers and nodes tell, kind by kind. `docs/events.md` is made from this file, and from what agents tell. A host gets each with its instant.
+ * What managers and nodes tell, kind by kind. `docs/reference/events.md` is made from this file, and from what agents tell. A host gets each with its instant.
  */
 type SharedAnnouncement =
   /** The join token is not used, because the data directory has an identity of the cluster `clusterId`. The token names another root, or the manager is not trusted. */

@@ -51,7 +51,25 @@ export interface Admission {
 /** A connection by its socket or by what came over it, such as a request. */
 export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
 
-/** Mutual TLS between the services of a cluster, under the identity of this manager or node. */
+/**
+ * Mutual TLS between the services of a cluster, under the identity of this manager or node.
+ *
+ * - **An agent** has the defaults of Node's global agent, and heeds `Keep-Alive` hints. Options of a request, such as
+ *   `localAddress` and `lookup`, work. A `checkServerIdentity` is asked in addition to our check.
+ * - **A dispatcher** has all methods and events of an `Agent` of `undici`.
+ * - **Fixed.** Key, certificate, roots and server name come from the node. TLS is 1.2 or newer, and no session is
+ *   resumed. The handshake of an agent may take 10 seconds.
+ *
+ * How each protocol drains:
+ *
+ * - **HTTP/1.1** drains with `Connection: close` in the next response. Do not set that header yourself.
+ * - **HTTP/2 and gRPC** drain with a GOAWAY frame. A client of `node:http2` opens a new session when `session.closed`
+ *   is true. A request that crosses the frame is refused with `NGHTTP2_REFUSED_STREAM` before the server acts on it.
+ *   The server picks a quiet moment, so this is rare. Send such a request again; gRPC does so by itself. `undici` 7
+ *   with `allowH2` fails its open requests at every GOAWAY frame.
+ * - **Streams without an end,** such as WebSockets or plain `node:tls`, stay open until a certificate on them expires.
+ *   Their client has to connect again then.
+ */
 export interface ServiceTls {
   /**
    * For a new server of `node:tls`, `node:https` or `node:http2`. It answers nobody before {@link ServiceTls.serve} was called.

@@ -38,7 +38,13 @@ export interface ReadingSource extends SecretReader, SourceOffers {
   ) => Promise<readonly (Error | Secret)[]>
 }
 
-/** A place outside of the cluster that makes a value for each request, such as an account of a database, and can end it. */
+/**
+ * A place outside of the cluster that makes a value for each request, such as an account of a database, and can end it.
+ *
+ * Each lease is renewed at half of its lifetime, and again after a failure. When the source gives it no more time, the
+ * secret gets a new lease while the old one is still valid. A lease is revoked when its secret is removed, or within 30
+ * seconds after the end of its task.
+ */
 export interface LeasingSource extends SourceOffers {
   /** Throws as `read` of a {@link SecretSource} does. */
   readonly lease: (path: string, options: { readonly signal: AbortSignal }) => Promise<Lease>
@@ -55,5 +61,31 @@ export interface LeasingSource extends SourceOffers {
  *
  * An error with a number `retryAfterMs` says that the source is busy: the manager asks it nothing for that long. With 0
  * the manager chooses the pause.
+ *
+ * Optional members:
+ *
+ * - `groupOf`, `readGroup`: read paths that change together at one instant.
+ * - `locate`: give all spellings of a path one name, for the limits. Without it, paths that differ only in `.`, `..`
+ *   and slashes count as one.
+ * - `renewAccess`: renew the source's own credential.
+ * - `retryAfterMs` on an error: ask for a pause.
+ *
+ * The message of an error with the code `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `USAGE` or
+ * `SOURCE_FAILED` is shown to operators, so keep values out of it. The message of any other error is not shown.
+ *
+ * How the manager commits changes:
+ *
+ * - Other changes of the same source join the step of a path if the source answers them within a second. Keep values
+ *   that belong together in one path or one volume.
+ * - A field or file that cannot be read keeps its last value, and the others change.
+ * - A change that exceeds one entry of the log is committed in several steps.
+ * - Tasks that name the same paths within a second share one read.
+ *
+ * How the zones and services of a secret apply to its source:
+ *
+ * - If several limited secrets follow one path, one of them has to admit the task.
+ * - Another secret that follows the same path has its own limits.
+ * - A task that named the path before the limit existed keeps its value and gets no new one.
+ * - One Vault under two host names counts as two, and a hard link counts as another file.
  */
 export type SecretSource = LeasingSource | ReadingSource

@@ -2,6 +2,12 @@ import { ClusterError } from '../errors.ts'
 import { FIRST_VERSION, History, type OwnRecord } from './own-state/history.ts'
 import { decodePlain, encodePlain, readList, writeList } from './plain-data.ts'
 
+// Table (records of a journal):
+// - manager | Each record also has the `name` of its state.
+// - journal | An entry is the list of its events, and a snapshot is the state. If that needs a version, `exact`, or
+//   events in a snapshot, it is `#2` and then the list of records. Release 0.2 refuses that form with
+//   `JOURNAL_UNREADABLE`.
+
 // A journal has two forms. In the first, an entry is a list of events, and a snapshot is the state. The second holds
 // what the first cannot: it is `#2` and a list of records. No JSON begins with `#`.
 const SECOND_FORM = Buffer.from('#2')

@@ -32,6 +32,19 @@ import { createTestClock, keepAlive } from './test-clock.ts'
  * `leastwise`: everything decides as they do, and nothing is written or sent. What is opened again in the same `directory` has what it had.
  *
  * `task.spawn` runs real programs, as the user of the test. `node.tls` and `manager.tls` go by the clock of the machine: use them before {@link Testbed.advance}.
+ *
+ * `advance` ends the waits of managers and nodes: `readyWithinMs`, `lostAfterMs`, grace periods, the patience of a
+ * rotation, and the polling of sources. A long `advance` takes larger and larger steps, so a wait that repeats ends
+ * less often than in real time. `sleep` always ends at its instant. Real programs of tasks go by the clock of the
+ * machine.
+ *
+ * Options of `openManager` in a testbed:
+ *
+ * - `directory`: only a name: the same one opens the same manager again.
+ * - `listen`, `advertise`: nodes find the manager by the port.
+ * - `log`, `operatorListen`, `maxConnections`, `maxConnectionsPerAddress`: validated, and without effect.
+ * - `managers`, `token`: refused, because a cluster in a testbed has one manager.
+ * - all others: as with a real manager; `root` and `sources` use the real file, HSM or service.
  */
 export interface Testbed extends AsyncDisposable {
   readonly openManager: typeof openManager

@@ -2,7 +2,17 @@ import { hkdfSync } from 'node:crypto'
 import type { NetworkKey } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
-/** The shared keys of all nodes, for what they send each other. */
+/**
+ * The shared keys of all nodes, for what they send each other.
+ *
+ * - **Changes.** The loop gets the present keys at once, and the next ones at each change. Three keys are valid: the
+ *   former, the current and the next one. They move on every 12 hours. After an eviction they move on each minute,
+ *   until the removed node knows none of the three.
+ * - **Use.** A key has 32 bytes, with the strength of 128 bits. All senders have the same keys, and AES-GCM needs a
+ *   nonce that no other sender uses. So derive a key for each sender, by HKDF with its node ID.
+ * - **Docker engines** get keys in their own form. They look for each other at the addresses of the managers, port
+ *   7946. If no engine runs there, overlay networks do not connect.
+ */
 export interface NetworkKeys {
   /** Encrypts. Its number goes with each message, so that the receiver finds the key. */
   readonly current: { readonly number: number; readonly key: Buffer }

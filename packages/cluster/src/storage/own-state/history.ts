@@ -1,5 +1,10 @@
 import { decodeState, encodeState, type StateText } from './state-text.ts'
 
+// Table (records of own state):
+// - `host-recorded` | `event`; `version` if it is above 1
+// - `host-kept`, in snapshots only | `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
+//   an object that is in two places
+
 /** The version of a decider that names none. Records of this version do not name it either. */
 export const FIRST_VERSION = 1
 

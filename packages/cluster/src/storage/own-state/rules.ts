@@ -3,7 +3,29 @@ import { checkArgument } from '../../system/options.ts'
 import { FIRST_VERSION } from './history.ts'
 import { encodeState, type StateText } from './state-text.ts'
 
-/** How a state of your own changes from one release of your program to the next. */
+/**
+ * How a state of your own changes from one release of your program to the next.
+ *
+ * You can leave out `previous` if the new `evolve` understands the old events. `migrate` then only converts snapshots,
+ * and has to give the same state as a replay would. You can leave out `migrate` if the shape stays.
+ *
+ * Repairs of a state that release 0.2 has stored:
+ *
+ * - `STATE_UNREADABLE`: Correct `evolve`, or give `recover` to each manager.
+ * - the manager stopped with `log-failed` over a value that cannot be stored: Start it with this release. Then commit
+ *   an event that removes the value, or correct `evolve`.
+ * - a snapshot has counted events twice: The log cannot tell which. Commit an event that corrects the state.
+ *
+ * `recover` takes the place of `evolve` for each stored event on which that fails. It gets the state before the event.
+ * New events on which `evolve` fails are still refused.
+ *
+ * ```ts
+ * const jobs = { initial, decide, evolve, recover: (state, event, error) => state } // skips the event
+ * ```
+ *
+ * If `evolve` returned nothing and a snapshot has kept that, the state up to there is lost. `recover` then gets
+ * `initial` and no event, and returns the state to go on from.
+ */
 export interface Versioned<State = unknown, Event = never> {
   /**
    * 1 unless given. Raise it when you add a kind of event or change the shape of the state. After the first event of a

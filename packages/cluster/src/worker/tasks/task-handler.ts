@@ -43,7 +43,14 @@ export interface HandledTask<Spec = unknown> {
   ) => Promise<ProgramOutput>
 }
 
-/** How a task has ended. Without an exit code, or with 0, it is complete. With `null`, as after a signal, it has failed. */
+/**
+ * How a task has ended. Without an exit code, or with 0, it is complete. With `null`, as after a signal, it has failed.
+ *
+ * A function that returns nothing is complete. A function that throws, or that returns an error or a field of the wrong
+ * type, has failed with exit code 1. The first 512 characters of an error are kept. An exit code that does not fit into
+ * 32 signed bits appears only in the message. The worker stores a result before it reports it, and a reported result
+ * never changes.
+ */
 export interface TaskResult {
   readonly exitCode?: number | null
   /** For the manager, which keeps the first 512 characters. Secrets of the task are masked. */
@@ -55,6 +62,10 @@ export interface TaskResult {
  *
  * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
+ *
+ * A function that never looks at its signal keeps its result, too. A function whose program was stopped has failed. The
+ * `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is given up after
+ * the grace period.
  */
 export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,

@@ -26,7 +26,22 @@ export function fileRoot(path: string): RootPlace {
   return { kind: 'signer', open: async () => await Promise.resolve(openRootKeyFile(path)) }
 }
 
-/** A CA outside the cluster that speaks the protocol of cfssl. */
+/**
+ * A CA outside the cluster that speaks the protocol of cfssl.
+ *
+ * - An address without a path means `/api/v1/cfssl/sign`, or `/authsign` with a token key. That key has 16 to 64 bytes,
+ *   in hexadecimal.
+ * - Without a client certificate the manager shows its own, which it does not have yet at the first start.
+ *
+ * The CA has these jobs:
+ *
+ * - **Sign nodes.** The profile has to give digital signature, key encipherment, TLS server and TLS client. Before a
+ *   cluster is founded, every server signs a trial request.
+ * - **Sign operators,** through a profile named `leastwise-operator`, which also sets the lifetime:
+ *   `"profiles": { "leastwise-operator": { "usages": ["signing", "client auth"], "expiry": "8h" } }`
+ * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot do it, the cluster refuses the node by its own
+ *   lists all the same.
+ */
 export function externalRoot(options: ExternalRootOptions): RootPlace {
   const names = {
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
