@@ -114,6 +114,15 @@ describe('the manual', () => {
     )
   })
 
+  it('names only files and folders of cluster that exist in the architecture', () => {
+    const paths = [...pages.get('docs/architecture.md')!.matchAll(/`((?:[a-z-]+\/)+(?:[a-z-]+\.ts)?)`/g)]
+    const missing = paths
+      .map(([, path]) => path!)
+      .filter((path) => !existsSync(join(ROOT, 'packages/cluster/src', path)))
+    expect(paths.length).toBeGreaterThan(20)
+    expect(missing).toEqual([])
+  })
+
   it('shows the imports between packages as they are', () => {
     const edges = packages.flatMap((folder) => {
       const { dependencies = {} } = JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8')) as Manifest
