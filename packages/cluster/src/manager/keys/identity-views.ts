@@ -11,7 +11,7 @@ export const validityOf = ({
   return leaf
 }
 
-/** Whether it has a SPIFFE ID. */
+/** Whether the certificate has a SPIFFE ID. */
 export const isWorkload = ({ certificateChain }: ManagerIdentity): boolean =>
   parseCertificateChain(certificateChain ?? '')[0]?.altNames.some(({ kind }) => kind === 'uri') === true
 

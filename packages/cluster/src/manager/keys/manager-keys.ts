@@ -14,23 +14,32 @@ export type ManagerIdentity = Omit<KeyFileContent, 'companion'>
 export interface ManagerKeys {
   readonly identity: () => ManagerIdentity
   readonly locked: () => boolean
-  /** What the file is saved under now; what else is kept in it has to be wrapped with it by whoever keeps it. */
+  /** The wrapper that the file is saved under now. The owner of a companion must wrap that companion with it. */
   readonly wrapper: () => KeyWrapper
   /** Where the log keeps its wrapped data keys. */
   readonly keyStore: KeyStore
-  /** What else this manager keeps, by name; null if there is no such thing. */
+  /** Returns the companion (other data in the key file) with this name, or null if there is none. */
   readonly companion: (name: string) => Uint8Array | null
-  /** Keeps it in the same file, under another wrapper if one is given, together with the identity of {@link withIdentity}. */
+  /**
+   * Saves a companion in the key file, under `wrapper` if one is given. The same write saves the identity of
+   * {@link withIdentity}.
+   */
   readonly saveCompanion: (name: string, bytes: Uint8Array, wrapper?: KeyWrapper) => Promise<void>
-  /** What nobody but this manager may read, by name; null if there is no such thing. */
+  /** Returns the sealed value with this name, or null if there is none. Only this manager may read sealed values. */
   readonly sealed: (name: string) => Uint8Array | null
-  /** Keeps it in the same file, or no longer; each write wraps it anew, under whatever the file is under from then on. */
+  /**
+   * Saves a sealed value in the key file; null removes it. Each write of the file wraps the value again, with the
+   * wrapper of that write.
+   */
   readonly saveSealed: (name: string, bytes: Uint8Array | null) => Promise<void>
-  /** Reads the file from the disk as the next start will. Rejects if that fails, or this is not the key that it is under. */
+  /**
+   * Reads the file from the disk as the next start will. Rejects if the read fails, or if the file is saved under
+   * another wrapper.
+   */
   readonly checkOpens: (wrapper: KeyWrapper) => Promise<void>
   /** Replaces the identity; durable when it resolves. */
   readonly saveIdentity: (identity: ManagerIdentity) => Promise<void>
-  /** Runs `change`, in which the log re-wraps its keys; the very write that does so also carries `identity`. */
+  /** Runs `change`, in which the log re-wraps its keys. The write that saves those keys also saves `identity`. */
   readonly withIdentity: <T>(identity: ManagerIdentity, change: () => Promise<T>) => Promise<T>
 }
 
@@ -38,18 +47,18 @@ export interface ManagerKeysStart {
   readonly file: KeyFile
   readonly wrapper: KeyWrapper
   readonly content: KeyFileContent
-  /** What {@link openSealed} found. */
+  /** The result of {@link openSealed}. */
   readonly sealed?: ReadonlyMap<string, Uint8Array>
 }
 
 const CLEAR = 'clear'
-// The key file authenticates what hosts keep in it and does not hide it.
+// The key file authenticates its companions but does not encrypt them.
 const SEALED_PREFIX = 'sealed-'
 
 /**
- * Opens what {@link ManagerKeys.saveSealed} kept.
+ * Unwraps the values that {@link ManagerKeys.saveSealed} saved.
  *
- * @throws ClusterError `JOURNAL_UNREADABLE` when the file is under one key and this under another.
+ * @throws ClusterError `JOURNAL_UNREADABLE` when the file and a sealed value are wrapped with different keys.
  */
 export async function openSealed(
   { companion }: KeyFileContent,
@@ -69,7 +78,7 @@ export async function openSealed(
   return opened
 }
 
-/** The companions with what is sealed among them wrapped by `wrapper`, and nothing else of that kind. */
+/** Returns the companions with their sealed values replaced by those of `sealed`, each wrapped by `wrapper`. */
 async function withSealed(
   companion: KeyFileContent['companion'],
   sealed: ReadonlyMap<string, Uint8Array>,
@@ -90,7 +99,7 @@ export function managerKeys({
   let sealed = startSealed
   let wrapper = startWrapper
   let staged: ManagerIdentity | null = null
-  /** One writer at a time: each starts from what the one before it left. */
+  /** Writes run one at a time. Each write starts from the result of the previous one. */
   const inTurn = createSerialQueue()
 
   const replace = async (change: () => Omit<ManagerKeysStart, 'file'>): Promise<void> => {
@@ -110,7 +119,7 @@ export function managerKeys({
       content: { ...content, ...staged, companion: { ...content.companion, [name]: bytes } },
       wrapper: nextWrapper ?? wrapper,
     }))
-    // Kept by now: a later save must not undo what came after it.
+    // The staged identity is saved now. A later save must not write it again over a newer identity.
     staged = null
   }
 

@@ -21,7 +21,8 @@ export function signed(statement: Uint8Array, { privateKey, certificateChain }: 
 }
 
 /**
- * The manager of this cluster that signed, by a certificate that is good now; null for anybody else.
+ * Returns the manager of this cluster that signed the statement with a certificate that is valid now. Returns null for
+ * any other signer.
  */
 export async function managerBehind(
   { statement, signature, chain }: Signed,
@@ -46,7 +47,10 @@ export async function managerBehind(
   }
 }
 
-/** The same for one that is a manager by `state`, too: a certificate says what its node was when it was issued. */
+/**
+ * Like `managerBehind`, but the signer must also be a manager in `state`. A certificate only shows the role that its
+ * node had when it was issued.
+ */
 export async function managerNowBehind(
   record: Signed,
   { authority, membership }: ClusterState,
@@ -64,6 +68,6 @@ export async function managerNowBehind(
   }
 }
 
-/** Managers of this orchestrator have P-256 keys; a certificate over any other kind is none of theirs. */
+/** Managers have P-256 keys, so a certificate with another key type does not belong to a manager. */
 const isSigned = ({ keyType, publicKey }: Certificate, statement: Uint8Array, signature: Uint8Array): boolean =>
   keyType === 'p256' && systemVerifier.verify({ keyType, publicKey }, 'ecdsa-sha256', statement, signature)

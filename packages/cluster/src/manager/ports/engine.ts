@@ -12,13 +12,13 @@ export interface LogMember {
   readonly clusterId: string
   readonly nodeId: string
   readonly keys: ManagerKeys
-  /** What the key file keeps of this manager's part in the log. */
+  /** This manager's data for the shared log, as stored in the key file. */
   readonly bytes: Uint8Array
   readonly now: () => number
   readonly signal: AbortSignal
 }
 
-/** What the work that one manager does for all has to hand. */
+/** The dependencies of the background work that one manager does for the whole cluster. */
 export interface BackgroundWork {
   readonly announce: Announce
   readonly issuing: Issuing
@@ -26,51 +26,54 @@ export interface BackgroundWork {
   readonly store: Store
 }
 
-/** What telling other managers about nodes needs. */
+/** The dependencies for telling other managers which nodes are connected. */
 export interface PresenceWork {
   readonly announce: Announce
   readonly presence: PresenceBoard
   readonly store: Store
-  /** Told that another process lives which has the identity of this manager. */
+  /** Is notified when another running process has the identity of this manager. */
   readonly manager: Pick<SwarmManager, 'rival'>
 }
 
-/** Where the cluster's state lies: in a log of this manager's own, or in one that several managers share. */
+/** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
 export interface Engine {
   readonly kind: 'etcd' | 'file'
-  /** What a backup is made of, and how far back the log reaches. */
+  /** The source of backups. It also tells how far back the log reaches. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
-  /** Bytes of an unfinished write that opening dropped, or null. */
+  /** How many bytes of an unfinished write were dropped when the log was opened, or null. */
   readonly repairedBytes: number | null
   readonly openStore: (options: {
     readonly signal: AbortSignal
     readonly fail: (error: unknown) => void
-    /** Nothing more can be written until the next start; what is durable can still be read. */
+    /** Called when no more writes are possible until the next start. Durable data can still be read. */
     readonly onBroken?: (error: Error) => void
   }) => Promise<Store>
   /**
-   * Wraps what this manager keeps under another key. What had lain open before is replaced; `identity` goes in the same write.
+   * Wraps this manager's keys with another key. Keys that were stored unprotected are replaced. The same write saves
+   * `identity`. If the call rejects, the old key stays in force.
    *
-   * @returns null when nothing opens with the old key any more; else the code of what stood in the way, and the background goes on
-   * with it. Once it rejects, the old key is the one that counts.
+   * @returns null when the old key opens nothing any more. Otherwise the code of the error that prevented this; the
+   * background work then continues the change.
    */
   readonly lock: (
     wrapper: KeyWrapper,
     options: { readonly identity: ManagerIdentity; readonly snapshot: SnapshotSource },
   ) => Promise<string | null>
   readonly unlock: () => Promise<void>
-  /** Takes from a manager that was removed what it could read the log with. */
+  /** Takes away a removed manager's means to read the log. */
   readonly expel: (nodeId: string, options: { readonly snapshot: SnapshotSource }) => Promise<void>
-  /** Removes what was erased from the state from everything that was written before; if it rejects, it can be repeated. */
+  /**
+   * Removes values that the state has dropped from all data written earlier. The call can be repeated after a failure.
+   */
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
-  /** Whether nobody but the managers of now can read what is written from here on. */
+  /** Whether only the current managers can read what is written from now on. */
   readonly isPrivate: (members: Membership) => boolean
   /**
-   * Tells the other managers which nodes are connected to this one, and hears the same of them, until the signal fires. It rejects when another process with
-   * the identity of this manager was there first.
+   * Tells the other managers which nodes are connected to this one, and receives their lists, until the signal fires.
+   * Rejects when another process with the identity of this manager was there first.
    */
   readonly sharePresence: (work: PresenceWork, options: { readonly signal: AbortSignal }) => Promise<void>
-  /** What one manager has to do for all, until the signal fires or it is done. */
+  /** Runs the work that one manager does for the whole cluster, until it is done or the signal fires. */
   readonly background: (work: BackgroundWork, options: { readonly signal: AbortSignal }) => Promise<void>
   readonly close: () => Promise<void>
 }

@@ -1,6 +1,6 @@
 /**
- * Removes values that the state has dropped from the log, which still has the entries that brought them. Each erasure
- * writes the whole state, so erasures have a budget, and one erasure serves all values that were dropped before it.
+ * Removes from the log the values that the state has dropped. The log still has the entries that added them. Each
+ * erasure writes the whole state, so erasures have a budget. One erasure covers all values that were dropped before it.
  */
 export interface Eraser {
   /** Erases now, whatever the budget says. @throws ClusterError `ERASING_DELAYED` */
@@ -11,6 +11,6 @@ export interface Eraser {
   readonly flush: () => Promise<void>
   /** Erases what `eraseSoon` has put off, before the manager ends. A failure is announced. */
   readonly close: () => Promise<void>
-  /** Erases what no caller waits for, also what was left before this start, until the signal fires. */
+  /** Erases the values that no caller waits for, including those from before this start, until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }

@@ -1,41 +1,42 @@
 import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwise/identity'
 
-/** Signs what waits to be signed. */
+/** Signs pending certificate requests. */
 export interface Issuing {
-  /** How it fares, for whoever decides how many nodes are asked to renew. */
+  /** The current load. It is used to decide how many nodes are asked to renew. */
   readonly load: () => IssuingLoad
   /**
    * Signs the node's pending request; resolves when the certificate is durable. Does nothing when none is pending.
    *
-   * When nothing but time has to pass it resolves as well: the request stays pending and is signed later, by this manager or one that has the
-   * key for it. Other refusals reject.
+   * It also resolves after a temporary refusal. The request then stays pending and is signed later, by this manager or
+   * by one that has the key for it. Other refusals reject.
    *
-   * @param request - The same request, if it is at hand: what was proven of it is not proven again.
+   * @param request - The same request, if the caller has it. Its validation is then not repeated.
    */
   readonly issueOrRetry: (nodeId: string, request?: Csr) => Promise<void>
-  /** As {@link issueOrRetry}, but rejects whenever nothing could be signed, and leaves it at that. */
+  /** Like {@link issueOrRetry}, but rejects whenever the request could not be signed, and does not retry. */
   readonly issueNow: (nodeId: string) => Promise<void>
-  /** Signs whatever a crash left unsigned. What is refused is tried again later. */
+  /** Signs the requests that a crash left unsigned. Refused requests are retried later. */
   readonly issueAll: (nodeIds: Iterable<string>) => Promise<void>
-  /** How many requests were put off, and the code of the last refusal. */
+  /** How many requests were postponed, and the code of the last refusal. */
   readonly putOff: () => { readonly requests: number; readonly code: string | null }
-  /** Tries again what was put off, until the signal fires. */
+  /** Retries postponed requests, until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 /** The intermediate that this manager issues from. */
 export interface OwnIssuer {
   /**
-   * What signs for workers now.
+   * Returns the authority that signs workers' certificates now.
    *
-   * @throws ClusterError `INTERMEDIATE_MISSING` while there is none below the root that issues now.
+   * @throws ClusterError `INTERMEDIATE_MISSING` while this manager has no intermediate below the issuing root.
    */
   readonly authority: (parts: IssuingParts) => Promise<SigningAuthority>
   /**
-   * The key in use has lain open, or lies under a key that is to be worth nothing: it is replaced, and then ends with all that it has issued. Durable when it
-   * resolves. Until another one is signed, this manager goes on with it.
+   * Marks the key in use as exposed: it was stored unprotected, or is wrapped with a key that is being retired. The
+   * mark is durable when the call resolves. The manager keeps using the key until another intermediate is signed. The
+   * old intermediate is then revoked with all that it has issued.
    */
   readonly expose: () => Promise<void>
-  /** Asks for an intermediate, and in time for the next one, until the signal fires. */
+  /** Requests an intermediate, and the next one before it expires, until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }

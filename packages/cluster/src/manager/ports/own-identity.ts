@@ -1,27 +1,35 @@
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 
-/** What a change of this manager's keys is made of. */
+/** The steps that a change of this manager's keys can use. */
 export interface IdentityChange {
-  /** A new key and certificate, durable and in use when it resolves. @param save - Instead of {@link ManagerKeys.saveIdentity}. */
+  /**
+   * Gets a new key and certificate. Both are durable and in use when the call resolves.
+   *
+   * @param save - Is called instead of {@link ManagerKeys.saveIdentity}.
+   */
   readonly renew: (save?: (identity: ManagerIdentity) => Promise<void>) => Promise<ManagerIdentity>
   /**
-   * Ends the former ones because their keys have lain open: everybody is told. Never rejects.
+   * Revokes the former certificates because their keys were exposed. All nodes are told. Never rejects.
    *
-   * @returns null, or the code of what stood in the way.
+   * @returns null, or the code of the error that prevented the revocation.
    */
   readonly endFormer: () => Promise<string | null>
 }
 
 /** This manager's own key and certificate. */
 export interface OwnIdentity {
-  /** Changes them, or what the key file is under. One at a time: each begins with what the one before has left, and none brings back what another has replaced. */
+  /**
+   * Changes the key and certificate, or the wrapper of the key file. Changes run one at a time. Each starts from the
+   * result of the previous one, so no change restores what another has replaced.
+   */
   readonly change: <T>(task: (parts: IdentityChange) => Promise<T>) => Promise<T>
-  /** @param key - `new` for one that nobody has signed for. */
+  /** @param key - `new` asks for a key that has had no certificate yet. */
   readonly renew: (key?: 'new') => Promise<ManagerIdentity>
   /**
-   * Goes on where a crash left off: whether the log has no other certificate than the one in use, once that is so. If not, renew.
+   * Finishes a change that a crash interrupted. Returns whether the certificate in use is then the only one of this
+   * manager in the log. If it is not, the caller must renew.
    *
-   * @param exposed - Whether the keys of others have lain open.
+   * @param exposed - Whether the keys of the other certificates were exposed.
    */
   readonly settle: (exposed: boolean) => Promise<boolean>
   /** Trusts another bundle. */

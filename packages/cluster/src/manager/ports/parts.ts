@@ -10,7 +10,7 @@ import type { Issuing, OwnIssuer } from './issuing.ts'
 import type { OwnIdentity } from './own-identity.ts'
 import type { RootSigner } from './root-signer.ts'
 
-/** The parts of a manager that serves. Each is made with those that it needs. */
+/** The parts of a running manager. Each part is created with the other parts that it needs. */
 export interface ManagerParts extends Clock {
   readonly nodeId: string
   readonly clusterId: ClusterId
@@ -22,13 +22,13 @@ export interface ManagerParts extends Clock {
   /** This manager's own certificate. */
   readonly identity: OwnIdentity
   readonly issuing: Issuing
-  /** What this manager issues from beside the root; null for nothing. */
+  /** The intermediate that this manager issues from besides the root; null if it has none. */
   readonly own: OwnIssuer | null
-  /** Whoever has the key of a root that the log has not; null for nobody. */
+  /** The holder of a root key that is not in the log; null if there is none. */
   readonly rootSigner: RootSigner | null
   readonly presence: PresenceBoard
   readonly announce: Announce
-  /** Judges every open connection anew and gives the number that was cut. */
+  /** Authorizes every open connection again, and returns how many were closed. */
   readonly recheck: () => number
 }
 

@@ -9,25 +9,25 @@ import type {
 } from '@leastwise/identity'
 import type { ClientIdentity } from '@leastwise/identity/node'
 
-/** Whoever has the key of the root when the log has none. */
+/** The holder of the root key when that key is not in the log. */
 export interface RootSigner {
   readonly kind: 'external-ca' | 'file' | 'hsm'
-  /** The key of a root. */
+  /** Returns a signer with the key of a root. */
   readonly signer?: (root: Certificate) => Promise<Signer>
-  /** Makes a key for a new root and keeps it. */
+  /** Creates and stores a key for a new root. */
   readonly createSigner?: () => Promise<Pick<NewRoot, 'discard' | 'signer'>>
-  /** Signs under a root, without giving its key. */
+  /** Returns a CA that signs under a root and does not expose its key. */
   readonly ca?: (root: Certificate) => ExternalAuthority
 }
 
-/** A root signer whose keys sign whatever this manager wants to have signed. */
+/** A root signer whose keys sign any data that this manager gives them. */
 export type LocalRootSigner = AsyncDisposable & RootSigner & Required<Pick<RootSigner, 'createSigner' | 'signer'>>
 
-/** Where the key of the root is, or that of the next one, when the log has it not. */
+/** Where the key of the current or the next root is, when it is not in the log. */
 export interface KeyOutside {
-  /** Null without an external CA. */
+  /** Null if there is no external CA. */
   readonly externalCa: ExternalCaSettings | null
-  /** Null without a token or a file of keys. */
+  /** Null if there is neither a hardware token nor a file of keys. */
   readonly rootSigner: LocalRootSigner | null
 }
 
@@ -39,9 +39,9 @@ export interface ExternalRootOptions {
   readonly root?: string | undefined
   /** PEM of the roots for the servers' own certificates, if the cluster's root has not issued these. */
   readonly serverRoots?: string | undefined
-  /** The client certificate and its key; those of this manager unless given. */
+  /** The client certificate and its key. The default is this manager's identity. */
   readonly client?: ClientIdentity | undefined
-  /** Authenticates requests for endpoints that want this. */
+  /** Authenticates requests to endpoints that require authentication. */
   readonly authenticator?: RequestAuthenticator | undefined
   /** The CA has the key of the next root, not of the present one. A root rotation moves to it. */
   readonly forNextRoot?: boolean | undefined
@@ -55,11 +55,11 @@ export interface ExternalCaSettings extends Omit<ExternalRootOptions, 'urls'> {
 export interface NewRoot {
   readonly root: AuthorityRoot
   readonly signer: Signer
-  /** Takes back what was made for it elsewhere, when nothing came of it. */
+  /** Removes what was created for this root outside the log. Call it if the root is not used after all. */
   readonly discard: () => Promise<void>
 }
 
-/** What a cluster is founded on. */
+/** The root and the signing authority that a cluster is founded on. */
 export interface FoundingAuthority extends Pick<NewRoot, 'discard' | 'root'> {
   readonly signing: SigningAuthority
 }

@@ -39,7 +39,7 @@ import { taskEvents, taskList, tasksOn } from './parts/task-list.ts'
 import { clusterTrustDomain, trustDomainEvents } from './parts/trust-domain.ts'
 import { checkRoom, storedBytesOf } from './stored-size.ts'
 
-/** In the order of a snapshot. `history` gives the fewest events that lead to a state. */
+/** The parts of the state, in the order of a snapshot. `history` returns the fewest events that lead to a state. */
 const PARTS: {
   readonly [Part in Name]: {
     readonly initial: States[Part]
@@ -49,7 +49,7 @@ const PARTS: {
   }
 } = {
   authority: { ...clusterAuthority, history: authorityEvents },
-  // Kept whole.
+  // A snapshot stores this state as a whole, not as events.
   tokens: { ...tokenRegistry, history: () => [] },
   membership: { ...membership, history: membershipEvents },
   operators: { ...operators, history: operatorEvents },
@@ -75,17 +75,17 @@ export const emptyCluster: ClusterState = {
 const decidePart = <Part extends Name>(state: States, { part, command }: CommandTo<Part>): readonly EventOf<Part>[] =>
   PARTS[part].decide(state[part], command).map((event): EventOf<Part> => ({ part, event }))
 
-/** A manager that does not read this generation of events. */
+/** Returns a manager that cannot read this generation of events, or null. */
 const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
   [...managers].find(([, { reads }]) => reads < generation) ?? null
 
 function decideOne(state: ClusterState, order: ClusterCommand): readonly ClusterEvent[] {
-  // Nobody is kept from anything because release 0.1 cannot read receipts.
+  // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
   if (order.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
   if (order.part === 'membership') return decideMembership(state, order.command, order.now ?? 0)
   if (order.part === 'operators') return decideOperators(state, order.command)
   if (order.part !== 'secrets' || order.command.type !== 'grant') return decidePart(state, order)
-  // Whoever asks for a grant: the zone of the node stands in its record, and nowhere else.
+  // The zone of a grant always comes from the node's record, never from the caller.
   const { zone: _, ...command } = order.command
   const zone = nodeOf(state.membership, command.nodeId)?.zone
   return decidePart(state, { ...order, command: zone === undefined ? command : { ...command, zone } })
@@ -96,7 +96,7 @@ const evolvePart = <Part extends Name>(state: ClusterState, { part, event }: Eve
   [part]: PARTS[part].evolve(state[part], event),
 })
 
-/** What deciding has evolved: whoever then writes the events evolves them once more, from the same state. */
+/** Caches the state that `decide` computed for each event, so that `evolve` can reuse it. */
 const decided = new WeakMap<ClusterEvent, { readonly before: ClusterState; readonly after: ClusterState }>()
 
 export function evolve(before: ClusterState, change: ClusterEvent): ClusterState {
@@ -118,7 +118,7 @@ function evolveAnew(before: ClusterState, change: ClusterEvent): ClusterState {
       : []
   const receipts = afterTaskEvent(state.receipts, change.event, ofNode)
   if (change.event.type !== 'node-forgotten') return receipts === state.receipts ? after : { ...after, receipts }
-  // One event stands for all tasks of a node: an entry that named each would outgrow the log.
+  // One event stands for all tasks of a node. An entry that named each task could be too large for the log.
   const release = { type: 'release-node', nodeId: change.event.nodeId } as const
   return {
     ...after,
@@ -128,7 +128,8 @@ function evolveAnew(before: ClusterState, change: ClusterEvent): ClusterState {
 }
 
 /**
- * Refuses what a manager of the cluster could not read: release 0.1 passes over events that it does not know, and loses its state.
+ * Refuses events that a manager of the cluster could not read. Release 0.1 loses its state when it skips an event that
+ * it does not know.
  *
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
@@ -145,7 +146,7 @@ function checkManagers(state: ClusterState, events: readonly ClusterEvent[]): vo
   )
 }
 
-/** Decides the commands one after the other, each on what the ones before it made; all of them, or none. */
+/** Decides the commands in order, each on the state that the previous ones produced. All succeed, or none does. */
 export function decide(state: ClusterState, orders: readonly ClusterCommand[]): readonly ClusterEvent[] {
   const events: ClusterEvent[] = []
   let current = state
@@ -169,8 +170,8 @@ export function decide(state: ClusterState, orders: readonly ClusterCommand[]): 
 }
 
 /**
- * The fewest events that lead to `state`, one after the other: what a snapshot holds. Events are the only durable format of this orchestrator, so a
- * package may change the shape of its state without making old snapshots unreadable.
+ * Yields the fewest events that lead to `state`. A snapshot holds these events. Events are the only durable format of
+ * the cluster, so a package may change the shape of its state without making old snapshots unreadable.
  */
 export function* historyOf(state: ClusterState): Generator<ClusterEvent, void, void> {
   for (const part of NAMES) {

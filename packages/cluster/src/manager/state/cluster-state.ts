@@ -9,13 +9,16 @@ import { receiptBook } from './parts/receipt-book.ts'
 import { taskList } from './parts/task-list.ts'
 import { clusterTrustDomain } from './parts/trust-domain.ts'
 
-/** The state machines of the cluster. Another one stands here and in {@link PARTS}, and its kinds of events in `event-kinds.ts`. */
+/**
+ * The state machines of the cluster. Add a new one here and in {@link PARTS}, and add its kinds of events to
+ * `event-kinds.ts`.
+ */
 interface Deciders {
   readonly authority: typeof clusterAuthority
   readonly tokens: typeof tokenRegistry
   readonly membership: typeof membership
   readonly operators: typeof operators
-  /** What peers without a membership go by; it follows from membership and operators. */
+  /** The revocation list for peers that do not have the membership. It is derived from membership and operators. */
   readonly evictions: typeof evictionBook
   readonly secrets: typeof secretCatalogue
   readonly tasks: typeof taskList
@@ -24,10 +27,10 @@ interface Deciders {
   readonly issuers: typeof issuerList
   readonly spiffe: typeof clusterTrustDomain
   readonly recoveries: typeof recoveries
-  /** Null for a cluster whose host has asked for none. */
+  /** Null if the host has not asked for network keys. */
   readonly networkKeys: typeof networkRing
   readonly host: typeof hostStates
-  /** Who got which version of a secret. */
+  /** Which task got which version of a secret. */
   readonly receipts: typeof receiptBook
 }
 
@@ -38,9 +41,9 @@ export type Events = { readonly [Part in Name]: Parameters<Deciders[Part]['evolv
 
 /** Everything durable in this cluster: state machines side by side, one journal. */
 export interface ClusterState extends States {
-  /** What a snapshot holds of secrets and tasks, in bytes. */
+  /** How many bytes secrets and tasks take in a snapshot. */
   readonly storedBytes: number
-  /** The last event since the snapshot that dropped a value of a secret. Earlier entries of the log may still hold it. */
+  /** The last event since the snapshot that dropped a secret's value. Earlier log entries may still hold the value. */
   readonly lastDrop: object | null
 }
 
@@ -48,7 +51,7 @@ export type CommandTo<Part extends Name> = {
   [One in Part]: {
     readonly part: One
     readonly command: Commands[One]
-    /** Where the command itself has no instant. */
+    /** The current time, for a command that has no time field. */
     readonly now?: number
   }
 }[Part]

@@ -26,9 +26,9 @@ const instantOf = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
 
 /**
- * Refuses a certificate whose number another one has: they would be evicted together.
+ * Refuses a certificate whose serial number another certificate has. Evicting one would evict both.
  *
- * @param others - Certificates of the other kind: of operators for that of a node, and the other way round.
+ * @param others - The certificates of operators if a node's certificate is checked, and the reverse.
  * @throws IdentityError `ISSUED_SERIAL_REPEATED`
  */
 function checkNumber(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
@@ -46,7 +46,7 @@ function checkNumber(book: EvictionBook, serial: string, others: Iterable<LiveCe
   )
 }
 
-/** Only what takes a right away may fill the second half of the list. */
+/** Renewals may fill half of the list. The other half is reserved for evictions that take a right away. */
 const MAX_SUPERSEDED = MAX_EVICTIONS / 2
 
 function listed(book: EvictionBook, event: MembershipEvent, evictions: readonly Eviction[]): readonly EvictionEvent[] {
@@ -56,7 +56,8 @@ function listed(book: EvictionBook, event: MembershipEvent, evictions: readonly 
       'EVICTIONS_FULL',
       'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
     )
-  // A full list keeps nobody in: managers go by the membership, and the node itself matters more than its numbers.
+  // A full list must not block an eviction: managers check the membership anyway. If not all entries fit, the entry for
+  // the node matters more than those for its serial numbers.
   for (const some of [evictions, evictions.filter(({ kind }) => kind === 'node')])
     try {
       return evictionBook.decide(book, { type: 'add', evictions: some })
@@ -66,7 +67,7 @@ function listed(book: EvictionBook, event: MembershipEvent, evictions: readonly 
   return []
 }
 
-/** Decides about the membership, and enters in the book of evictions what follows from it: in the same entry of the log. */
+/** Decides a membership command. The evictions that follow from it go into the same log entry. */
 export function decideMembership(parts: Parts, command: MembershipCommand, now: number): readonly ClusterEvent[] {
   const changes: ClusterEvent[] = []
   let { membership: members, evictions: book } = parts
@@ -88,7 +89,7 @@ export function decideMembership(parts: Parts, command: MembershipCommand, now: 
   return changes
 }
 
-/** Decides about operators, and enters in the book of evictions what follows from it: in the same entry of the log. */
+/** Decides an operator command. The evictions that follow from it go into the same log entry. */
 export function decideOperators(parts: Parts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)

@@ -1,2 +1,2 @@
-/** Each release that adds a case to {@link generationOf} counts this up. */
+/** Each release that adds a case to {@link generationOf} increments this number. */
 export const EVENT_GENERATION = 3

@@ -3,7 +3,11 @@ import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state
 
 type Noted = Extract<ClusterCommand, { readonly part: 'receipts' }>
 
-/** What is to be noted of events that let somebody have a version. @param state - After them. */
+/**
+ * Returns the commands that record a receipt for each event that grants a version of a secret.
+ *
+ * @param state - The state after the events.
+ */
 export const grantOrders = ({ secrets }: ClusterState, events: readonly ClusterEvent[]): readonly Noted[] =>
   events.flatMap((change): readonly Noted[] => {
     if (change.part === 'tasks' && change.event.type === 'task-created') {

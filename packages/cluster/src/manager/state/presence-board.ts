@@ -1,35 +1,44 @@
 import type { NodePresence } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
-/** No name in DNS is longer; what a node says may be. */
+/** The longest DNS name. A node may report a longer name. */
 const MAX_HOST_CHARS = 253
 
-/** Where nodes are connected: to this manager, or to another one, as that one says. */
+/** Tracks where nodes are connected: to this manager, or to another manager that reports them. */
 export interface PresenceBoard {
-  /** What is known of a node; undefined if nobody has seen it yet. */
+  /** The node's presence; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
-  /** The name of its machine, as the node says, and when one that is gone was last heard; null for what this manager does not know. */
+  /**
+   * The host name that the node reported, and, for a disconnected node, when it was last heard. A field is null if this
+   * manager does not know it.
+   */
   readonly seen: (nodeId: string) => { readonly host: string | null; readonly heardAt: number | null }
-  /** A node says the name of its machine, and whether it is an engine that runs images, and no programs. */
+  /** Records a node's host name, and whether it is a Docker engine, which runs images and not programs. */
   readonly named: (nodeId: string, host: string, isEngine?: boolean) => void
   readonly isEngine: (nodeId: string) => boolean
-  /** What this manager sees itself, and when it last heard a node that is gone; now unless given. */
+  /**
+   * Records a presence that this manager observed. `heardAt` is when a disconnected node was last heard; the default is
+   * now.
+   */
   readonly set: (nodeId: string, presence: NodePresence, heardAt?: number) => void
-  /** The node is no member any more. */
+  /** Forgets a node that is no longer a member. */
   readonly forget: (nodeId: string) => void
-  /** Those that are connected to this manager. */
+  /** The nodes that are connected to this manager. */
   readonly here: () => readonly string[]
-  /** What another manager says it has, with the names of their machines; null when it says nothing any more. */
+  /** Records the nodes that another manager reports, with their host names. Null means that it no longer reports. */
   readonly elsewhere: (managerId: string, nodes: readonly string[] | null, hosts?: readonly string[]) => void
-  /** What the other managers say is complete from this instant on; infinite while they cannot be heard. */
+  /**
+   * Sets the time from which the reports of the other managers are complete. It is infinite while their reports cannot
+   * be received.
+   */
   readonly currentFrom: (at: number) => void
   /** False while a node may be connected to another manager without this one knowing. */
   readonly isCurrent: () => boolean
-  /** The other manager that says that it has the node; null for none. */
+  /** The other manager that reports the node as connected, or null. */
   readonly managerOf: (nodeId: string) => string | null
-  /** Has those who watch this one given the same again. */
+  /** Makes each `watchHere` yield the current list again. */
   readonly repeat: () => void
-  /** Gives, and gives again after changes, who is connected here; until the signal fires. */
+  /** Yields the nodes that are connected to this manager, at once and after each change, until the signal fires. */
   readonly watchHere: (options: { readonly signal: AbortSignal }) => AsyncGenerator<readonly string[], void, void>
 }
 
@@ -37,9 +46,9 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
   const own = new Map<string, NodePresence>()
   const hosts = new Map<string, string>()
   const engines = new Set<string>()
-  /** Of those that are gone. */
+  /** When each disconnected node was last heard. */
   const lastHeard = new Map<string, number>()
-  /** By manager, the names of the machines of its nodes. */
+  /** For each other manager, the host names of its nodes. */
   const others = new Map<string, ReadonlyMap<string, string>>()
   const sleepers = new Set<() => void>()
   let changes = 0

@@ -1,7 +1,10 @@
 import { type Certificate, listedIssuers, managerOfIntermediate, nodeOf, viewOf } from '@leastwise/identity'
 import type { ClusterState } from './cluster-state.ts'
 
-/** True for an intermediate that was withdrawn, and for any of somebody who is no manager now: what it issued is refused from then on. */
+/**
+ * Returns a test that is true for a withdrawn intermediate, and for any intermediate of a node that is not a manager
+ * now. Certificates that such an intermediate issued are refused.
+ */
 export function revokedIssuers(state: () => ClusterState, now: () => number): (issuer: Certificate) => boolean {
   const isListed = listedIssuers({ readView: () => viewOf(state().evictions), now })
   const isOfManager = (issuer: Certificate): boolean => {

@@ -9,10 +9,10 @@ import { afterEntry, inSnapshot } from './validate-events.ts'
 /** The cluster's state and the only way to change it. */
 export type Store = LogStore<ClusterState, ClusterCommand>
 
-/** So much of a snapshot is written before somebody else has a turn. */
+/** After this many bytes of a snapshot, the writer yields to the event loop. */
 const BYTES_PER_TURN = 1024 * 1024
 
-/** The state as the log keeps it. */
+/** Encodes the state as a snapshot for the log. */
 export async function snapshotOf(state: ClusterState, index: bigint, term: bigint): Promise<Snapshot> {
   const list = writeList(state.storedBytes)
   let inTurn = 0
@@ -25,7 +25,10 @@ export async function snapshotOf(state: ClusterState, index: bigint, term: bigin
   return { index, term, data: list.end() }
 }
 
-/** @param onBroken - is told once, when a write failed: from then on the store gives what is durable and takes nothing more. */
+/**
+ * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
+ * accepts no more writes.
+ */
 export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<Store> =>
   await openLogStore(
     log,

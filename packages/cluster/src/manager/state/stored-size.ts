@@ -11,13 +11,16 @@ import { valuesOf } from '../../storage/shared-map.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { findTask, type TaskEvent, type TaskRecord, tasksOn } from './parts/task-list.ts'
 
-/** Most that secrets and tasks take in the log. A snapshot holds 1 GiB; the rest is for nodes, their certificates, tokens and evictions. */
+/**
+ * The most bytes that secrets and tasks may take in the log. A snapshot holds 1 GiB; the rest is for nodes, their
+ * certificates, tokens and evictions.
+ */
 // Limit (Secrets and tasks): all secrets and tasks, as the log holds them | $ | `CLUSTER_FULL`
 export const MAX_STORED_BYTES: number = 640 * 1024 * 1024
 
-/** Names, ids and instants of a secret. */
+/** The names, ids and timestamps of a secret. */
 const SECRET_BYTES = 512
-/** Number and instants of one more version of its value. */
+/** The number and the timestamps of one more version of a secret. */
 const VERSION_BYTES = 512
 /** The reported fields of a task with the longest message, and the frames of its events. */
 const TASK_BYTES = 4096
@@ -38,7 +41,9 @@ const sizeOfVersion = ({ retiredAt, sizeBytes }: Version): number =>
 const sizeOfVersions = (versions: readonly Version[], secret: Named): number =>
   versions.reduce((sum, one) => sum + sizeOfVersion(one), SECRET_BYTES - VERSION_BYTES + sizeOfNames(secret))
 
-/** The fields that change during a task's life. `TASK_BYTES` reserves their room, so a full cluster refuses no report. */
+/**
+ * The fields that change during a task's life. `TASK_BYTES` reserves their room, so a full cluster refuses no report.
+ */
 const REPORTED = {
   state: undefined,
   exitCode: undefined,
@@ -87,7 +92,7 @@ function changeBySecrets({ secrets }: ClusterState, event: SecretCatalogueEvent)
     case 'secret-removed':
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
-      // When the list is full, the oldest version without a value goes.
+      // When the list is full, the oldest version without a value is dropped.
       const row = versions.length < MAX_VERSIONS ? VERSION_BYTES : 0
       return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
     }
@@ -100,14 +105,17 @@ function changeBySecrets({ secrets }: ClusterState, event: SecretCatalogueEvent)
   }
 }
 
-/** By how much an event changes what a snapshot holds of secrets and tasks; never less than it really takes. */
+/**
+ * By how many bytes an event changes the size of secrets and tasks in a snapshot. The counted size is never less than
+ * the real size.
+ */
 export function storedBytesOf(state: ClusterState, change: ClusterEvent): number {
   if (change.part === 'tasks') return changeByTasks(state, change.event)
   return change.part === 'secrets' ? changeBySecrets(state, change.event) : 0
 }
 
 /**
- * Refuses what would not fit into a snapshot any more.
+ * Refuses a change after which the state would not fit into a snapshot.
  *
  * @throws {@link ClusterError} `CLUSTER_FULL`
  */

@@ -6,20 +6,24 @@ import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { eventsIn, isKept, readEvents } from './event-kinds.ts'
 
 /**
- * Whether an event may be there at all. That it is in the log says that somebody could write it and no more: a manager without the key of the root can bring in no
- * root, and found no cluster where there is one.
+ * Whether an event is allowed in this state. An event in the log only proves that its author had write access. A
+ * manager without the root key must not add a root, or found a cluster where one exists.
  */
 function mayBe({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (change.part !== 'authority') return true
   const { event } = change
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
   if (event.type === 'lifetime-set' || authority.phase === 'unfounded') return true
-  // An intermediate that was brought along is signed by the root, too, and its key is in the log: whoever reads that could make a root of it.
+  // An imported intermediate is also signed by the root, and its key is in the log. A reader of the log could use that
+  // key to make a root of it.
   if (event.type === 'rotation-started' && (authority.roots[0].intermediates ?? []).length > 0) return false
   return isRootVouchedFor(authority, event, systemVerifier)
 }
 
-/** The state after an entry, and which of its events count, each judged on what those before it made. All managers leave out the same ones. */
+/**
+ * Returns the state after an entry, and the events of the entry that are valid. Each event is validated against the
+ * state that the previous ones produced. All managers skip the same events.
+ */
 export function afterEntry(
   before: ClusterState,
   data: Uint8Array,
@@ -48,7 +52,7 @@ export function inSnapshot(data: Uint8Array): ClusterState {
 }
 
 /**
- * Refuses a state whose root does not come from those that the reader trusted when it last looked.
+ * Refuses a state whose root does not descend from the roots that the reader trusted at its last read.
  *
  * @throws {@link ClusterError} `ROOT_NOT_VOUCHED`
  */

@@ -15,7 +15,10 @@ import type { Store } from './store.ts'
 const SECOND_MS = 1000
 const BEGIN = '-----BEGIN'
 
-/** Whatever a manager wrote into the log as a certificate, it must not keep itself from being removed by it. */
+/**
+ * Returns no certificates for invalid PEM. A manager must not be able to block its own removal by writing an invalid
+ * certificate into the log.
+ */
 function issuersIn(pem: string): readonly Certificate[] {
   try {
     return parseCertificateChain(pem)
@@ -25,9 +28,9 @@ function issuersIn(pem: string): readonly Certificate[] {
   }
 }
 
-/** The nodes whose certificate this manager has issued from an intermediate of its own, and not from `kept`. */
+/** The nodes whose certificate was issued by an intermediate of this manager other than `kept`. */
 function nodesBelow({ membership }: ClusterState, managerId: string, kept: string | null): readonly NodeId[] {
-  // Thousands of nodes have few issuers, and what follows the leaf is the same text for all of one.
+  // Thousands of nodes share few issuers. The PEM after the leaf is the same string for all nodes of one issuer.
   const known = new Map<string, boolean>()
   const isBelow = (above: string): boolean => {
     const seen = known.get(above)
@@ -46,18 +49,21 @@ function nodesBelow({ membership }: ClusterState, managerId: string, kept: strin
     .map(({ nodeId }) => nodeId)
 }
 
-/** What is written of so many nodes fits into an entry of a log in etcd. */
+/** The events for this many nodes fit into one entry of a log in etcd. */
 const NODES_PER_ENTRY = 1000
 
-/** A node that never was a manager has issued nothing; of those many may go at once, and what follows looks at all nodes. */
+/**
+ * A node that never was a manager has issued nothing. This check saves a scan of all nodes for each such node, and many
+ * of them may be removed at once.
+ */
 function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
   const node = nodeOf(membership, nodeId)
   return node?.role !== 'worker' || node.roleEpoch > 0
 }
 
 /**
- * Tells nodes below the intermediates of a manager to renew, a part of them at a time. Call it before {@link withdrawIntermediates}: what that has to say in one entry of the log then is little,
- * however many nodes there are.
+ * Tells the nodes below a manager's intermediates to renew, in batches. Call it before {@link withdrawIntermediates}.
+ * The one log entry of that call then stays small, however many nodes there are.
  */
 export async function warnNodesBelow(
   store: Store,
@@ -77,10 +83,10 @@ export async function warnNodesBelow(
 }
 
 /**
- * What goes with a manager that is one no more: its intermediates, by number, and the certificates below them, whose nodes are told to get others.
- * Order it before the membership forgets who that was.
+ * Returns the commands that revoke a former manager's intermediates by serial number, and that tell the nodes below
+ * them to renew. Commit them before the membership forgets the manager.
  *
- * @param kept - Serial number of the one intermediate that it goes on with; without it the manager issues no more.
+ * @param kept - Serial number of the one intermediate that the manager keeps. Without it the manager no longer issues.
  */
 export function withdrawIntermediates(
   state: ClusterState,

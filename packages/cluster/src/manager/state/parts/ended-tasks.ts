@@ -1,6 +1,6 @@
 import { emptySharedMap, lookUp, type SharedMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
 
-/** The tasks that have ended, in that order: to find those that ended first takes no look at the others. */
+/** The ended tasks, in the order in which they ended. The oldest can be found without a scan of the others. */
 export interface EndedTasks {
   readonly places: SharedMap<number>
   readonly ids: SharedMap<string>
@@ -11,14 +11,14 @@ export interface EndedTasks {
 
 export const noEndedTasks: EndedTasks = { places: emptySharedMap(), ids: emptySharedMap(), first: 0, next: 0 }
 
-/** The same when it is among them. */
+/** Adds a task. Returns the same object if the task is in the list already. */
 export function withEnded(ended: EndedTasks, id: string): EndedTasks {
   const { places, ids, first, next } = ended
   if (lookUp(places, id) !== null) return ended
   return { places: withEntry(places, id, next), ids: withEntry(ids, String(next), id), first, next: next + 1 }
 }
 
-/** The same when it is not among them. */
+/** Removes a task. Returns the same object if the task is not in the list. */
 export function withoutEnded(ended: EndedTasks, id: string): EndedTasks {
   const place = lookUp(ended.places, id)
   if (place === null) return ended
@@ -30,7 +30,7 @@ export function withoutEnded(ended: EndedTasks, id: string): EndedTasks {
   return { ...ended, places, ids, first }
 }
 
-/** The first to have ended come first. */
+/** Yields the ids in the order in which the tasks ended. */
 export function* endedIds({ ids, first, next }: EndedTasks): Generator<string, void, void> {
   for (let place = first; place < next; place += 1) {
     const id = lookUp(ids, String(place))

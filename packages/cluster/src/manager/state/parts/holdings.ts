@@ -4,9 +4,9 @@ import type { Receipt } from '../../../contract/receipt.ts'
 /** A version that a task has. */
 export interface HeldVersion {
   readonly version: number
-  /** When the manager heard of it. */
+  /** When the manager received the report. */
   readonly heldAt: number
-  /** Left out until the program was told. */
+  /** Absent until the program was notified. */
   readonly takenAt?: number
 }
 
@@ -14,29 +14,29 @@ export interface HeldVersion {
 export interface Refusal {
   readonly version: number
   readonly reason: string
-  /** When the manager heard of it. */
+  /** When the manager received the report. */
   readonly at: number
 }
 
-/** What a task has of one secret. Numbers only grow, so that a node can say only so much of each. */
+/** What a task has of one secret. The version numbers only grow, which limits how many reports a node can add. */
 export interface Holding {
-  /** No earlier version can come any more. */
+  /** The highest version reported so far. An earlier version cannot be added any more. */
   readonly last: number
-  /** The newest that was refused. */
+  /** The newest version that was refused. */
   readonly refused: number
   readonly held: readonly HeldVersion[]
   /** The refusals that no later report has cleared. Left out if there are none. */
   readonly refusals?: readonly Refusal[]
 }
 
-/** What one task has, as its node says, by secret. */
+/** The versions that one task has, by secret, as its node reports them. */
 export interface TaskHoldings {
   readonly taskId: string
   readonly nodeId: string
   readonly secrets: Readonly<Record<string, Holding>>
 }
 
-/** The former version, the present one, and one that comes while the former is being wiped. */
+/** The former version, the current one, and one that arrives while the former is being wiped. */
 const MAX_HELD = 3
 
 /** The current version, and the next one of a rotation. */
@@ -53,11 +53,11 @@ export const holdsAnything = ({ secrets }: TaskHoldings): boolean =>
 export const refusesAnything = ({ secrets }: TaskHoldings): boolean =>
   Object.values(secrets).some(({ refusals }) => refusals !== undefined)
 
-/** A task that gets a version after all, or uses a later one, is not held back from it any more. */
+/** A refusal is cleared when the task gets that version after all, or takes a later one. */
 const clears = (state: SecretReportState, version: number, refusal: Refusal): boolean =>
   state === 'taken' ? version >= refusal.version : state === 'held' && version === refusal.version
 
-/** Whether a report says anything new. */
+/** Whether a report has new information. */
 export function isNews(
   { last, refused, held, refusals = [] }: Holding,
   state: SecretReportState,
@@ -69,7 +69,7 @@ export function isNews(
   return there !== undefined && state !== 'held' && (state === 'wiped' || there.takenAt === undefined)
 }
 
-/** What a task has after a report that {@link isNews}. */
+/** Returns the holding after a report for which {@link isNews} is true. */
 export function afterReport(
   { refusals = [], ...rest }: Holding,
   state: SecretReportState,

@@ -3,7 +3,7 @@ import { History, type OwnRecord } from '../../../storage/own-state/history.ts'
 
 export type HostEvent = OwnRecord & { readonly name: string }
 
-/** Events that a host's decider has made already. */
+/** Carries events that a host's decider has produced already. */
 export interface HostCommand {
   readonly name: string
   readonly records: readonly OwnRecord[]

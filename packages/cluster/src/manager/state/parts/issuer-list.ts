@@ -1,6 +1,6 @@
 import { ClusterError } from '../../../errors.ts'
 
-/** An intermediate that was made for a manager and has not ended. */
+/** An intermediate that was issued to a manager and has not expired. */
 export interface IssuedIntermediate {
   /** PEM of the request that it answers. */
   readonly csr: string
@@ -10,7 +10,7 @@ export interface IssuedIntermediate {
   readonly notAfter: number
 }
 
-/** What a manager has asked for, with its own proof that it was it who asked. */
+/** A manager's request for an intermediate, with a signature that proves which manager sent it. */
 export interface PendingIntermediate {
   readonly csr: string
   readonly proof: Signed
@@ -18,13 +18,16 @@ export interface PendingIntermediate {
   readonly at: number
 }
 
-/** A manager as an issuer. All of it is public: the key is with that manager alone. */
+/** A manager as an issuer. All fields are public data: only that manager has the private key. */
 export interface IssuerRecord {
   readonly managerId: string
   readonly pending: PendingIntermediate | null
   /** The newest last. */
   readonly issued: readonly IssuedIntermediate[]
-  /** It issues no more. Its intermediates are remembered until they end: it may have written so itself, and have them still. */
+  /**
+   * The manager no longer issues. Its intermediates are remembered until they expire: the manager may have set this
+   * flag itself and still have their keys.
+   */
   readonly isGone: boolean
 }
 
@@ -32,9 +35,9 @@ export type IssuerList = ReadonlyMap<string, IssuerRecord>
 
 export type IssuerCommand =
   | ({ readonly type: 'request'; readonly managerId: string; readonly now: number } & Omit<PendingIntermediate, 'at'>)
-  /** Answers the pending request, and nothing else. */
+  /** Records the answer to the pending request. An answer to any other request is ignored. */
   | ({ readonly type: 'record'; readonly managerId: string } & IssuedIntermediate)
-  /** The manager is one no more. */
+  /** The node is no longer a manager. */
   | { readonly type: 'forget'; readonly managerId: string }
   | { readonly type: 'forget-ended'; readonly now: number }
 
@@ -44,20 +47,23 @@ export type IssuerEvent =
   | { readonly type: 'issuer-forgotten'; readonly managerId: string }
   | { readonly type: 'intermediates-ended'; readonly now: number }
 
-/** One in three days is the rule, and each change of an unlock key makes one more. Their numbers are needed until they end. */
+/**
+ * A manager normally gets one intermediate in three days, and one more at each change of an unlock key. Their serial
+ * numbers are needed until they expire.
+ */
 // Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
 export const MAX_LIVE_INTERMEDIATES = 64
 
 const NOBODY: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
 
-/** Those that issue now. */
+/** The managers that issue now. */
 export const issuersIn = (list: IssuerList): readonly IssuerRecord[] =>
   [...list.values()].filter(({ isGone }) => !isGone)
 
 const withRecord = (list: IssuerList, managerId: string, change: (record: IssuerRecord) => IssuerRecord): IssuerList =>
   new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...NOBODY }))
 
-/** The managers that issue from an intermediate of their own, and what was made for them. */
+/** The managers that issue from an intermediate of their own, and the intermediates issued to them. */
 export const issuerList = {
   initial: new Map<string, IssuerRecord>() as IssuerList,
 
@@ -76,7 +82,8 @@ export const issuerList = {
       }
       case 'record': {
         const { managerId, csr, certificate, serial, notAfter } = command
-        // Another one was asked for meanwhile, it was signed already, or the manager has gone: this one is never handed out.
+        // A newer request is pending, this request is signed already, or the manager is gone. This certificate is never
+        // handed out.
         if (list.get(managerId)?.pending?.csr !== csr) return []
         return [{ type: 'intermediate-recorded', managerId, csr, certificate, serial, notAfter }]
       }

@@ -1,11 +1,11 @@
 import { ClusterError } from '../../../errors.ts'
 import { EVENT_GENERATION } from '../event-generation.ts'
 
-/** What a manager says of itself. */
+/** What a manager announces about itself. */
 export interface ListedManager {
   /** Where nodes can reach it. */
   readonly address: string
-  /** The generation of events that it reads. Release 0.1 does not say it, and reads the first. */
+  /** The generation of events that the manager reads. Release 0.1 omits this field, and reads generation 1. */
   readonly reads: number
 }
 
@@ -17,7 +17,10 @@ export type ManagerListCommand =
       readonly type: 'announce'
       readonly nodeId: string
       readonly address: string
-      /** Also when the list has it: another manager may have read it from a snapshot of release 0.1, in which `reads` is missing. */
+      /**
+       * Announces even if the list has this entry. Another manager may have read the entry from a snapshot of release
+       * 0.1, in which `reads` is missing.
+       */
       readonly again?: boolean
     }
   | { readonly type: 'withdraw'; readonly nodeId: string }
@@ -26,7 +29,7 @@ export type ManagerListEvent =
   | { readonly type: 'manager-announced'; readonly nodeId: string; readonly address: string; readonly reads?: number }
   | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
 
-/** More managers than that make a majority slower, not safer; a session message to a node holds as many. */
+/** More managers make a majority slower, not safer. A session message to a node has the same limit. */
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64
 

@@ -1,12 +1,12 @@
 import { Secret } from '@leastwise/secrets'
 import type { NetworkKey } from '@leastwise/swarm'
 
-/** As Docker's managers do it. */
+/** Docker's managers use the same interval. */
 const CHANGE_AFTER_MS = 12 * 60 * 60 * 1000
-/** Nodes that are connected have the next key long before. */
+/** Connected nodes receive the next key in much less time. */
 const AFTER_EVICTION_MS = 60_000
 
-/** A key for Docker's control plane, and one for its data plane, behind each other. */
+/** A key for Docker's control plane, followed by one for its data plane. */
 export const NETWORK_KEY_BYTES = 32
 const HALF = NETWORK_KEY_BYTES / 2
 
@@ -14,9 +14,9 @@ const HALF = NETWORK_KEY_BYTES / 2
 const IN_USE = 3
 
 interface KeyFacts {
-  /** 1 for the first one, and one more each time. */
+  /** The keys are numbered in sequence, from 1. */
   readonly number: number
-  /** How far the list of evictions had come: whoever was evicted since knows the key. */
+  /** The position of the eviction list when the key was created. A node that was evicted later knows the key. */
   readonly evictions: number
 }
 
@@ -28,7 +28,7 @@ export interface NetworkRing {
 
 export interface NetworkKeysCommand {
   readonly type: 'change'
-  /** Fresh random bytes; as many as a first ring needs. */
+  /** Fresh random keys, enough to fill a new ring. */
   readonly fresh: readonly Uint8Array[]
   readonly evictions: number
   readonly now: number
@@ -43,13 +43,13 @@ export interface NetworkKeysEvent {
 
 const bytesOf = (value: Secret): Uint8Array => value.expose((bytes) => Uint8Array.from(bytes))
 
-/** Whether a key goes and another one comes. */
+/** Whether it is time to replace the oldest key with a new one. */
 export function isChangeDue(
   ring: NetworkRing | null,
   { evictions, now }: Pick<NetworkKeysCommand, 'evictions' | 'now'>,
 ): boolean {
   if (ring === null) return true
-  // A clock that was set back is no reason to keep them for years.
+  // A clock that was set back must not keep the keys in use for years.
   const age = Math.abs(now - ring.changedAt)
   const isKnownOutside = ring.keys.some((key) => key.evictions < evictions)
   return age >= (isKnownOutside ? AFTER_EVICTION_MS : CHANGE_AFTER_MS)
@@ -84,7 +84,10 @@ export const networkRingEvents = (ring: NetworkRing | null): readonly NetworkKey
         },
       ]
 
-/** As nodes get them. Engines tell keys apart by their times alone, whatever they are for. */
+/**
+ * Converts the keys to the form that nodes receive. Docker engines identify a key by its Lamport time alone, regardless
+ * of its subsystem.
+ */
 export const wireKeys = ({ keys }: NetworkRing): readonly NetworkKey[] =>
   keys.flatMap(({ number, value }) => {
     const bytes = bytesOf(value)

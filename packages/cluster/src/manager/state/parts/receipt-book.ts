@@ -12,43 +12,43 @@ import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from
 import { afterReport, holdingOf, holdsAnything, isNews, refusesAnything, type TaskHoldings } from './holdings.ts'
 import type { TaskEvent } from './task-list.ts'
 
-/** The record of who got what, and what each task has now. */
+/** The record of which task got which version of a secret, and of the versions that each task has now. */
 export interface ReceiptBook {
   /** By their numbers. */
   readonly receipts: SharedMap<Receipt>
-  /** The number of the oldest one that is kept, and of the next one. */
+  /** The numbers of the oldest stored receipt and of the next receipt. */
   readonly first: number
   readonly next: number
-  /** The hash of the chain before the oldest one. */
+  /** The hash of the chain before the oldest stored receipt. */
   readonly before: string
   readonly tasks: SharedMap<TaskHoldings>
   /** The entries of `tasks` that have a refusal. */
   readonly refusing: SharedMap<TaskHoldings>
-  /** Tasks that are remembered no more and still have something. */
+  /** Tasks that are no longer in the task list but still hold a version of a secret. */
   readonly gone: EndedTasks
 }
 
-/** Somebody is to have a version. */
+/** A version of a secret is granted to one task, or to all tasks that have the secret. */
 interface Granted {
   readonly type: 'grant'
   readonly secretId: string
   readonly secret: string
   readonly version: number
   readonly pinned: boolean
-  /** Left out for all tasks that have the secret. */
+  /** Absent if the grant is for all tasks that have the secret. */
   readonly taskId?: string
   readonly nodeId?: string
   readonly now: number
 }
 
-/** What a node says of a secret that its task references. */
+/** A node's report about a secret that its task references. */
 export interface Reported extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
   readonly type: 'report'
   readonly state: SecretReportState
   readonly pinned: boolean
   readonly nodeAt: number
   readonly reason: string
-  /** The task is remembered no more. */
+  /** The task is no longer in the task list. */
   readonly isRemoved: boolean
   readonly now: number
 }
@@ -57,7 +57,7 @@ export type ReceiptCommand = Granted | Reported
 
 export type ReceiptEvent =
   | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
-  /** These two in snapshots only. */
+  /** This event and the next occur only in snapshots. */
   | {
       readonly type: 'receipts-kept'
       readonly first: number
@@ -66,16 +66,16 @@ export type ReceiptEvent =
     }
   | { readonly type: 'holdings-kept'; readonly holdings: TaskHoldings; readonly isGone: boolean }
 
-/** So many receipts are kept. Whoever needs more exports them. */
+/** How many receipts are kept. An operator who needs more must export them. */
 // Limit (Secrets and tasks): receipts of secrets | $ | the oldest is forgotten
 export const MAX_RECEIPTS = 50_000
-/** So many tasks are waited for that were removed and have not wiped everything. */
+/** How many removed tasks are tracked while they have not wiped all their secrets. */
 const MAX_GONE = 10_000
 const MAX_REASON_CHARS = 200
 /** Receipts in one event of a snapshot. */
 const KEPT_AT_ONCE = 1000
 
-/** A task may have a secret more than once: pinned to a version, and the present one. */
+/** A task may have a secret twice: as a pinned version, and as the current version. */
 export const keyOf = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
 
 function withReceipt(book: ReceiptBook, receipt: Receipt): ReceiptBook {
@@ -120,7 +120,7 @@ function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): Rece
   return withTask(book, task)
 }
 
-/** A task is remembered no more. What it still has is kept until its node says that it was wiped. */
+/** Handles a task that left the task list. Its holdings are kept until its node reports that they were wiped. */
 function withoutRecord(book: ReceiptBook, taskId: string): ReceiptBook {
   const holdings = lookUp(book.tasks, taskId)
   if (holdings === null) return book
@@ -130,7 +130,7 @@ function withoutRecord(book: ReceiptBook, taskId: string): ReceiptBook {
   return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
 }
 
-/** What the end of tasks changes. */
+/** Updates the book when tasks leave the task list, or when their node is removed. */
 export function afterTaskEvent(book: ReceiptBook, event: TaskEvent, ofNode: () => Iterable<string>): ReceiptBook {
   switch (event.type) {
     case 'task-removed':
@@ -167,7 +167,7 @@ export const receiptBook = {
     const { state, nodeAt, reason } = command
     const holdings = lookUp(book.tasks, command.taskId)
     const holding = holdingOf(holdings?.nodeId === nodeId ? holdings : null, keyOf(secretId, pinned))
-    // Of a task that was removed only this is waited for.
+    // For a removed task, only the wiping of a version that it holds is recorded.
     if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
     if (!isNews(holding, state, version)) return []
     const why = reason === '' ? {} : { reason: reason.slice(0, MAX_REASON_CHARS) }
@@ -191,7 +191,7 @@ export const receiptBook = {
   },
 }
 
-/** The oldest first. */
+/** Yields the receipts, the oldest first. */
 export function* receiptsIn({ receipts, first, next }: ReceiptBook): Generator<Receipt, void, void> {
   for (let number = first; number < next; number += 1) {
     const receipt = lookUp(receipts, String(number))
@@ -206,7 +206,7 @@ export function* receiptEvents(book: ReceiptBook): Generator<ReceiptEvent, void,
   for (const receipt of receiptsIn(book)) {
     receipts.push(receipt)
     if (receipts.length < KEPT_AT_ONCE && receipt.number < book.next - 1) continue
-    // Only the first of them begins the chain.
+    // Only the first of these events starts the chain.
     yield { type: 'receipts-kept', first, before, receipts }
     receipts = []
   }

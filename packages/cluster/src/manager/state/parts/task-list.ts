@@ -22,30 +22,32 @@ export interface TaskRecord {
   readonly id: string
   readonly nodeId: string
   readonly command: readonly string[]
-  /** What a node's handler is to do, as JSON text; such a task has no command. */
+  /** The input for a node's handler, as a JSON string. A task with a spec has no command. */
   readonly spec?: string
-  /** Which it belongs to. */
+  /** The service that the task belongs to. */
   readonly service?: string
   readonly secrets: readonly TaskSecret[]
-  /** Tells the program of a command about new secrets. */
+  /** The signal that tells the task's program about new secrets. */
   readonly secretSignal?: string
-  /** Between SIGTERM and SIGKILL; left out for the default. Managers of release 0.2 keep it, and do not use it. */
+  /**
+   * The time between SIGTERM and SIGKILL; absent for the default. Managers of release 0.2 store it but do not use it.
+   */
   readonly stopGraceMs?: number
-  /** By the names of their files. */
+  /** Templates by file name. */
   readonly templates?: Readonly<Record<string, Template>>
-  /** Variables by their names. */
+  /** Environment variables by name. */
   readonly env?: Readonly<Record<string, Template>>
   readonly createdAt: number
-  /** What the node last said. */
+  /** The state that the node last reported. */
   readonly state: TaskState
   readonly exitCode: number | null
   readonly message: string
-  /** When its node was heard to have begun it, and to have ended it; tasks of release 0.1 have neither. */
+  /** When the node's reports of the start and of the end arrived. Tasks of release 0.1 have neither field. */
   readonly startedAt?: number
   readonly endedAt?: number
 }
 
-/** What a node says of a task. */
+/** A node's report about a task. */
 type Report = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state'>
 
 export type TaskCommand =
@@ -72,21 +74,21 @@ export type TaskEvent =
   | ({ readonly type: 'task-reported'; readonly at?: number } & Report)
   | { readonly type: 'task-removed'; readonly id: string }
   /**
-   * A node was removed, and its grants go with it. With `orphanedAt` its ended tasks stay, and the others become
-   * `orphaned`. Releases before 0.3 neither write nor read that field: there all tasks of the node go.
+   * A node was removed, together with its grants. With `orphanedAt` its ended tasks stay, and the others become
+   * `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the node.
    */
   | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
   | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
   | { readonly type: 'history-set'; readonly limit: number }
 
-/** Every task by its id, and those of each node: a change costs the same among a hundred thousand tasks as among ten. */
+/** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
 export interface TaskList {
   readonly byId: SharedMap<TaskRecord>
   readonly byNode: SharedMap<SharedMap<TaskRecord>>
   /** How many tasks of each node have not ended. */
   readonly living: SharedMap<number>
   readonly ended: EndedTasks
-  /** So many ended tasks are remembered. */
+  /** How many ended tasks are remembered. */
   readonly history: number
 }
 
@@ -106,7 +108,7 @@ export const byAge = (a: TaskRecord, b: TaskRecord): number => a.createdAt - b.c
 
 export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOf(tasks.byId)].sort(byAge)
 
-/** What of a node's tasks lives when one of them becomes another, or comes or goes. */
+/** Returns the counts of living tasks after a task of the node is changed, added or removed. */
 function livingAfter(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
   const isLiving = (task: TaskRecord | null): number => (task === null || hasEnded(task) ? 0 : 1)
   const change = isLiving(after) - isLiving(before)
@@ -145,7 +147,7 @@ const without = (tasks: TaskList, gone: Iterable<TaskRecord | null>): TaskList =
   return left
 }
 
-/** In the order in which they may follow one another. */
+/** The states of a task that has not ended, in the order in which they may occur. */
 const LIVING: readonly TaskState[] = [
   'new',
   'pending',
@@ -170,7 +172,7 @@ export const TASK_STATES: readonly TaskState[] = [
 /** Ended tasks need nothing any more: no process, no secret. */
 export const hasEnded = (task: TaskRecord): boolean => !LIVING.includes(task.state)
 
-/** Whether its node was heard to have done anything with it but take it. */
+/** Whether the node has reported more than accepting and preparing the task. */
 export const hasBegun = ({ state }: TaskRecord): boolean =>
   LIVING.indexOf(state) >= LIVING.indexOf('starting') || !LIVING.includes(state)
 
@@ -190,17 +192,20 @@ function withOrphans(tasks: TaskList, nodeId: string, endedAt: number): TaskList
 
 // Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
 const MAX_COMMAND_BYTES = 64 * 1024
-/** Half of the changes that a node takes in one set; the other half are secrets. */
+/** Half of the changes that a node accepts in one assignment set. The other half is for secrets. */
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
 const MAX_TASKS_OF_NODE = 50_000
 /** Ended tasks that are remembered unless the operator sets another number. */
 const DEFAULT_HISTORY = 10_000
 // Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
 export const MAX_HISTORY = 100_000
-/** When the number was lowered, each task that ends takes so many with it: no entry of the log grows with the history. */
+/**
+ * After the history limit was lowered, each task that ends removes at most this many ended tasks. So the size of a log
+ * entry does not grow with the history.
+ */
 const FORGOTTEN_AT_ONCE = 100
 
-/** Those that a task makes too many by its end. */
+/** Returns the ended tasks that exceed the history limit when one more task ends. */
 function overdue({ ended, history }: TaskList): readonly string[] {
   const ids: string[] = []
   const surplus = Math.min(ended.places.size + 1 - history, FORGOTTEN_AT_ONCE)
@@ -266,9 +271,10 @@ function decideReport(
   { id, nodeId, state, exitCode, message, now: at }: Extract<TaskCommand, { type: 'report' }>,
 ): readonly TaskEvent[] {
   const task = findTask(tasks, id)
-  // A node may speak of its own tasks only, and an ended task does not come back to life.
+  // A node may report only on its own tasks, and an ended task never changes its state again.
   if (task?.nodeId !== nodeId || hasEnded(task)) return []
-  // Nor does a living one go back, so that a node can say only so much of each. It can say once that it stops.
+  // A living task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
+  // node can report once that its worker stops.
   const isStopNews = state === task.state && message === WORKER_STOPS && !isBeingStopped(task)
   if (LIVING.includes(state) && LIVING.indexOf(state) <= LIVING.indexOf(task.state) && !isStopNews) return []
   const reported = { type: 'task-reported', id, state, exitCode, message: cutMessage(message), at } as const
@@ -276,7 +282,7 @@ function decideReport(
   return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
 }
 
-/** The tasks of the cluster, decided like everything else that is durable. */
+/** The state machine of the cluster's tasks. It works like the other parts of the durable state. */
 export const taskList = {
   initial: {
     byId: emptySharedMap(),

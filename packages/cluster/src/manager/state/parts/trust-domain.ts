@@ -8,7 +8,7 @@ import {
 } from '@leastwise/identity'
 import { ClusterError } from '../../../errors.ts'
 
-/** The cluster's trust domain; null for a cluster that is none. */
+/** The cluster's trust domain; null if it has none. */
 export type ClusterTrustDomain = TrustDomain | null
 
 export interface TrustDomainCommand {
@@ -20,7 +20,7 @@ export interface TrustDomainEvent {
   readonly trustDomain: TrustDomain
 }
 
-/** Set once: whoever trusts the cluster's workloads does so by that name. */
+/** The trust domain is set only once, because peers trust the cluster's workloads by that name. */
 export const clusterTrustDomain = {
   initial: null as ClusterTrustDomain,
 
@@ -40,11 +40,11 @@ export const clusterTrustDomain = {
 export const trustDomainEvents = (trustDomain: ClusterTrustDomain): readonly TrustDomainEvent[] =>
   trustDomain === null ? [] : [{ type: 'trust-domain-set', trustDomain }]
 
-/** The ID of a node: it says which one, and no more. */
+/** The SPIFFE ID of a node. It identifies the node and carries no other information. */
 export const spiffeIdOfNode = (trustDomain: TrustDomain, nodeId: NodeId): SpiffeId =>
   parseSpiffeId(`${spiffeIdOf(trustDomain)}/node/${nodeId}`)
 
-/** Whether an issuer may give IDs of the trust domain. */
+/** Whether the issuer's name constraints allow SPIFFE IDs of the trust domain. */
 export const mayGiveIdsOf = (trustDomain: TrustDomain, { nameConstraints }: Certificate): boolean =>
   nameConstraints === null ||
   nameConstraints.permitted.some((subtree) => subtree.kind === 'uri' && subtree.value === trustDomain)
