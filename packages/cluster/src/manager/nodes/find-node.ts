@@ -3,19 +3,22 @@ import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 
-/** Shorter beginnings of an id are more likely a typing error than a choice. */
+/** A shorter prefix of an id is more likely a typing error than a choice. */
 export const MIN_PREFIX_CHARS = 4
 const SOME = 3
 
-/** Whom to look for. */
+/** Options for finding a node. */
 export interface Wanted {
-  /** Only among those who have it. */
+  /** Searches only the nodes with this role. */
   readonly role?: Role
-  /** Knows host names, for the refusal. A node chooses its own: one that took the name of another would get its tasks and rights, so none is found by it. */
+  /**
+   * Supplies host names for the error message. A node is never found by its host name, because it chooses that name
+   * itself. It could otherwise take the name of another node and get that node's tasks and rights.
+   */
   readonly presence?: Pick<PresenceBoard, 'seen'>
 }
 
-/** Who says that the machine is called so. */
+/** Lists the ids of the nodes that report this host name. */
 function idsOfHost(state: ClusterState, host: string, { role, presence }: Wanted): string {
   const ids = listNodes(state.membership).flatMap((node) =>
     (role === undefined || node.role === role) && presence?.seen(node.nodeId).host === host ? [node.nodeId] : [],
@@ -24,7 +27,7 @@ function idsOfHost(state: ClusterState, host: string, { role, presence }: Wanted
 }
 
 /**
- * The node that an operator means by an id or by the beginning of one.
+ * Finds a node by its id or by a prefix of its id.
  *
  * @throws ClusterError `NOT_FOUND`
  */
@@ -37,7 +40,7 @@ export function findNode(state: ClusterState, given: string, wanted: Wanted = {}
     if (node !== null && (role === undefined || node.role === role)) found.push(node)
   }
   look(given)
-  // Against an empty membership everybody has changed: unlike a list, that sorts nothing.
+  // Compared with an empty membership, every node has changed. Unlike `listNodes`, this does not sort.
   if (found.length === 0 && given.length >= MIN_PREFIX_CHARS)
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found

@@ -9,7 +9,10 @@ export interface ForgettingPresence {
   readonly signal: AbortSignal
 }
 
-/** Forgets where nodes were that are members no more, until the signal fires: in a cluster whose nodes come and go there would be more of them each day. */
+/**
+ * Forgets the presence of nodes that are no longer members, until the signal fires. Otherwise the board would grow
+ * without limit in a cluster whose nodes come and go.
+ */
 export async function forgetPresence({ store, presence, signal }: ForgettingPresence): Promise<void> {
   let seen: Membership | null = null
   for await (const { membership } of watchMembers(store, signal)) {

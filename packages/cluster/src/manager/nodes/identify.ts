@@ -18,25 +18,27 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { spiffeIdOfNode } from '../state/parts/trust-domain.ts'
 import { revokedIssuers } from '../state/revoked-issuers.ts'
 
-/** Who is behind a connection, and whether the issuer of his certificate still counts. */
+/** Identifies the peer of a connection, and checks that the issuer of its certificate is still valid. */
 export interface Identifying {
   /**
-   * Proves who is there; null for somebody without a certificate.
+   * Authenticates the peer. Returns null for a peer without a certificate.
    *
-   * A node whose issuer was withdrawn comes in for a renewal, if it shows the very certificate that the log has for it: whoever has the key of that issuer
-   * can sign another one for the node, and not this one. With an earlier certificate of its own it comes in as nobody, to fetch the one that
-   * waits for it. @throws IdentityError whatever is wrong otherwise.
+   * A node whose issuer was withdrawn is admitted for a renewal, if it presents exactly the certificate that the log
+   * has for it. An attacker with the issuer's key can sign another certificate for the node, but not that one. A node
+   * that presents one of its earlier certificates is admitted as anonymous, so that it can fetch its new certificate.
+   *
+   * @throws IdentityError for any other problem.
    */
   readonly identify: (socket: TLSSocket, roots?: readonly Certificate[]) => PeerIdentity | null
   /** Verifies the chain of an open connection again. @throws IdentityError, also for an issuer that was withdrawn. */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
-  /** @throws IdentityError `PEER_ISSUER_REVOKED` for a peer whose issuer was withdrawn, before he came or since. */
+  /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was withdrawn, before or after it connected. */
   readonly issuerCounts: Authorizer
 }
 
 /**
- * Everything that stands between a root and a node of this cluster by its log: the intermediates of the managers, what was brought in with a root, cross-signed
- * roots, and what the newest certificate of this very node came with.
+ * Returns all certificates in the log that can be between a root and this node: the managers' intermediates, imported
+ * intermediates, cross-signed roots, and the chain of the node's newest certificate.
  */
 function knownIssuers(state: ClusterState, { subject }: Certificate): readonly Certificate[] {
   const { nodeId } = parseNodeSubject(subject)
@@ -53,7 +55,7 @@ function knownIssuers(state: ClusterState, { subject }: Certificate): readonly C
 export interface IdentifyingOptions {
   readonly state: () => ClusterState
   readonly clusterId: ClusterId
-  /** The same array for as long as trust stays the same. */
+  /** Returns the same array while the trusted roots do not change. */
   readonly trustedRoots: () => readonly Certificate[]
   readonly now: () => number
 }
@@ -69,7 +71,7 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
       ...(spiffe === null ? {} : { trustDomain: spiffe }),
     }
   }
-  /** An intermediate is bound to the trust domain and not to a path: the ID has to be that of the node. */
+  /** An intermediate is constrained to the trust domain, not to a path. So the ID must be compared with the node's. */
   const checkId = ({ spiffeId, nodeId }: PeerIdentity): void => {
     const { spiffe } = state()
     if (spiffe === null || spiffeId === undefined || spiffeId === spiffeIdOfNode(spiffe, nodeId)) return
@@ -115,7 +117,7 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
       try {
         verify(socket, trustedRoots())
       } catch (error) {
-        // What else is amiss by now was for the moment when he came.
+        // Other errors are ignored. Those checks apply only at the time when the peer connects.
         if (isRevoked(error)) throw error
       }
     },

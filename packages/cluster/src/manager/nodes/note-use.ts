@@ -3,9 +3,10 @@ import type { ClusterCommand } from '../state/cluster-state.ts'
 import type { Store } from '../state/store.ts'
 
 /**
- * Ends the earlier certificates of a node that comes with its newest one. Until then it may have lost the answer, and needs the one before.
+ * Stops accepting a node's earlier certificates when it connects with its newest one. Until then it may have lost the
+ * renewal's answer, and needs the previous certificate.
  *
- * When that cannot be written, the earlier ones count until the node comes again.
+ * If the write fails, the earlier certificates are accepted until the node connects again.
  */
 export function noteUse(store: Store, peer: PeerIdentity): void {
   const command = { type: 'use-certificate', nodeId: peer.nodeId, certificate: peer } as const

@@ -9,7 +9,7 @@ import { checkOneHolder } from './two-holders.ts'
 
 export type RecoveringOptions = Needs<'issuing' | 'now' | 'store'>
 
-/** Gives nodes whose certificate has expired their identity again, or lets them wait for the operator. */
+/** Restores the identity of nodes whose certificate has expired, or makes them wait for an operator's approval. */
 export function createRecovering({ store, issuing, now }: RecoveringOptions): RecoveryPort {
   const challenges = createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
   return {

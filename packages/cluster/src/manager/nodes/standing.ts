@@ -12,23 +12,28 @@ import {
 import { systemDigest } from '@leastwise/identity/node'
 import { codeOf } from '../../errors.ts'
 
-/** Who may call, and whose connections stay open. */
+/** Decides which peers may call, and which connections stay open. */
 export interface Standing {
   readonly authorize: Authorizer
   /** For the calls by which a node learns that it must renew, and renews. */
   readonly authorizeRenewal: Authorizer
-  /** Told of each peer when its connection opens. @returns false for one who has no business here, not even to renew. */
+  /**
+   * Called for each peer when its connection opens.
+   *
+   * @returns false for a peer that may do nothing, not even renew.
+   */
   readonly arrived: (peer: PeerIdentity) => boolean
   /**
-   * For connections that are judged anew. One that opened in good standing goes when that is lost, with its streams. One that opened with a
-   * stale certificate was never good for more than a renewal, which must not be cut in the middle.
+   * Authorizes an open connection again. A connection that opened with full rights is closed, with its streams, when it
+   * loses them. A connection that opened with a stale certificate could only ever renew, and that renewal must not be
+   * interrupted.
    */
   readonly authorizeConnection: Authorizer
-  /** Notes a peer whose certificate counted in `state`, the membership of the moment when its connection began. */
+  /** Records a peer whose certificate was accepted in `state`, the membership at the time when it connected. */
   readonly noteMember: (peer: PeerIdentity, state: Membership) => void
   /**
-   * As `authorize`, but a peer that was in good standing is `superseded` when its node merely uses a newer certificate.
-   * An eviction, a change of role and a withdrawn key or issuer throw.
+   * Like `authorize`, but returns `superseded` for an accepted peer whose node merely uses a newer certificate now.
+   * Throws after an eviction, a change of role, or the withdrawal of a key or an issuer.
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
@@ -38,7 +43,7 @@ export interface Standing {
   readonly beginGrace: () => () => void
 }
 
-/** @param issuerCounts - What else a certificate needs that is good for more than a renewal. */
+/** @param issuerCounts - A further check for certificates that are used for more than a renewal. */
 export function createStanding(
   clusterId: ClusterId,
   members: () => Membership,

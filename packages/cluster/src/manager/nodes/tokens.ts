@@ -8,13 +8,13 @@ export interface TokenRequest {
   readonly role: Role
   readonly ttlMs: number | null
   readonly maxUses: number | null
-  /** Where the nodes belong that join with it; none unless given. */
+  /** The zone of the nodes that join with the token. By default they have none. */
   readonly zone?: Zone
   /** Null adds a token; a number replaces the older ones of the role after so many milliseconds. */
   readonly overlapMs: number | null
 }
 
-/** A new join token: the order that makes it known (its hash only), and the answer that shows it, once. */
+/** Creates a join token. Returns the command that stores only its hash, and the answer that shows the token once. */
 export function newToken(
   trustBundle: Uint8Array,
   { role, ttlMs, maxUses, zone, overlapMs }: TokenRequest,

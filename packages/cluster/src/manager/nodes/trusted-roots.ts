@@ -2,12 +2,12 @@ import { type Certificate, rotationRootsOf, trustBundleOf } from '@leastwise/ide
 import { foundedCluster } from '../state/founded-cluster.ts'
 import type { Store } from '../state/store.ts'
 
-/** Gives the roots that a manager trusts now: the same array for as long as they stay the same. */
+/** Returns a function that gives the roots that a manager trusts now. It gives the same array until they change. */
 export function createTrustedRoots(store: Pick<Store, 'state'>): () => readonly Certificate[] {
   let trusted: { readonly pem: string; readonly roots: readonly Certificate[] } = { pem: '', roots: [] }
   return () => {
     const authority = foundedCluster(store.state())
-    // Nodes that come back from a root which was given up still show it; TLS lets them in by the root in force.
+    // Nodes that return from an abandoned root still present that root. TLS admits them through the current root.
     const pem = trustBundleOf(authority) + (authority.rotation?.givenUp ?? []).join('')
     if (trusted.pem !== pem) trusted = { pem, roots: rotationRootsOf(authority) }
     return trusted.roots

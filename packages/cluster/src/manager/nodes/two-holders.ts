@@ -2,8 +2,9 @@ import { IdentityError, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**
- * Whether two machines were seen with the identity of a node, and no operator has decided yet. The node then waits for approval, as one that comes
- * back too late does; that one has asked after the end of its certificate.
+ * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then waits for
+ * approval, like a node that returns too late. The difference is that a late node asks after its certificate has
+ * expired.
  */
 export function hasTwoHolders({ membership, recoveries }: ClusterState, nodeId: string): boolean {
   const claim = recoveryClaimOf(recoveries, nodeId)
@@ -11,7 +12,7 @@ export function hasTwoHolders({ membership, recoveries }: ClusterState, nodeId: 
   return claim?.approvedUntil === null && notAfter !== null && claim.askedAt <= notAfter
 }
 
-/** What makes a node wait for an operator; nothing when it does. */
+/** Returns the commands that make a node wait for an operator's approval, or none if it waits already. */
 export function twoHoldersSeen(state: ClusterState, nodeId: string, now: number): readonly ClusterCommand[] {
   const node = nodeOf(state.membership, nodeId)
   if (node?.serial == null || hasTwoHolders(state, nodeId)) return []

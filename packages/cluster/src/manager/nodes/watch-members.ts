@@ -6,7 +6,7 @@ import type { Store } from '../state/store.ts'
 const concerned = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.membership === after.membership ? [] : null
 
-/** The members now and again after their changes, until the signal fires. Changes of work wake nobody here. */
+/** Yields the membership at once and after each change, until the signal fires. Other changes do not wake it. */
 export const watchMembers = (
   store: Pick<Store, 'follow'>,
   signal: AbortSignal,

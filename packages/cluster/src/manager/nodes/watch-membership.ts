@@ -16,14 +16,14 @@ import { watchMembers } from './watch-members.ts'
 
 export interface MembershipWatch extends Needs<'nodeId' | 'recheck' | 'store'>, Pick<Standing, 'beginGrace'> {
   readonly signal: AbortSignal
-  /** The system's unless given. */
+  /** The default is the system's `sleep`. */
   readonly sleep?: Clock['sleep']
 }
 
-/** So long a node may take to move its streams to the certificate that it came with; what it calls is judged at once. */
+/** How long a node may take to move its streams to its new certificate. New calls are authorized at once. */
 export const SUPERSEDED_GRACE_MS = 30_000
 
-/** The renewals of this time share one look at all connections, in milliseconds. */
+/** All renewals within this many milliseconds share one check of all connections. */
 const BATCH_MS = 1000
 
 type Loss = 'standing' | 'superseded'
@@ -31,7 +31,8 @@ type Loss = 'standing' | 'superseded'
 const BEFORE_FIRST_LOOK: ReadonlySet<Loss> = new Set(['standing'])
 
 /**
- * What was taken from those who are here. That a node joins takes nothing from anybody, and that it comes with a newer certificate takes the earlier one, and happens all the time.
+ * Returns the kinds of rights that existing members lost. A join takes no right away. A node that connects with a newer
+ * certificate loses only the earlier one, which happens all the time.
  */
 function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
   const lost = new Set<Loss>()
@@ -42,7 +43,7 @@ function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
     if (has === null) continue
     const isLostFrom = (list: readonly { readonly serial: string }[]): boolean =>
       had.accepted?.some(({ serial }) => !list.some((each) => each.serial === serial)) === true
-    // Evicted by number, since their keys had lain open.
+    // Certificates were evicted by serial number, because their keys were exposed.
     if (has.certificates.length < had.certificates.length || isLostFrom(has.certificates)) lost.add('standing')
     if (isLostFrom(has.accepted ?? [])) lost.add('superseded')
   }
@@ -68,9 +69,10 @@ async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promi
 }
 
 /**
- * Cuts off whoever another manager threw out, until the signal fires.
+ * Closes the connections of nodes that another manager evicted, until the signal fires.
  *
- * @throws {@link IdentityError} `NODE_EVICTED` when it was this manager itself, {@link ClusterError} `NODE_DEMOTED` when it is a manager no more.
+ * @throws {@link IdentityError} `NODE_EVICTED` when this manager itself was evicted, {@link ClusterError}
+ * `NODE_DEMOTED` when it was demoted.
  */
 export async function watchMembership(options: MembershipWatch): Promise<void> {
   const { store, nodeId, signal, recheck } = options

@@ -3,8 +3,8 @@ import { readList } from '../../storage/plain-data.ts'
 import type { ClusterEvent } from './cluster-state.ts'
 
 /**
- * What a kind of event does to those whom it is about: it `gives`, it `takes` something away or uses it up, or it is `kept`, which stands
- * in snapshots and nowhere else.
+ * The effect of a kind of event on the nodes, tasks or operators that it concerns. It `gives` something, or it `takes`
+ * something away or uses it up. A `kept` event occurs only in snapshots.
  */
 type Effect = 'gives' | 'takes' | 'kept'
 
@@ -88,11 +88,14 @@ const EFFECTS: { readonly [Part in Typed['part']]: Readonly<Record<KindOf<Part>,
   },
   receipts: { 'receipt-noted': 'gives', 'receipts-kept': 'kept', 'holdings-kept': 'kept' },
   networkKeys: { 'network-keys-changed': 'takes' },
-  // What a host's event does to whom is for nobody here to know.
+  // The effect of a host's event is unknown here, so `host-recorded` counts as taking.
   host: { 'host-recorded': 'takes', 'host-kept': 'kept' },
 }
 
-/** Since which generation a kind of event is there, as far as a manager that does not know it would lose a part of its state over it. Release 0.1 has the first. */
+/**
+ * The generation that introduced each kind of event. Only kinds are listed that an older manager cannot skip without
+ * losing state. Release 0.1 reads generation 1.
+ */
 const LATER_KINDS: ReadonlyMap<string, number> = new Map([
   ['value-updated', 2],
   ['value-switched', 2],
@@ -101,26 +104,29 @@ const LATER_KINDS: ReadonlyMap<string, number> = new Map([
   ['network-keys-changed', 2],
 ])
 
-/** Members of known kinds that release 0.1 passes over: it would give a secret to any task, and start a task without what it needs. */
+/**
+ * Fields of known kinds that release 0.1 ignores. That release would give a secret to any task, and start a task
+ * without what it needs.
+ */
 const LATER_MEMBERS = {
   secret: ['services', 'zones'],
   task: ['env', 'secretSignal', 'service', 'spec', 'templates'],
 } as const
 
-/** Which generation of events a manager has to read that is to get this one. */
+/** The generation of events that a manager must be able to read to understand this event. */
 export function generationOf(change: ClusterEvent): number {
   if (!('event' in change)) return 1
   const { event } = change
   if (event.type === 'secret-created' && LATER_MEMBERS.secret.some((name) => event[name] !== undefined)) return 2
   if (event.type === 'task-created' && LATER_MEMBERS.task.some((name) => event.task[name] !== undefined)) return 2
-  // Such a task would get the current value.
+  // Release 0.1 would give such a task the current value, not the pinned version.
   if (event.type === 'task-granted' && event.references.some(({ version }) => version !== undefined)) return 2
   // Release 0.2 would apply the event with a decider of any version, and drop it in its next snapshot.
   if (event.type === 'host-recorded' && event.version !== undefined) return 3
   return LATER_KINDS.get(event.type) ?? 1
 }
 
-/** What an event does, or null for one that this release does not know. */
+/** Returns the effect of an event, or null if this release does not know the event. */
 function effectOf(change: unknown): Effect | null {
   const { part, event } = (change ?? {}) as { readonly part?: unknown; readonly event?: { readonly type?: unknown } }
   if (part === 'tokens-kept') return 'kept'
@@ -130,17 +136,18 @@ function effectOf(change: unknown): Effect | null {
   return kinds !== null && typeof type === 'string' && Object.hasOwn(kinds, type) ? (kinds[type] ?? null) : null
 }
 
-/** Whether one of them takes something away from somebody, who would have it again if the log were set back. */
+/** Whether one of the events takes something away. A rollback of the log would give it back. */
 export const takesAway = (events: readonly ClusterEvent[]): boolean =>
   events.some((event) => effectOf(event) === 'takes')
 
-/** Whether an event stands in snapshots and nowhere else. */
+/** Whether an event occurs only in snapshots. */
 export const isKept = (event: ClusterEvent): boolean => effectOf(event) === 'kept'
 
 /**
- * The events of a record in the log, one after the other: a snapshot may hold more than fits into one piece of text.
+ * Yields the events of a log record one by one. A snapshot may hold more than fits into one string.
  *
- * @throws {@link ClusterError} `JOURNAL_UNREADABLE` also for a kind that this release does not know: to leave it out would lose a part of the state.
+ * @throws {@link ClusterError} `JOURNAL_UNREADABLE` also for a kind of event that this release does not know. Skipping
+ * the event would lose a part of the state.
  */
 export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, void> {
   for (const event of readList(bytes)) {
@@ -153,5 +160,5 @@ export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, vo
   }
 }
 
-/** The same, all at once. */
+/** Returns all events of a log record as an array. */
 export const eventsIn = (bytes: Uint8Array): readonly ClusterEvent[] => [...readEvents(bytes)]

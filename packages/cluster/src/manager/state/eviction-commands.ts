@@ -2,7 +2,10 @@ import { nodeOf } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { withdrawIntermediates } from './withdraw-intermediates.ts'
 
-/** What throws a node out: its membership, its living tasks and what they were granted, and what it has issued. */
+/**
+ * Returns the commands that evict a node. They end its membership, its living tasks with their grants, and the
+ * certificates that it has issued.
+ */
 export function evictionOrders(
   state: ClusterState,
   nodeId: string,

@@ -2,7 +2,7 @@ import type { Concerned, Follower } from '../../storage/follow.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { Store } from './store.ts'
 
-/** What a follower of the state has to say, until the signal fires. */
+/** Yields the values of a follower of the state, until the signal fires. */
 export async function* followUntil<Value>(
   store: Pick<Store, 'follow'>,
   concerned: Concerned<ClusterState>,

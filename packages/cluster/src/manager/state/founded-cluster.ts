@@ -10,7 +10,7 @@ export const founded = (state: ClusterState): FoundedAuthority => {
 
 export const foundedCluster = founded
 
-/** Root certificate and lifetime as they stand in `state`. */
+/** Returns the root certificate that is in force in `state`. */
 export function rootOf(state: ClusterState): Certificate {
   return parseCertificate(founded(state).roots[0].certificate)
 }

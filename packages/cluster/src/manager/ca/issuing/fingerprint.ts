@@ -1,5 +1,5 @@
 import type { Certificate } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
 
-/** By what the log knows a certificate: SHA-256 in lower-case hexadecimal. */
+/** The SHA-256 digest by which the log identifies a certificate, in lower-case hexadecimal. */
 export const fingerprintOf = ({ der }: Certificate): string => Buffer.from(systemDigest.sha256(der)).toString('hex')

@@ -13,7 +13,7 @@ import { ClusterError } from '../../../errors.ts'
 import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
 import { system } from '../root/root-at-hand.ts'
 
-/** A key for issuing and nothing else, PKCS #8 DER, with what it waits for or has. */
+/** A key that is used only for issuing (PKCS #8 DER), with its pending certificate request. */
 export interface RequestedKey {
   readonly privateKey: Uint8Array
   readonly csr: string
@@ -24,15 +24,15 @@ export interface CertifiedKey {
   readonly certificate: string
 }
 
-/** What a manager keeps of its own intermediate, sealed in its key file. */
+/** The data of a manager's own intermediate. It is stored sealed in the key file. */
 export interface KeptIssuer {
   readonly current: CertifiedKey | null
   readonly pending: RequestedKey | null
-  /** Serial number of the intermediate that is to be replaced and to end, because its key has lain open; null for none. */
+  /** Serial number of the intermediate that must be replaced and revoked because its key was exposed, or null. */
   readonly exposed: string | null
 }
 
-/** Its name among what is sealed there. */
+/** The name of the issuer's data among the sealed values of the key file. */
 export const ISSUER = 'issuer'
 
 export const NO_ISSUER: KeptIssuer = { current: null, pending: null, exposed: null }
@@ -59,7 +59,7 @@ export function decodeIssuer(bytes: Uint8Array | null): KeptIssuer {
 }
 
 /**
- * Puts key and intermediate together, below what issues in the cluster now.
+ * Opens an authority from the key and the intermediate, below the cluster's current issuer.
  *
  * @throws IdentityError `AUTHORITY_KEY_MISMATCH` or `AUTHORITY_CHAIN_INVALID` if they do not belong together.
  */
@@ -68,12 +68,12 @@ export async function openIntermediate(
   { certificate: root, intermediates }: IssuingParts,
 ): Promise<Authority> {
   const parts = { certificate: parseCertificate(pem), signer: openSigner(privateKey) }
-  // Whatever is to follow the leaf, the root itself must have signed it.
+  // The root itself must have signed the intermediate, whichever chain is sent after the leaf.
   await openAuthority({ ...parts, intermediates: [parts.certificate, root] }, system)
   return await openAuthority({ ...parts, intermediates: [parts.certificate, ...intermediates] }, system)
 }
 
-/** Issues from the intermediate; what is granted beyond its own end is cut there. */
+/** Issues from the intermediate. Lifetimes are shortened so that no certificate expires after the intermediate. */
 export function issueFrom(authority: Authority): SigningAuthority {
   const local = localAuthority(authority, system)
   return {
@@ -88,6 +88,6 @@ export function issueFrom(authority: Authority): SigningAuthority {
 const same = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a !== null && b !== null && Buffer.compare(a, b) === 0
 
-/** Whether the certificate says that it is from this issuer; whether it is shows when it is opened. */
+/** Whether `lower` names `upper` as its issuer. The signature is verified later, when the intermediate is opened. */
 export const isNamedAfter = (lower: Certificate, upper: Certificate): boolean =>
   same(lower.issuer.der, upper.subject.der) && same(lower.authorityKeyId, upper.subjectKeyId)

@@ -7,13 +7,17 @@ import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { IssuerRecord, Signed } from '../../state/parts/issuer-list.ts'
 
 /**
- * Whoever writes the log can write a request in the name of any manager, and an intermediate in another one's name would outlive the eviction of who
- * asked for it. So a request is signed with the node key of the manager, which only a root has certified.
+ * Any writer of the log could write a request in the name of any manager. An intermediate in another manager's name
+ * would stay valid after the eviction of the real requester. So a request is signed with the manager's node key, which
+ * only a root has certified.
  */
 
 const LABEL = 'leastwise-orchestrator intermediate request v1'
 
-/** A request is good for so long, so that none of earlier is answered for whoever found its key. Clocks of managers differ by less. */
+/**
+ * How long a request is valid. An old request must not be answered, since an attacker may have found its key. The
+ * clocks of managers differ by less than this.
+ */
 export const REQUEST_LIFE_MS = 3_600_000
 
 export interface IssuerRequest {
@@ -45,7 +49,10 @@ function read(statement: Uint8Array): IssuerRequest | null {
   }
 }
 
-/** The certificate of the manager that made the pending request; null when nobody who is a manager now has made it lately. */
+/**
+ * Returns the certificate of the manager that made the pending request. Returns null unless a current manager made the
+ * request recently.
+ */
 export async function provenManager(
   { managerId, pending }: IssuerRecord,
   state: ClusterState,

@@ -23,24 +23,27 @@ import { fingerprintOf } from './fingerprint.ts'
 import { createRetryQueue, type Refusal } from './retry-queue.ts'
 import { unsignedIn } from './unsigned.ts'
 
-/** What issuing needs to hand. */
+/** The dependencies of issuing. */
 export interface IssuingOptions extends Needs<'now' | 'store'>, Partial<Needs<'sleep'>> {
-  /** Where the key of the root is when the log has none. */
+  /** The holder of the root key when that key is not in the log. */
   readonly outside: RootSigner | null
-  /** The intermediate that workers get their certificates from; null to sign for them as for managers, with the root. */
+  /**
+   * The intermediate that issues workers' certificates. With null the root signs for workers, as it does for managers.
+   */
   readonly own?: OwnIssuer | null
   readonly signal: AbortSignal
-  /** Told of each request that is put off. */
+  /** Called for each request that is postponed. */
   readonly onPutOff?: (refusal: Refusal) => void
 }
 
-// A slow moment counts for some certificates to come.
+// One slow signature raises the latency estimate for the next few certificates.
 const LATENCY_DECAY = 0.9
 
-/** Whoever signs now: the key in the log, or the one who keeps it. */
+/** Opens the authority that signs now: the key in the log, or the outside holder of the key. */
 const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Promise<SigningAuthority> =>
   parts.privateKey === null && outside?.ca
-    ? // What it signs is judged by the root itself. The bridge follows it for nodes that were away when the rotation began, and trust nothing but the root before.
+    ? // The external CA's certificates are verified against the root itself. The cross-signed root follows them in the
+      // chain, for nodes that were offline when the rotation began and trust only the previous root.
       { ...outside.ca(parts.certificate), intermediates: parts.intermediates }
     : localAuthority(await rootAtHand(parts, outside), system)
 
@@ -62,10 +65,11 @@ export function createIssuing(options: IssuingOptions): Issuing {
     const began = performance.now()
     const issuer = issuingPartsOf(founded(state), now())
     const { csr, role, roleEpoch, zone } = node
-    // Managers come from the root alone.
+    // Only the root signs the certificates of managers.
     const authority = own !== null && role === 'worker' ? await own.authority(issuer) : await openOnce(issuer)
     const at = now()
-    // Whatever the operator has set, and however old the root is: nobody lives longer than who vouches for him. A root that has ended vouches for none.
+    // A certificate never expires after its issuers, whatever the configured lifetime and the age of the root. An
+    // expired cross-signed root vouches for nothing, so it is ignored.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
     const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, endsAt - at))
@@ -74,7 +78,8 @@ export function createIssuing(options: IssuingOptions): Issuing {
       ...(zone === undefined ? {} : { zone }),
     }
     const { spiffe } = state
-    // An intermediate from before the cluster became a trust domain gives no IDs; the next one, which is asked for already, does.
+    // An intermediate from before the cluster had a trust domain cannot issue SPIFFE IDs. The next intermediate can,
+    // and it is requested already.
     const named = spiffe !== null && authority.intermediates.every((issuer) => mayGiveIdsOf(spiffe, issuer))
     const certificate = await authority.issue(
       request?.pem === csr ? request : parseCsr(csr),
@@ -82,12 +87,12 @@ export function createIssuing(options: IssuingOptions): Issuing {
       { now: at, signal },
     )
     await store.commit((latest) => {
-      // A newer request may have come meanwhile, or another role; then this certificate answers nothing and is dropped.
+      // The node may have a newer request or another role by now. This certificate is then dropped.
       const current = nodeOf(latest.membership, nodeId)
       if (current?.csr !== csr || current.roleEpoch !== roleEpoch || current.certificate !== null) return []
-      // Nor may a certificate of yesterday's root be handed out once another one issues.
+      // A certificate of the previous root must not be handed out after another root has begun to issue.
       if (issuingPartsOf(founded(latest), now()).issuerId !== issuer.issuerId) return []
-      // Or below an intermediate that was withdrawn in between.
+      // Nor must a certificate be handed out whose intermediate was withdrawn in the meantime.
       if (authority.intermediates.some(revokedIssuers(() => latest, now))) return []
       const { serial, notAfter } = certificate
       const pem = formatCertificateChain([certificate, ...authority.intermediates])
@@ -105,11 +110,11 @@ export function createIssuing(options: IssuingOptions): Issuing {
       return [{ part: 'membership', command: { type: 'record-certificate', ...record }, now: now() }]
     })
     issueLatencyMs = Math.max(performance.now() - began, issueLatencyMs * LATENCY_DECAY)
-    // The root or the role changed while this was signed: once more, under what holds now.
+    // If the root or the role changed during the signing, this call signs again with the current values.
     await issueNow(nodeId)
   }
 
-  /** What takes a key that is elsewhere is left to whoever has it, and sees the request in the log. */
+  /** A request that needs a key held elsewhere is left to the manager with that key, which sees it in the log. */
   const issueOrLeave = async (nodeId: string, request?: Csr): Promise<void> => {
     try {
       await issueNow(nodeId, request)

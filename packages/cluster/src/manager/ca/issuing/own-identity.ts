@@ -8,19 +8,23 @@ import { fingerprintOf } from './fingerprint.ts'
 
 export interface OwnIdentityOptions extends Needs<'nodeId' | 'now' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity'>
-  /** Makes the next one and has it recorded. @param key - `new` where the present one must not stay. */
+  /**
+   * Creates the next identity and records it in the log.
+   *
+   * @param key - `new` if the current key must be replaced.
+   */
   readonly next: (key?: 'new') => Promise<ManagerIdentity>
-  /** Puts it to use. */
+  /** Starts using an identity. */
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
-/** Whoever has the former key can renew with it until it ends, and be faster. */
+/** An attacker with the former key can renew until its certificate is revoked, and may be faster than this manager. */
 const MAX_TRIES = 3
 
 export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {
   const inTurn = createSerialQueue()
 
-  /** @returns whether the certificate in use is the only one that counts. */
+  /** @returns whether the certificate in use is the only accepted one. */
   const endOthers = async (exposed: boolean): Promise<boolean> => {
     const [leaf] = parseCertificateChain(keys.identity().certificateChain ?? '')
     if (leaf === undefined) return false

@@ -36,9 +36,9 @@ export interface OwnIssuerOptions extends Needs<'announce' | 'nodeId' | 'now' | 
 }
 
 const STEP_MS = 250
-/** While the log or the key file does not take what is to be written. */
+/** The pause after a failed write to the log or the key file. */
 const PAUSE_MS = 2_000
-/** Long before it is too old, for clocks that differ. */
+/** A request is repeated long before it expires, because clocks may differ. */
 const ASK_AGAIN_MS = REQUEST_LIFE_MS / 2
 
 const missing = (): ClusterError =>
@@ -47,7 +47,7 @@ const missing = (): ClusterError =>
     'this manager has no intermediate to issue from yet; a manager that has the key of the root signs one for it',
   )
 
-/** Half of its life: as much is left for whoever has the key of the root to be there. */
+/** Renewal is due at half the lifetime. The other half is the time for a manager with the root key to answer. */
 const renewAt = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
 export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
@@ -62,7 +62,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     kept = next
   }
   const isRevoked = listedIssuers({ readView: () => viewOf(store.state().evictions), now })
-  /** The one in use, if its leaves are accepted, and for an hour at the least. */
+  /** Returns the intermediate in use, if its leaves are accepted and it is valid for at least another hour. */
   const usable = ({ certificate: root }: IssuingParts): CertifiedKey | null => {
     const { current } = kept
     const certificate = current === null ? null : parseCertificate(current.certificate)
@@ -74,7 +74,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
       : null
   }
 
-  /** Takes over what was signed for the pending key. */
+  /** Starts using the certificate that was signed for the pending key. */
   const take = async (parts: IssuingParts): Promise<void> => {
     const { pending } = kept
     const answer = store
@@ -88,7 +88,8 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
       certificate = parseCertificate(answer.certificate)
       await openIntermediate(current, parts)
     } catch (error) {
-      // The root began to change while this one was signed, or somebody wrote into the log what is nothing to issue from: with another key, anew.
+      // The root began to change during the signing, or the certificate in the log is unusable. The next request uses a
+      // new key.
       await keep({ ...kept, pending: null })
       throw error
     }
@@ -99,10 +100,10 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const ask = async (): Promise<void> => {
     const asked = store.state().issuers.get(nodeId)?.pending ?? null
     const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
-    // What a certificate has proven counts no more when this manager has another one.
+    // The proof of a request is no longer valid when this manager has another certificate.
     const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
     if (isAsking && isProven && now() - asked.at < ASK_AGAIN_MS) return
-    // The key is durable before the request: what answers it is of use to nobody else.
+    // The key is saved before the request is sent, since the answer is useless without the key.
     if (kept.pending === null) {
       const key = createNodeKey()
       await keep({ ...kept, pending: { privateKey: exportPrivateKey(key), csr: (await createCsr(key)).pem } })
@@ -110,7 +111,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const { csr } = kept.pending ?? { csr: '' }
     const at = now()
     await store.commit((state) => {
-      // Demoted while it asked: nobody would ever answer, nor forget it.
+      // This manager was demoted meanwhile. Its request would never be answered or removed.
       if (nodeOf(state.membership, nodeId)?.role !== 'manager') return []
       const { clusterId } = foundedCluster(state)
       const proof = proveRequest({ clusterId, nodeId, csr, at }, keys.identity())
@@ -123,7 +124,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     return now() >= renewAt(certificate) || (spiffe !== null && !mayGiveIdsOf(spiffe, certificate))
   }
   const inUse = (): string | null => (kept.current === null ? null : parseCertificate(kept.current.certificate).serial)
-  /** Nobody is to believe what it has issued, once there is another one. */
+  /** Revokes an exposed intermediate and all that it has issued, as soon as another intermediate is in use. */
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
@@ -149,7 +150,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     },
     expose: async () => {
       await inTurn(async () => {
-        // A key that waits for its certificate has lain there as well.
+        // A pending key was exposed in the same way, so it is dropped.
         await keep({ current: kept.current, pending: null, exposed: kept.exposed ?? inUse() })
       })
     },

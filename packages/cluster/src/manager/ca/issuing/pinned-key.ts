@@ -3,10 +3,10 @@ import type { UnpinningAnswer } from '../../../contract/answers.ts'
 import { keyFingerprint } from '../../../system/key-fingerprint.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 
-/** Its name among the companions of the key file. */
+/** The name of the pin among the companions of the key file. */
 const PINNED = 'pinned-key'
 
-/** The manager's key if it was pinned: renewals keep it then. A new key is not pinned. */
+/** Returns the manager's key if it is pinned. Renewals keep a pinned key. A new key is not pinned. */
 export function pinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>): LocalSigner | null {
   const pinned = keys.companion(PINNED)
   if (pinned === null) return null
@@ -14,11 +14,15 @@ export function pinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>): Lo
   return Buffer.from(pinned).toString('hex') === keyFingerprint(key.publicKey) ? key : null
 }
 
-/** What an answer says of a new key: that the present one was pinned, if it was. */
+/** Returns the field by which an answer reports that a new key has replaced a pinned key. */
 export const unpins = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
   pinnedKey(keys) === null ? {} : { unpinned: true }
 
-/** Pins the key that the manager has now. @returns its fingerprint, for which operators sign. */
+/**
+ * Pins the manager's current key.
+ *
+ * @returns the key's fingerprint, for which operators sign.
+ */
 export async function pinKey(keys: Pick<ManagerKeys, 'identity' | 'saveCompanion'>): Promise<string> {
   const fingerprint = keyFingerprint(openSigner(keys.identity().privateKey).publicKey)
   await keys.saveCompanion(PINNED, Buffer.from(fingerprint, 'hex'))

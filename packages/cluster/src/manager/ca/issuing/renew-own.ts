@@ -10,19 +10,19 @@ import { rootElsewhere } from '../root/root-at-hand.ts'
 export interface RenewOwnOptions extends Needs<'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly trustBundle: string
-  /** The key that stays; a new one is made unless given. */
+  /** The key to keep. By default a new key is created. */
   readonly kept?: LocalSigner
   /** Default {@link OWN_RENEWAL_WAIT_MS}. */
   readonly waitMs?: number
   readonly signal: AbortSignal
 }
 
-/** So long a manager without the key of the root waits for one that has it, before it asks anew. */
+/** How long a manager without the root key waits for a manager that has it, before it asks again. */
 export const OWN_RENEWAL_WAIT_MS = 20_000
 
 const superseded = (): ClusterError => new ClusterError('INTERNAL', 'the certificate was superseded while it was made')
 
-/** Waits until another manager has signed what this one asked for. */
+/** Waits until another manager has signed this manager's request. */
 async function signedElsewhere(
   csr: string,
   { nodeId, store, waitMs = OWN_RENEWAL_WAIT_MS, signal }: RenewOwnOptions,
@@ -41,7 +41,7 @@ async function signedElsewhere(
   }
 }
 
-/** A new certificate for the manager itself, recorded but not saved yet. */
+/** Gets a new certificate for the manager itself. It is recorded in the log, but not yet saved in the key file. */
 export async function renewOwn(options: RenewOwnOptions): Promise<ManagerIdentity> {
   const { nodeId, store, issueNow, trustBundle, kept } = options
   const key = kept ?? createNodeKey()

@@ -6,15 +6,19 @@ import type { Needs } from '../../ports/parts.ts'
 /** Why a request could not be signed. */
 export interface Refusal {
   readonly code: string
-  /** Whether time alone may mend it. */
+  /** Whether a later attempt may succeed without any other change. */
   readonly retryable: boolean
 }
 
 /** Requests that could not be signed and are tried again. */
 export interface RetryQueue {
-  /** Signs all of them; keeps those that are refused for later. Rejects when it is not signing that fails. */
+  /** Signs for all these nodes, and keeps refused requests for a retry. Rejects on any error other than a refusal. */
   readonly all: (nodeIds: Iterable<string>) => Promise<void>
-  /** One that was refused. @returns null, and nothing is kept, if `error` is no refusal to sign. */
+  /**
+   * Adds a refused request.
+   *
+   * @returns null if `error` is not a refusal to sign. The request is then not added.
+   */
   readonly add: (nodeId: string, error: unknown) => Refusal | null
   readonly state: () => { readonly requests: number; readonly code: string | null }
   readonly run: (signal: AbortSignal) => Promise<void>
@@ -25,7 +29,7 @@ export interface RetryQueueOptions extends Needs<'sleep'> {
   readonly onPutOff: (refusal: Refusal) => void
 }
 
-/** The first pause, which doubles up to the longest one for as long as nothing is signed. */
+/** The first pause. It doubles, up to the longest pause, while no request is signed. */
 export const FIRST_PAUSE_MS = 500
 export const LONGEST_PAUSE_MS = 30_000
 
@@ -52,7 +56,7 @@ export function createRetryQueue({ issueNow, sleep, onPutOff }: RetryQueueOption
     return refusal
   }
 
-  /** @returns false if the one that signs is not there now, so that the others need not be tried. */
+  /** @returns false if the signer is unavailable now, so that the other requests need not be tried. */
   const signOne = async (nodeId: string): Promise<boolean> => {
     try {
       await issueNow(nodeId)

@@ -8,15 +8,16 @@ import type { PresenceBoard } from '../../state/presence-board.ts'
 
 export interface ShorteningOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceBoard, 'get'>
-  /** Renews this manager's own certificate, in the turn of its other renewals. */
+  /** Renews this manager's own certificate, in the same queue as its other renewals. */
   readonly renewSelf: () => void
 }
 
 const STEP_MS = 500
 
 /**
- * Brings a shorter lifetime to the nodes that have a longer certificate, those of this manager's own sessions, some at a time. What is left
- * to do can be seen from the log alone, so that it goes on after a restart, and with nodes that come back later.
+ * Asks nodes to renew whose certificates last longer than the configured lifetime. It asks only nodes that are
+ * connected, a few at a time. The log alone shows the remaining work, so the work continues after a restart and
+ * includes nodes that return later.
  */
 export async function keepLivesShort(options: ShorteningOptions, signal: AbortSignal): Promise<void> {
   const { nodeId: self, store, presence, renewSelf, now, announce } = options
@@ -29,7 +30,7 @@ export async function keepLivesShort(options: ShorteningOptions, signal: AbortSi
       command: { type: 'request-renewal', nodeId, now: at },
     }))
   }
-  // Once for each lifetime: when that fails, the renewals have pauses of their own.
+  // This manager renews once for each lifetime. After a failure the renewal schedule retries by itself.
   let renewedFor: number | null = null
   while (!signal.aborted) {
     try {

@@ -21,14 +21,14 @@ export type SignForManagersOptions = Needs<'announce' | 'issuing' | 'rootSigner'
   Partial<Needs<'sleep'>>
 
 const STEP_MS = 250
-/** What listens keeps the process of a manager alive, and this need not. */
+/** This timer need not keep the process alive: the manager's listeners do that. */
 const restFor: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
-/** While the token does not answer. */
+/** The pause after a failure, for example while the hardware token does not answer. */
 const PAUSE_MS = 5_000
 
-/** The intermediate that was asked for, for whoever proved to be that manager. */
+/** Issues the requested intermediate to the manager that has proved its identity. */
 async function sign(
   root: Authority,
   csr: string,
@@ -44,9 +44,10 @@ async function sign(
 }
 
 /**
- * What a manager with the key of the root does for those without: signs their intermediates, and the certificates of managers. Until the signal fires.
+ * On a manager with the root key: signs the intermediates and the certificates of managers without that key, until the
+ * signal fires.
  *
- * Requests that nobody has proven to have made stay where they are, and cost one look each.
+ * A request without a valid proof stays pending, and costs one check per attempt.
  */
 export async function signForManagers(
   { store, rootSigner, issuing, now, sleep = restFor, announce }: SignForManagersOptions,
@@ -78,7 +79,7 @@ export async function signForManagers(
     })
     const { csr } = pending
     await store.commit((latest) =>
-      // A root of yesterday vouches for nothing new.
+      // The previous root must not vouch for a new intermediate.
       issuingPartsOf(foundedCluster(latest), now()).issuerId === parts.issuerId
         ? [{ part: 'issuers', command: { type: 'record', managerId, csr, certificate, serial, notAfter } }]
         : [],
@@ -92,14 +93,14 @@ export async function signForManagers(
       try {
         await answer(record)
       } catch (error) {
-        // The next one may be of a manager that asks for what can be signed.
+        // The loop continues, since the request of the next manager may succeed.
         if (record.pending !== null) refused.set(record.pending, now() + PAUSE_MS)
         announce({ event: 'intermediate-delayed', nodeId: record.managerId, code: codeOf(error) ?? 'INTERNAL' })
       }
     }
     if (!hasRootKey(issuingPartsOf(foundedCluster(state), now()), rootSigner)) return
     for (const { nodeId, role, csr } of unsignedNodes(state.membership)) {
-      // Once: what is refused is put off there.
+      // Each request is tried once. `issueOrRetry` retries refused requests by itself.
       if (role !== 'manager' || tried.get(nodeId) === csr) continue
       tried.set(nodeId, csr)
       await issuing.issueOrRetry(nodeId)

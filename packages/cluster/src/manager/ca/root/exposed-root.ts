@@ -3,7 +3,9 @@ import type { Engine } from '../../ports/engine.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 
-/** Whether the log has the key of the root that stays: the one that is coming, or else the one in force. */
+/**
+ * Whether the log has the key of the root that will remain: the next root if there is one, or else the current root.
+ */
 const hasKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
   (rotation?.target?.root ?? inForce).privateKey !== null
 
@@ -12,15 +14,15 @@ export const mayDrain = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||
   (rotation.policy.isExposed !== true && (rotation.policy.drains === true || rotation.phase === 'finishing'))
 
-/** Whether connections under a root that has left may drain. Otherwise they are cut. */
+/** Whether connections under a former root may drain. Otherwise they are closed. */
 export const formerRootsDrain = (authority: FoundedAuthority): boolean =>
   authority.bridges[0]?.drains === true && mayDrain(authority)
 
 /**
- * What goes with a manager that is removed or demoted: if it could read the key of the root in the log, the cluster is to have another root. That is noted
- * in the log; the new key is made when the manager can read nothing more.
+ * Returns the commands that plan a root rotation when a manager that could read the root key in the log is removed or
+ * demoted. The plan is only recorded in the log. The new key is created after that manager has lost its read access.
  *
- * Order it beside what removes or demotes the manager.
+ * Commit them together with the commands that remove or demote the manager.
  */
 export function rootExposedBy(
   state: ClusterState,
@@ -29,7 +31,7 @@ export function rootExposedBy(
   now: number,
 ): readonly ClusterCommand[] {
   const authority = foundedCluster(state)
-  // A log in a data directory was read by the manager there alone.
+  // Only its own manager could read a log in a data directory.
   if (kind === 'file' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !hasKey(authority)) return []
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
   return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }]

@@ -14,9 +14,10 @@ import { nothing, soleRoot } from './new-root.ts'
 import { system } from './root-at-hand.ts'
 
 /**
- * An external CA as one manager reaches it, by the root under which it must sign. Nothing is sent yet.
+ * Returns a function that creates a client of the external CA for the root under which the CA must sign. Nothing is
+ * sent yet.
  *
- * @param identity - This manager's own certificate, for servers that want to see one; asked before each request.
+ * @param identity - Returns this manager's certificate, for servers that require one. It is called before each request.
  */
 export const caBehind =
   (settings: ExternalCaSettings, identity: () => ClientIdentity | null) =>
@@ -32,7 +33,7 @@ export const caBehind =
       ...(settings.authenticator ? { authenticator: settings.authenticator } : {}),
     })
 
-/** Has every address sign a throw-away request, for a cluster and a node that are nowhere, and judges what comes back. */
+/** Has each address sign a test request for a made-up cluster and node, and validates the certificates. */
 export async function tryOut(
   ca: ExternalAuthority,
   { lifetimeMs, ...options }: { readonly now: number; readonly lifetimeMs: number; readonly signal: AbortSignal },
@@ -42,9 +43,9 @@ export async function tryOut(
 }
 
 /**
- * The authority of a new cluster whose key somebody else holds, once it was tried out.
+ * Returns the authority of a new cluster whose root key is in an external CA, after a dry run.
  *
- * @throws ClusterError `USAGE` without a root; the codes of the root's reading and of the dry run.
+ * @throws ClusterError `USAGE` without a root; also the errors of parsing the root and of the dry run.
  */
 export async function foundOutside(
   settings: ExternalCaSettings,

@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 import type { KeyOutside } from '../../ports/root-signer.ts'
 
 /**
- * Refuses a start whose settings do not go with what the log says about the key of the root.
+ * Refuses a start whose settings contradict what the log says about the root key.
  *
  * @throws ClusterError `EXTERNAL_CA_NEEDED` or `EXTERNAL_CA_DIFFERS`.
  */
@@ -13,7 +13,8 @@ export function checkFitsLog(
   { externalCa: settings, rootSigner, issueFrom }: KeyOutside & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
-    // A token may wait for the next root, and a manager that issues from an intermediate leaves the rest to whoever has the key.
+    // A hardware token may be meant for the next root. A manager that issues from an intermediate leaves all other
+    // signing to a manager with the root key.
     if (root.privateKey !== null || rootSigner !== null || issueFrom === 'intermediate') return
     throw new ClusterError(
       'EXTERNAL_CA_NEEDED',

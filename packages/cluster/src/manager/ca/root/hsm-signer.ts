@@ -4,7 +4,7 @@ import { ClusterError } from '../../../errors.ts'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 
 /**
- * Opens a token that keeps the keys of this cluster's roots; nothing is made in it yet.
+ * Opens a PKCS #11 token that stores the keys of this cluster's roots. No key is created yet.
  *
  * @throws IdentityError with the `HSM_…` codes.
  */
@@ -31,7 +31,7 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
   }
 }
 
-/** What is wrong with keys that somebody else keeps in the token. */
+/** The errors that keys of other applications in the token may cause. */
 const UNUSABLE: readonly IdentityErrorCode[] = [
   'HSM_KEY_ABSENT',
   'HSM_KEY_UNSAFE',
@@ -41,7 +41,7 @@ const UNUSABLE: readonly IdentityErrorCode[] = [
 
 const nameOf = (key: string, number: number): string => (number === 1 ? key : `${key} ${number}`)
 
-/** By its public half: labels are for people. */
+/** Finds a root's key by its public key. Labels are only for people. */
 async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Signer> {
   const unusable: IdentityError[] = []
   for (const { kind, id } of await token.listKeys()) {

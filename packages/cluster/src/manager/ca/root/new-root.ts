@@ -33,9 +33,10 @@ export async function makeRoot(
 }
 
 /**
- * Checks a CA that the operator brought along, before anything hangs on it. Its key, or that of an intermediate below it, goes into the log.
+ * Validates a CA that the operator supplied, before it is used. Its key, or the key of an intermediate below it, goes
+ * into the log.
  *
- * @throws IdentityError when certificates or key do not fit, each with its code.
+ * @throws IdentityError when the certificates or the key are unsuitable, with a code for each cause.
  */
 export async function importOwnCa(
   { certificates, privateKey }: OwnCa & { readonly privateKey: Uint8Array },
@@ -48,9 +49,9 @@ export async function importOwnCa(
 }
 
 /**
- * The one root in a file, whose key is with somebody else.
+ * Returns the only root in a PEM file. The key of this root is held outside the cluster.
  *
- * @throws ClusterError `USAGE` with these words if there are others.
+ * @throws ClusterError `USAGE` with the message `refusal` if the file has other roots.
  */
 export async function soleRoot(pem: string, now: number, refusal: string): Promise<Certificate> {
   const bundle = parseTrustBundle(pem)
@@ -60,10 +61,12 @@ export async function soleRoot(pem: string, now: number, refusal: string): Promi
   return root
 }
 
-/** A root, or an intermediate and its root, that the operator brings along. */
+/** A root, or an intermediate and its root, that the operator supplies. */
 export interface OwnCa {
   /** PEM. */
   readonly certificates: string
-  /** PKCS #8 DER, of the root, or of the intermediate if there is one; null when somebody else has it. */
+  /**
+   * The key of the intermediate if there is one, or else of the root, as PKCS #8 DER. Null if an external CA has it.
+   */
   readonly privateKey: Uint8Array<ArrayBuffer> | null
 }

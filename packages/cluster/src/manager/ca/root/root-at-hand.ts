@@ -12,17 +12,20 @@ import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwi
 import { ClusterError } from '../../../errors.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 
-/** What certificates are made with on this machine. */
+/** This machine's randomness, verifier and digest, for creating certificates. */
 export const system: LocalAuthorityOptions = { random: systemRandom, verifier: systemVerifier, digest: systemDigest }
 
-/** Whether this manager can sign with the key that issues now; an external CA signs certificates of nodes, and nothing with it. */
+/**
+ * Whether this manager can sign with the current issuing key. An external CA does not count: it signs certificates of
+ * nodes, but no other data.
+ */
 export const hasRootKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner | null): boolean =>
   privateKey !== null || rootSigner?.signer !== undefined
 
 /**
- * What issues now, as an authority over the key itself.
+ * Opens the current issuer as an authority that signs directly with its key.
  *
- * @throws ClusterError `ROOT_KEY_OUTSIDE` if this manager has not the key, nor the token that it names.
+ * @throws ClusterError `ROOT_KEY_OUTSIDE` if neither this manager nor its hardware token has the key.
  */
 export async function rootAtHand(
   { certificate, privateKey, intermediates }: Omit<IssuingParts, 'issuerId'>,
@@ -42,7 +45,7 @@ export const rootElsewhere = (): ClusterError =>
     'this manager does not have the key of the root; start the one that has it, which then does this by itself',
   )
 
-/** What issues under a root: the root itself, or the intermediate that was brought along with it. */
+/** Returns the issuer under a root: the root itself, or the intermediate that was imported with it. */
 export function partsOf({
   certificate,
   privateKey,
@@ -53,10 +56,11 @@ export function partsOf({
 }
 
 /**
- * The authority in force, ready to sign what is no certificate of a node.
+ * Opens the current authority, to sign data other than node certificates.
  *
- * @param instead - What the operator can do when an external CA has its key.
- * @throws ClusterError `ROOT_KEY_OUTSIDE` if an external CA has the key, another manager, or the token that is given has not.
+ * @param instead - What the operator can do when an external CA has the key.
+ * @throws ClusterError `ROOT_KEY_OUTSIDE` if an external CA or another manager has the key, or if the configured
+ * hardware token does not have it.
  */
 export const issuerInForce = async (
   { roots: [root] }: FoundedAuthority,

@@ -17,13 +17,13 @@ const MAX_FILE_BYTES = 16 * 1024
 const usage = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('USAGE', `the file that --${ROOT_KEY_FILE} names ${problem}`, options)
 
-/** The key of the first root has the name itself, those of later ones that and a number. */
+/** The key of the first root is in the file `path`. The keys of later roots are in `path` plus a number. */
 const nameOf = (path: string, number: number): string => (number === 1 ? path : `${path}.${number}`)
 
 const readKey = (path: string): Signer =>
   openSigner(privateKeyIn(readOwnFile(path, MAX_FILE_BYTES, usage), `the file that --${ROOT_KEY_FILE} names`))
 
-/** By its public half, which the log has. */
+/** Finds a root's key by the public key that the log has. */
 function keyOf(path: string, { publicKey }: Certificate): Signer {
   for (let number = 1; existsSync(nameOf(path, number)); number += 1) {
     const signer = readKey(nameOf(path, number))
@@ -35,7 +35,10 @@ function keyOf(path: string, { publicKey }: Certificate): Signer {
   )
 }
 
-/** Keys of this cluster's roots in files of one machine, or of a disk that is brought to it: no log and no other manager has them. */
+/**
+ * Stores the keys of this cluster's roots in files on one machine, or on a removable disk. Neither the log nor another
+ * manager has these keys.
+ */
 export function openRootKeyFile(given: string): LocalRootSigner {
   const path = resolve(given)
   return {

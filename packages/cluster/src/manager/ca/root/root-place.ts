@@ -4,12 +4,15 @@ import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '.
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
 
-/** Who has the key of the cluster's root, or is to have the next one's, when the log has not. */
+/** Where the key of the current or the next root is, when it is not in the log. */
 export type RootPlace =
   | { readonly kind: 'external-ca'; readonly settings: ExternalCaSettings }
   | { readonly kind: 'signer'; readonly open: () => Promise<LocalRootSigner> }
 
-/** Keys of the cluster's roots in a PKCS #11 token, where the first one is made when the cluster is founded. */
+/**
+ * Stores the keys of the cluster's roots in a PKCS #11 token. The first key is created in the token when the cluster is
+ * founded.
+ */
 export function hsmRoot(options: HsmSettings): RootPlace {
   const settings = knownOptions('hsmRoot', options, {
     key: 'a text',
@@ -20,7 +23,7 @@ export function hsmRoot(options: HsmSettings): RootPlace {
   return { kind: 'signer', open: async () => await openHsm(settings) }
 }
 
-/** Keys of the cluster's roots in files of this machine alone, or of a disk that is brought to it. */
+/** Stores the keys of the cluster's roots in files on this machine only, or on a removable disk. */
 export function fileRoot(path: string): RootPlace {
   checkArgument('fileRoot', 'path', path, 'a text')
   return { kind: 'signer', open: async () => await Promise.resolve(openRootKeyFile(path)) }

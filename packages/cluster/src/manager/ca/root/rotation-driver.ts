@@ -33,7 +33,7 @@ import type { PresenceBoard } from '../../state/presence-board.ts'
 import { rootExposedBy } from './exposed-root.ts'
 import { startRotation } from './start-rotation.ts'
 
-/** What goes on with a rotation: whichever manager runs this goes on where the log says that it stands. */
+/** The options of the rotation driver. Any manager can run it: it continues from the phase that the log records. */
 export interface RotationDriverOptions
   extends Needs<'announce' | 'clusterId' | 'rootSigner' | 'keys' | 'nodeId' | 'now' | 'recheck' | 'store'> {
   readonly presence: Pick<PresenceBoard, 'get'>
@@ -43,21 +43,21 @@ export interface RotationDriverOptions
 }
 
 export interface RotationDriver {
-  /** Told of every connection whose peer has been proven: what it presents is what counts. */
+  /** Called for each connection with an authenticated peer. The rotation relies on the chain that the peer presents. */
   readonly saw: (socket: TLSSocket) => void
-  /** Until the signal aborts. */
+  /** Drives rotations until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 const STEP_MS = 500
-/** So soon another root is tried for again when it could not be made. */
+/** The delay before the next attempt when a new root could not be created. */
 const RETRY_MS = 60_000
-/** Each costs a signature or two to verify, some tenths of a millisecond. */
+/** Each connection costs one or two signature verifications, which take some tenths of a millisecond. */
 const SEEN_PER_TURN = 8
-/** What is written of so many nodes fits into an entry of a log in etcd. */
+/** The events for this many nodes fit into one entry of a log in etcd. */
 const NODES_PER_ENTRY = 1000
 
-/** The members, and who of them can be asked. */
+/** Lists the members, and whether each is reachable. */
 export const rotationMembers = (
   state: ClusterState,
   self: string,
@@ -89,7 +89,10 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const roster = createRotationRoster({ isReachable: (nodeId) => isReachable(nodeId, self, presence) })
   const members = (state: ClusterState): RotationMembers => roster.of(state.membership)
 
-  /** What was presented since the last look; after a change of the aim, what all open connections were opened with. */
+  /**
+   * Returns the roots that peers presented since the last call. After the rotation's target has changed, it checks all
+   * open connections.
+   */
   const presented = async (authority: FoundedAuthority): Promise<readonly RootObservation[]> => {
     const sockets = [...(authority.rotation?.aim === aim ? fresh : open)]
     fresh.clear()
@@ -97,20 +100,20 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
     const trust = { roots: rotationRootsOf(authority), clusterId, now: now() }
     const seen: RootObservation[] = []
     for (const [at, socket] of sockets.entries()) {
-      // After a change of the aim there are thousands, and nodes want answers meanwhile.
+      // After a change of the target there may be thousands of sockets, and nodes need answers meanwhile.
       if (at % SEEN_PER_TURN === SEEN_PER_TURN - 1) await nextTurn()
       try {
         const observed = observePeer(socket, trust)
         if (observed !== null) seen.push(observed)
       } catch {
-        // it has gone meanwhile
+        // The connection has closed meanwhile.
       }
     }
     const own = parseCertificateChain(keys.identity().certificateChain ?? '')
     try {
       return [...seen, observePresented(own, { ...trust, verifier: systemVerifier })]
     } catch (error) {
-      // The root in force has ended, or begins in the future: the next certificate is below the new one.
+      // The current root has expired or is not valid yet. The next certificate will be below the new root.
       if (!(error instanceof IdentityError)) throw error
       return seen
     }
@@ -119,7 +122,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const order = async (plan: (state: ClusterState) => readonly ClusterCommand[]): Promise<FoundedAuthority> =>
     foundedCluster(await store.commit(plan))
 
-  /** What was noted outlives the rotation in which it was. */
+  /** Plans the next rotation if the root is still exposed. That mark must survive the end of the current rotation. */
   const stillExposed = (state: ClusterState): readonly ClusterCommand[] => {
     const { rotation } = foundedCluster(state)
     if (rotation?.policy.isExposed !== true) return []
@@ -127,11 +130,11 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   }
 
   let retryAt = 0
-  /** Brings in another root, once those who may not read its key cannot. */
+  /** Starts a rotation away from an exposed root, as soon as removed managers can no longer read the log. */
   const replaceExposed = async ({ isExposed, ...policy }: RotationPolicy, signal: AbortSignal): Promise<void> => {
     if (isExposed !== true || now() < retryAt || !engine.isPrivate(store.state().membership)) return
     retryAt = now() + RETRY_MS
-    // Each manager tries, and the first one has done it for all.
+    // Every manager tries. The first to succeed starts the rotation for all.
     const isWanted = ({ rotation }: FoundedAuthority): boolean => rotation?.policy.isExposed === true
     await startRotation(null, policy, { store, rootSigner, now, signal, isWanted })
     retryAt = 0
@@ -227,7 +230,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
       fresh.add(socket)
       socket.once('close', () => {
         open.delete(socket)
-        // Nobody may look for days: while a rotation finishes, old join tokens are waited for and nothing else.
+        // `fresh` may not be read for days: a finishing rotation only waits for old join tokens to expire.
         fresh.delete(socket)
       })
       if (foundedCluster(store.state()).rotation === null) fresh.clear()
@@ -237,7 +240,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
         try {
           await step(signal)
         } catch (error) {
-          // Somebody ordered something else in between, or a request was superseded: the next step sees it.
+          // Another command came in between, or a request was superseded. The next step sees the new state.
           announce({ event: 'root-rotation-delayed', code: codeOf(error) ?? 'INTERNAL' })
         }
         await sleep(STEP_MS, undefined, { signal, ref: false }).catch(() => undefined)

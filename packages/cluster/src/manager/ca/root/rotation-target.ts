@@ -14,12 +14,12 @@ import { issuerInForce, NOT_HERE, system } from './root-at-hand.ts'
 
 const SERIAL_BYTES = 20
 
-/** Where a rotation leads to. */
+/** The target of a root rotation. */
 export interface RotationTarget {
   readonly root: AuthorityRoot
-  /** The new root once more, signed by the one in force. */
+  /** The new root, cross-signed by the current root. */
   readonly crossSigned: Certificate
-  /** Takes back what was made for it elsewhere, when nothing came of it. */
+  /** Removes what was created for this root outside the log. Call it if the root is not used after all. */
   readonly discard: () => Promise<void>
 }
 
@@ -33,10 +33,12 @@ export interface TargetOptions {
 const keyOutside = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
 
 /**
- * Makes or checks the root that a rotation is to lead to, and has it signed by the root in force. Nothing is in the log yet.
+ * Creates or validates the target root of a rotation, and has the current root cross-sign it. Nothing is written to the
+ * log yet.
  *
- * @param brought - What the operator brought along; null for a root that is made here.
- * @throws ClusterError `ROOT_KEY_OUTSIDE` if nobody here can sign for the root in force, or with the new one; the codes of importing and cross-signing.
+ * @param brought - The CA that the operator supplied; null creates a root here.
+ * @throws ClusterError `ROOT_KEY_OUTSIDE` if this manager cannot sign with the current root or with the new one; also
+ * the errors of importing and cross-signing.
  */
 export async function rotationTarget(brought: OwnCa | null, options: TargetOptions): Promise<RotationTarget> {
   const { authority, rootSigner, now } = options
@@ -49,7 +51,7 @@ export async function rotationTarget(brought: OwnCa | null, options: TargetOptio
   const isElsewhere = inForce.privateKey === null && !rootSigner?.signer
   if (isElsewhere && brought === null)
     throw keyOutside('the key of the root is with an external ca; name the new root with --ca-cert and --ca-key')
-  // A name that no root of this cluster has had: chains of both are told apart by it.
+  // No root of this cluster has had this name. The name distinguishes chains of the old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
   const { root, signer, discard } =
     brought === null ? await makeRoot(rootSigner, { now, commonName }) : await takeRoot(brought, options)
@@ -64,7 +66,7 @@ export async function rotationTarget(brought: OwnCa | null, options: TargetOptio
   }
 }
 
-/** A root that the operator brought along, with its key for the log, or without it when the external CA has that. */
+/** Imports a root that the operator supplied. Its key goes into the log, unless the external CA has the key. */
 async function takeRoot(
   brought: OwnCa,
   { authority, rootSigner, now, signal }: TargetOptions,

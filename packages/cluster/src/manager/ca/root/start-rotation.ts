@@ -8,11 +8,11 @@ import { rotationTarget } from './rotation-target.ts'
 
 export interface RotationStart extends Needs<'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
-  /** Asked again of the state that the start is decided on; without it every start is wanted. */
+  /** Checked again with the state on which the start is decided. By default every start is wanted. */
   readonly isWanted?: (authority: FoundedAuthority) => boolean
 }
 
-/** Makes or takes the next root and begins to bring it in. Whichever manager follows the log goes on with it. */
+/** Creates or imports the next root and starts the rotation. Any manager that follows the log continues it. */
 export async function startRotation(
   brought: OwnCa | null,
   policy: RotationPolicy,
@@ -39,7 +39,7 @@ export async function startRotation(
       ]
     })
   } catch (error) {
-    // Refused by what decides, and so nowhere in the log; whatever else happened, it may be there.
+    // An `IdentityError` is a refusal by the decider, so the root is not in the log. After any other error it may be.
     if (error instanceof IdentityError) await discard()
     throw error
   }

@@ -3,12 +3,15 @@ import { codeOf } from '../../../errors.ts'
 import type { Needs } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
-/** Entries end on the hour. */
+/** Entries expire at full hours. */
 export const FORGET_EVERY_MS = 3_600_000
 
 export type ForgettingOptions = Needs<'announce' | 'now' | 'sleep' | 'store'>
 
-/** An instant that has surely come, by what the log has seen; null before it has seen anything that could end. */
+/**
+ * Returns a time that has certainly passed, according to the log. Returns null if the log has nothing that could
+ * expire.
+ */
 function surelyPast({ evictions, issuers }: ClusterState): number | null {
   let latest: number | null = null
   for (const { at } of evictionsIn(evictions)) latest = Math.max(latest ?? at, at)
@@ -18,11 +21,12 @@ function surelyPast({ evictions, issuers }: ClusterState): number | null {
 }
 
 /**
- * Takes evictions that have ended, and values of secrets that have expired, out of the log's state, at the start and every hour, whether somebody is evicted or not. Where nothing has ended, nothing is
- * written; of several managers that look at the same time one writes.
+ * Removes expired evictions and expired values of secrets from the state, at the start and then every hour. This does
+ * not depend on new evictions. If nothing has expired, nothing is written. If several managers check at the same time,
+ * only one writes.
  *
- * A clock that is ahead ends no eviction: what counts is how far the log had come at the start, and how long this manager has run since. So what has ended may
- * stay for as long as no manager ran.
+ * A clock that is ahead expires no eviction. The time used is the latest time in the log at the start, plus this
+ * manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
  *
  * @throws the reason of `signal`.
  */

@@ -10,17 +10,17 @@ import type { EvictionsPort } from '@leastwise/swarm'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { Store } from '../../state/store.ts'
 
-/** Pushes what the log says of evictions to every node that asks. */
+/** Pushes the log's evictions to every node that asks. */
 export interface Pushing extends EvictionsPort {
-  /** This manager has another certificate from now on. */
+  /** Call it when this manager starts to use another certificate. */
   readonly adopted: () => void
   /** Tells the nodes of each change, whichever manager made it, until the signal fires. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 /**
- * The manager signs with its own key and chain, and not with the root's: that needs no key of the root, so that it works with an external CA, too, and
- * while the root rotates the chain verifies for nodes that trust the old root or the new one.
+ * The manager signs with its own key and chain, not with the root key. So pushing also works with an external CA.
+ * During a root rotation the chain verifies for nodes that trust the old root or the new one.
  */
 export function createPushing({
   clusterId,
@@ -49,7 +49,7 @@ export function createPushing({
     },
   })
   return {
-    // Without a signal, which takes more memory than the rest of a stream.
+    // No signal is passed, since a signal takes more memory than the rest of a stream.
     lists: (known) => publisher.lists(known, {}),
     adopted: publisher.changed,
     run: async (signal) => {

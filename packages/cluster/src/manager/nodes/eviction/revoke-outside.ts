@@ -6,8 +6,9 @@ import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
 export type RevokingOptions = Needs<'announce' | 'rootSigner' | 'sleep' | 'store'>
 
 /**
- * Tells the external CA of each certificate that is evicted, so that its own lists refuse it, too. The cluster itself does not wait for that. After a start it is told everything once more: what it was not told
- * before a crash is written nowhere.
+ * Reports each evicted certificate to the external CA, so that the CA's own lists refuse it, too. The cluster does not
+ * wait for these reports. After a start all evictions are reported again, because nothing records which reports a crash
+ * prevented.
  *
  * @throws the reason of `signal`.
  */
