@@ -74,7 +74,9 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
     try {
       const made = decide(forDecide(before).value, command)
       if (isPromise(made) || !Array.isArray(made))
-        throw new TypeError(`commit: decide of ${name} has to return a list of events, and not a promise`)
+        throw new TypeError(
+          `commit: decide of ${name} has to return a list of events, or an empty list; it cannot be async`,
+        )
       return own.accept('commit', before, made, roomFor(name, states))
     } catch (refusal) {
       return { refusal }

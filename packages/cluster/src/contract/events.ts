@@ -9,7 +9,7 @@ type SharedAnnouncement =
   | { readonly event: 'token-unused'; readonly clusterId: string }
   /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
   | { readonly event: 'missed'; readonly count: number }
-  /** A connection between services was refused here, or cut because its peer was evicted. `nodeId`, `role` and `zone` are known if the peer has proven them. */
+  /** A connection between services was refused here, or cut because its peer lost its rights. `nodeId`, `role` and `zone` are known if the peer has proven them. */
   | {
       readonly event: 'peer-refused'
       readonly code: string

@@ -44,7 +44,7 @@ export type Callee = { readonly zone: string } | { readonly role: Role }
 export interface Admission {
   /** Only `true` admits the caller: a promise or a throw refuses it. The peer is `null` for a caller without a certificate. */
   readonly admit: (peer: Peer | null) => boolean
-  /** Called for each refused caller, each failed handshake, and each connection that was cut because its peer lost its rights. */
+  /** Called for each refused caller, each failed handshake, and each connection that was cut because its peer lost its rights. A throw in it is an uncaught exception. */
   readonly onRefused?: (refusal: Refusal) => void
 }
 
@@ -65,7 +65,7 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  * - **HTTP/1.1** drains with `Connection: close` in the next response. Do not set that header yourself.
  * - **HTTP/2 and gRPC** drain with a GOAWAY frame. A client of `node:http2` opens a new session when `session.closed`
  *   is true. A request that crosses the frame is refused with `NGHTTP2_REFUSED_STREAM` before the server acts on it.
- *   The server picks a quiet moment, so this is rare. Send such a request again; gRPC does so by itself. `undici` 7
+ *   The server picks a quiet moment, so this is rare. Send such a request again; gRPC does so by itself. `undici`
  *   with `allowH2` fails its open requests at every GOAWAY frame.
  * - **Streams without an end,** such as WebSockets or plain `node:tls`, stay open until a certificate on them expires.
  *   Their client has to connect again then.

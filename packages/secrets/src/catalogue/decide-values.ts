@@ -160,10 +160,13 @@ export function rollback(parts: CatalogueParts, secret: CataloguedSecret, comman
       'the rotation of the secret goes back, and tasks get the former value already; continue the rotation to end it',
     )
   }
+  if (values.next !== null && command.to === undefined) throw rotating()
   const to = command.to ?? values.previous ?? versionBefore(secret)
   const source = heldVersion(values, to)
   // Tasks have the former value of a rotation already: it may become the current one again.
   if (values.next !== null || (values.previous !== null && values.previous !== to)) throw rotating()
+  if (to === values.previous && isExpired(source, command.now))
+    throw new SecretsError('SECRET_EXPIRED', 'the former value has expired; continue the rotation instead')
   checkExpiry(source, command.now)
   if (to === values.current) return []
   return withUpdated(parts, secret, {

@@ -1,17 +1,36 @@
-import { secretVersions } from '@leastwise/secrets'
+import { SecretsError, secretVersions } from '@leastwise/secrets'
 import { text, wholeNumberOrNull } from '../../contract/fields.ts'
 import type { Operation, Parts } from '../../contract/operator-request.ts'
+import { originOf } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
 import type { Needs } from '../ports/parts.ts'
 import { rotationOf } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { findTask } from '../state/parts/task-list.ts'
 import { findSecret } from './secret-operations.ts'
 
 type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /** Each report of a task is a change, and each look at a rotation is one at all tasks of the secret: ten times as long as it takes. */
 const PAUSE_PER_TASK_MS = 0.05
+
+/** A task that has pinned the present value would stop the rotation at its last step, after the source has changed. */
+function checkNotPinned(state: ClusterState, id: string): void {
+  const { users, valueVersion } = findSecret(state, id)
+  const versions = secretVersions(state.secrets, id)
+  const pinning = users.find(({ taskId }) =>
+    (findTask(state.tasks, taskId)?.secrets ?? []).some(
+      ({ secretId, version }) =>
+        secretId === id && version !== undefined && originOf(versions, version) === originOf(versions, valueVersion),
+    ),
+  )
+  if (pinning === undefined) return
+  throw new SecretsError(
+    'SECRET_IN_USE',
+    `task ${pinning.taskId} has pinned the present value, which a rotation erases; end the task first`,
+  )
+}
 
 /** What `rotateSecret` asks for. */
 export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' | 'store'>): Record<string, Operation> {
@@ -41,6 +60,7 @@ export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' 
         let version = 0
         await change(query.get('secret') ?? '', (id, state) => {
           checkOwnValue(findSecret(state, id))
+          checkNotPinned(state, id)
           const offered = rotationOf(state, id)
           // Two operators at once would each make another value valid at the source.
           if (offered !== null && String(offered.version) !== query.get('replaced'))

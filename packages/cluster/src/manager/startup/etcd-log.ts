@@ -1,7 +1,7 @@
 import { acceptRolledBackLog } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node'
-import { knownOptions } from '../../system/options.ts'
+import { checkArgument, knownOptions } from '../../system/options.ts'
 import { openMember } from '../log/etcd/open-member.ts'
 import { decodeMembership, encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { foundInEtcd, joinAsManager } from './etcd-first-start.ts'
@@ -20,6 +20,9 @@ export interface EtcdLogOptions extends EtcdClientOptions {
  */
 export function etcdLog(options: EtcdLogOptions): SharedLog {
   knownOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of texts', tls: 'an object?' })
+  if (options.tls !== undefined)
+    for (const name of ['trustBundle', 'certificateChain', 'privateKey'] as const)
+      checkArgument('etcdLog', `tls.${name}`, options.tls[name], 'a text or bytes')
   // Now, and not when the manager's keys are open.
   etcdClient(options)
     .close()

@@ -1,0 +1,7 @@
+import { etcdLog } from '@leastwise/cluster/etcd'
+import { expect, it } from 'vitest'
+
+it('etcdLog names the missing field when tls has the field names of Node', () => {
+  const tls = { ca: 'roots', cert: 'certificate', key: 'key' } as never
+  expect(() => etcdLog({ endpoints: ['https://127.0.0.1:1'], tls })).toThrow('etcdLog: tls.trustBundle is undefined')
+})
