@@ -9,9 +9,9 @@ import { openStore } from '../state/store.ts'
 
 const FINISH_MS = 1000
 
-/** The embedded default: one manager, its log in its data directory. */
+/** The default engine: one manager, with its log in its data directory. */
 export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
-  // A change of the data key that a crash or a full disk cut short, now or before the last start.
+  // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
   let isUnfinished = log.rotating
   const take = createSerialQueue()
   let next: Promise<void> | null = null
@@ -25,7 +25,7 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
           if (signal.aborted) return
           const code = codeOf(error) ?? 'INTERNAL'
           announce({ event: 'background-failed', code })
-          // Nothing more can be written; the next start goes on with it.
+          // No more writes are possible. The next start continues the change.
           if (code === 'LOG_FAILED' || code === 'LOG_CLOSED') return
         }
       await systemClock.sleep(FINISH_MS, { signal })
@@ -44,7 +44,7 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
         return null
       } catch (error) {
         if (keys.wrapper() !== wrapper) throw error
-        // The key file is under the new key, which nobody would be told if this failed.
+        // The key file is wrapped with the new key already. If this call threw, the operator would never get that key.
         isUnfinished = true
         return codeOf(error) ?? 'INTERNAL'
       }
@@ -53,11 +53,12 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
       await log.rewrap(clearWrapper)
     },
     expel: async () => {
-      // The only manager cannot be removed, and no other had the key.
+      // The only manager cannot be removed, and no other manager had the key.
       await Promise.resolve()
     },
     erase: async ({ snapshot }) => {
-      // Segments hold more than what is to go: with their key, all of them go. That writes the whole state, once for all who come before it begins.
+      // Segments also hold data that must stay, so the data key is rotated and all segments are replaced. This writes
+      // the whole state. One rotation serves all callers that arrive before it begins.
       next ??= take(async () => {
         next = null
         await log.rotateDek({ snapshot })
@@ -66,7 +67,7 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
     },
     isPrivate: () => true,
     sharePresence: async () => {
-      // There are no others.
+      // There are no other managers.
       await Promise.resolve()
     },
     background: async (work, { signal }) => {

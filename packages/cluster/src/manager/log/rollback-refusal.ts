@@ -1,6 +1,9 @@
 import { RaftLogError } from '@leastwise/raftlog'
 
-/** Throws what opening a log has thrown; a refusal by the anchor with the option that accepts the log, and what that costs. */
+/**
+ * Rethrows an error from opening a log. If the anchor refused the log, the message also names the option that accepts
+ * the log, and the risk of using it.
+ */
 export function throwWithWayOut(error: unknown): never {
   if (!(error instanceof RaftLogError && (error.code === 'ROLLED_BACK' || error.code === 'ANCHOR_EMPTY'))) throw error
   const { code, message, rollback } = error

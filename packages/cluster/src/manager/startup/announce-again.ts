@@ -7,8 +7,8 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
   before.managers === after.managers ? [] : null
 
 /**
- * Says once more what this manager reads whenever another one says it for the first time: that one may have read the list in a snapshot of release 0.1,
- * which leaves it out.
+ * Announces this manager's event generation again whenever another manager announces its own for the first time. That
+ * manager may have read the list from a snapshot of release 0.1, which omits the generations.
  *
  * @throws the reason of `signal`.
  */

@@ -23,9 +23,9 @@ async function keep(founding: string, identity: ManagerIdentity, own: OwnMembers
 }
 
 /**
- * Founds a cluster whose log lies in etcd; this manager is its first.
+ * Founds a cluster with its log in etcd. This manager is its first manager.
  *
- * The claim comes last: what a crash leaves before it is a log that nobody can open and that stands in nobody's way.
+ * The claim is written last. A crash before it leaves a log that no manager can open and that blocks nothing.
  */
 export async function foundInEtcd(
   dataDirectory: string,
@@ -57,7 +57,7 @@ export async function foundInEtcd(
   })
 }
 
-/** Joins a cluster as one more manager: the identity first; being let into the log comes when it is opened. */
+/** Joins a cluster as a further manager and saves the identity. Admission to the log follows when it is opened. */
 export const joinAsManager: ManagersLog['join'] = async (dataDirectory, options) => {
   await makeState(dataDirectory, async (founding) => {
     const joined = await joinCluster({ ...options, role: 'manager', clock: systemClock, random: systemRandom })

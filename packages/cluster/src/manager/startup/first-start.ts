@@ -10,17 +10,17 @@ import { foundOn } from './genesis.ts'
 import { EARLIEST_TIME } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
-/** Where the cluster's state and its key are to be. */
+/** Where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
   extends KeyOutside,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor'> {}
 
-/** The CA that the options found a cluster on; null for a new root whose key is in the log. */
+/** Returns the CA on which the options found a cluster. Null means a new root whose key is in the log. */
 export async function authorityOf(
   { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,
 ): Promise<FoundingAuthority | null> {
-  // What the next root's key is to move to founds nothing.
+  // An external CA that is meant for the next root is not used for founding.
   if (externalCa !== null && externalCa.forNextRoot !== true) return await foundOutside(externalCa, { now, signal })
   if (ownCa === null) return rootSigner === null ? null : await foundOn(await makeRoot(rootSigner, { now }))
   const { certificates, privateKey } = ownCa
@@ -30,7 +30,7 @@ export async function authorityOf(
 }
 
 /**
- * Founds a cluster, or joins the one that is there.
+ * Founds a cluster, or joins an existing one.
  *
  * @returns the first join tokens of a new cluster.
  */

@@ -10,7 +10,7 @@ import { throwWithWayOut } from '../log/rollback-refusal.ts'
 import { openStore } from '../state/store.ts'
 import { type GenesisOptions, newCluster } from './genesis.ts'
 
-/** Where a manager's durable state lies inside its data directory. */
+/** The paths of a manager's durable state inside its data directory. */
 export const statePlaces = (
   dataDirectory: string,
 ): { readonly state: string; readonly keyFile: string; readonly log: string } => {
@@ -21,10 +21,10 @@ export const statePlaces = (
 export const isFounded = (dataDirectory: string): boolean => existsSync(statePlaces(dataDirectory).state)
 
 /**
- * The first start of a manager.
+ * Creates the state directory at the first start of a manager.
  *
- * Everything is made in a directory beside the final one, which then gets its name in one step: a crash on the way
- * leaves no half-made cluster, and no root key in an abandoned log.
+ * `make` fills a temporary directory, which is then renamed in one step. So a crash leaves no half-made cluster, and no
+ * root key in an abandoned log.
  */
 export async function makeState<T>(dataDirectory: string, make: (founding: string) => Promise<T>): Promise<T> {
   const founding = join(dataDirectory, 'founding')
@@ -45,14 +45,14 @@ export async function makeState<T>(dataDirectory: string, make: (founding: strin
 export interface FoundOptions extends GenesisOptions {
   readonly now: number
   readonly signal: AbortSignal
-  /** What remembers how far a log in the data directory has come; nothing unless given. */
+  /** The anchor that records the position of a log in the data directory. By default there is none. */
   readonly anchoring?: Anchoring
 }
 
 /**
  * Founds a cluster with a log in the manager's own data directory.
  *
- * @returns the join tokens; they are kept nowhere, so show them now.
+ * @returns the join tokens. They are not stored, so show them now.
  */
 export async function foundCluster(
   dataDirectory: string,

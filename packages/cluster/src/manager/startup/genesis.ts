@@ -18,18 +18,18 @@ import { newToken } from '../nodes/tokens.ts'
 import type { FoundingAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
-/** A cluster that was not there before: nothing of it is kept yet. */
+/** A new cluster. None of its data is stored yet. */
 export interface Genesis {
   readonly clusterId: string
   readonly nodeId: string
   readonly identity: ManagerIdentity
-  /** What makes it durable. */
+  /** The commands that store the cluster in a log. */
   readonly orders: readonly ClusterCommand[]
-  /** One token for each role; they are kept nowhere, so show them now. */
+  /** One token for each role. The tokens are not stored, so show them now. */
   readonly tokens: readonly NewTokenAnswer[]
 }
 
-/** Founds a cluster on a root whose key is at hand. */
+/** Opens the founding authority for a root whose key this manager can use. */
 export async function foundOn({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
   try {
     const authority = await openAuthority({ ...partsOf(root), signer }, system)
@@ -45,7 +45,7 @@ export interface GenesisOptions {
   /** Default is a new root of the cluster's own. */
   readonly authority?: FoundingAuthority
   readonly signal?: AbortSignal
-  /** For each of these roles there is a join token from the beginning, without an end. Both unless given. */
+  /** A join token that never expires is created for each of these roles. The default is both roles. */
   readonly tokensFor?: readonly Role[]
 }
 

@@ -2,33 +2,39 @@ import { type Certificate, type Clock, issuerClock, SKEW_TOLERANCE_MS } from '@l
 import { systemClock } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
 
-/** Node 20.19, the oldest that runs this program, is from March 2025: no clock that is right says less. */
+/** Node 20.19, the oldest version that runs this program, is from March 2025. An earlier time must be wrong. */
 export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
 
-/** Machines without a clock of their own start in the past, and are corrected within seconds when they reach the network. */
+/**
+ * Machines without a hardware clock start in the past. Their time is corrected within seconds after they reach the
+ * network.
+ */
 export const CORRECTION_MS = 60_000
 
 export interface ManagerClock extends Clock {
-  /** Ends the wait for a correction of the system's clock. A time before {@link EARLIEST_TIME} stays doubted. */
+  /** Ends the wait for a correction of the system clock. A time before {@link EARLIEST_TIME} is still not trusted. */
   readonly believe: () => void
 }
 
 export interface ManagerClockOptions {
-  /** When this manager became a member of the cluster: it was never earlier than that. */
+  /** When this manager became a member of the cluster. The current time cannot be earlier. */
   readonly memberSince: number
   /** The manager's own certificate. */
   readonly certificate: () => Pick<Certificate, 'notAfter' | 'notBefore'>
   readonly announce: Announce
   readonly system?: Clock
-  /** Milliseconds since any moment; never goes back. */
+  /** A monotonic clock in milliseconds. */
   readonly elapsed?: () => number
 }
 
 /**
- * The system's clock, except while it says that the cluster is not there yet: then time goes on from the moment in which the manager's certificate was issued, until
- * the clock is corrected or {@link CORRECTION_MS} have passed. A manager that acted on such a clock would replace good certificates, its own first, by some that nobody takes.
+ * The system clock, except while it shows a time before this manager joined the cluster. Time then runs on from the
+ * moment when the manager's certificate was issued, until the clock is corrected or {@link CORRECTION_MS} have passed.
+ * A manager that used such a wrong clock would replace valid certificates, its own first, with certificates that no
+ * peer accepts.
  *
- * A clock that is merely behind the certificate is believed: that one may come from a moment in which the clock was ahead, and to go by it would forget evictions.
+ * A clock that is merely behind the certificate is trusted. The certificate may have been issued while the clock was
+ * ahead, and using its time would expire evictions too early.
  */
 export function managerClock(options: ManagerClockOptions): ManagerClock {
   const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options

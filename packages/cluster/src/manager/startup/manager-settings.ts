@@ -16,17 +16,17 @@ import type { SharedLog } from './shared-log.ts'
 export interface ManagerSettings {
   readonly directory: string
   readonly listen: Address
-  /** For operators from afar; null for none. */
+  /** The address for remote operators; null for none. */
   readonly operatorListen: Address | null
-  /** Null for the address on which it listens. */
+  /** Null advertises the address on which the manager listens. */
   readonly advertise: Address | null
   /** Null for the log in the data directory. */
   readonly shared: SharedLog | null
-  /** What remembers how far the log in the data directory had come; null for nothing. */
+  /** The anchor that records the position of the log in the data directory; null for none. */
   readonly anchoring: Anchoring | null
   /** Null for a root whose key is in the log. */
   readonly root: RootPlace | null
-  /** A CA to found the cluster on; null for one of its own making. */
+  /** A CA to found the cluster on; null creates a new one. */
   readonly ownCa: OwnCa | null
   readonly issueFrom: IssueFrom
   /** Where secrets are kept outside of the cluster. */
@@ -39,20 +39,23 @@ export interface ManagerSettings {
   readonly limits: ConnectionLimits
   /** Null to found a cluster at the first start. */
   readonly join: JoinAsManager | null
-  /** For each of these roles a new cluster has a join token without an end. */
+  /** A new cluster gets a join token that never expires for each of these roles. */
   readonly tokensFor: readonly Role[]
-  /** Told of these tokens, which are kept nowhere. */
+  /** Receives these tokens, which are not stored. */
   readonly onToken: (token: NewTokenAnswer) => void
-  /** Asked when the state is there: the unlock key; null to open without one; `wait` for a manager that stays locked until an operator unlocks it. */
+  /**
+   * Called when the state exists. Returns the unlock key, or null to open without one. With `wait` the manager stays
+   * locked until an operator unlocks it.
+   */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
-  /** What its operator is told to call. */
+  /** The name of the command that messages tell the operator to run. */
   readonly command: CommandName
   readonly onEvent?: (event: ManagerEvent) => void
-  /** Stops the start, and the manager when it runs. */
+  /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
 }
 
-/** The managers of a cluster that is there, and what lets another one in. */
+/** The managers of an existing cluster, and the token for joining it as a manager. */
 export interface JoinAsManager {
   readonly managers: readonly Address[]
   readonly token: (need?: 'optional') => string

@@ -28,24 +28,31 @@ export interface Restored {
 
 export interface RestoreOptions {
   readonly unlockKey: Uint8Array
-  /** The digest that was noted when the backup was made, so that no other one passes for it; null if nobody noted it. */
+  /**
+   * The digest that was recorded when the backup was made, so that no other backup is accepted. Null if none was
+   * recorded.
+   */
   readonly digest: Uint8Array | null
-  /** Where the log is to be; null for the data directory. */
+  /** The etcd for the log; null for the data directory. */
   readonly etcd: EtcdLogOptions | null
   readonly signal: AbortSignal
 }
 
-/** Nodes have heard of evictions that the backup does not know, under numbers that must not be given again. */
+/**
+ * Skips eviction numbers. Nodes may know evictions that are newer than the backup, and their numbers must not be
+ * reused.
+ */
 async function leaveNumbersOut(log: SealedLog): Promise<void> {
   const { state } = await openStore(log)
   await log.append([encodePlain(decide(state(), [{ part: 'evictions', command: { type: 'restored' } }]))])
 }
 
 /**
- * Makes a manager out of a backup, in a data directory that holds none. It is locked, under the unlock key of the backup, and has
- * its log in the directory or in an etcd that holds no cluster, wherever the log of the original was.
+ * Restores a manager from a backup into a data directory that holds no manager. The manager is locked with the unlock
+ * key of the backup. Its log goes into the directory or into an etcd that holds no cluster, wherever the original log
+ * was.
  *
- * The backup is proven to its last byte before anything gets its final name.
+ * The whole backup is verified before anything gets its final name.
  *
  * @throws {@link ClusterError} `ALREADY_FOUNDED`, `CLUSTER_EXISTS`
  */
@@ -106,7 +113,7 @@ export async function restoreManager(
       }
       rmSync(directory, { recursive: true })
       await save({ [MEMBERSHIP]: await encodeMembership(own, wrapper) })
-      // Last, as when a cluster is founded: what a crash leaves before it stands in nobody's way.
+      // The claim comes last, as in founding. Data that a crash leaves before the claim blocks nothing.
       await claimCluster(etcd, clusterId, { signal })
     })
     return { clusterId, nodeId: logId, entries: Number(last.index) }

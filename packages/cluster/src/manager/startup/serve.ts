@@ -62,17 +62,19 @@ export interface Serving {
   readonly clusterId: string
   readonly nodeId: string
   readonly address: string
-  /** True once a write failed: it answers what is durable, and takes nothing more until it is started anew. */
+  /**
+   * True after a write has failed. The manager then serves its durable state, and accepts no changes until a restart.
+   */
   readonly isReadOnly: () => boolean
   readonly conditions: ConditionBoard['list']
   readonly operations: Operations
   readonly store: Store
   /** Every wait that a host can observe goes by this clock. */
   readonly clock: Clock
-  /** For services of the host between its nodes. */
+  /** TLS for the host's own services between its nodes. */
   readonly services: ServiceTls
   readonly events: EventStream<ManagerAnnouncement>
-  /** Serves operators from afar, until closed; gives the address. */
+  /** Serves remote operators until the manager is closed. Returns the address. */
   readonly serveOperators: (where: Address, find: (path: string) => Operation | undefined) => Promise<string>
   readonly close: () => Promise<void>
 }
@@ -82,12 +84,12 @@ export interface ServeOptions
     Pick<ManagerSettings, 'advertise' | 'issueFrom' | 'listen' | 'networkKeys' | 'sources' | 'trustDomain'>,
     Pick<SwarmManager, 'metadata'> {
   readonly events: EventStream<ManagerAnnouncement>
-  /** The log or the disk failed: nothing can be made durable any more. */
+  /** Called when the log or the disk has failed, so that no more changes can be stored. */
   readonly fail: (error: unknown) => void
-  /** The system's unless given. */
+  /** The default is the system clock. */
   readonly clock?: Clock
   readonly limits?: ConnectionLimits
-  /** Where nodes come in; on the network unless given. */
+  /** Opens the listener for nodes. The default listens on the network. */
   readonly openDoor?: OpenNodeDoor
 }
 
@@ -112,7 +114,7 @@ export async function serveCluster(
   const { engine, keys, nodeId } = opened
   const clusterId = parseClusterId(opened.clusterId)
   const stop = new AbortController()
-  // Each part of the manager that runs beside the others waits for it.
+  // Each background job of the manager listens to this signal.
   setMaxListeners(0, stop.signal)
   let isReadOnly = false
   const store = await engine.openStore({
@@ -136,7 +138,7 @@ export async function serveCluster(
     ...(ports.clock === undefined ? {} : { system: ports.clock }),
   })
   const { now } = clock
-  // Release 0.1 may have been what this manager ran before.
+  // This manager may have run release 0.1 before, so it announces its event generation.
   const known = store.state().managers.get(nodeId)
   if (known !== undefined)
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
@@ -147,7 +149,7 @@ export async function serveCluster(
     externalCa === null
       ? rootSigner
       : { kind: 'external-ca', ca: caBehind(externalCa, () => clientIdentityOf(keys.identity())) }
-  // Now, and not when the first node asks.
+  // Checks now that the root key is available, not when the first node asks.
   if (rootSigner !== null && foundedCluster(store.state()).roots[0].privateKey === null)
     await rootSigner.signer(rootOf(store.state()))
   const onPutOff = ({ code, retryable }: Refusal): void => {
@@ -164,7 +166,7 @@ export async function serveCluster(
   const standing = createStanding(clusterId, () => store.state().membership, identifying.issuerCounts)
   const identify = (socket: TLSSocket): PeerIdentity | null => {
     const peer = identifying.identify(socket)
-    // What somebody shows who is nobody says nothing about the node that he names.
+    // The certificate of a rejected peer says nothing about the node that it names.
     if (peer !== null && standing.arrived(peer)) {
       rotation.saw(socket)
       noteUse(store, peer)
@@ -172,7 +174,7 @@ export async function serveCluster(
     return peer
   }
 
-  // The address is known only once we listen, and nodes must never be told an empty list.
+  // The address is known only after listening has begun, and nodes must never get an empty list.
   let address = advertisedAt(advertise ?? where, where.port)
   const manager = createSwarmManager({
     store,
@@ -195,7 +197,7 @@ export async function serveCluster(
   const logs = createLogBroker({ clock, random: systemRandom })
   const pushing = createPushing({ clusterId, store, identity: keys.identity, clock })
   const renewal = createTrigger()
-  // As a workload it is not known by the certificate that it was founded with.
+  // The certificate from the founding has no SPIFFE ID, so the manager needs a new one.
   if (store.state().spiffe !== null && !isWorkload(keys.identity())) renewal.request()
   const adopt = (identity: ManagerIdentity): void => {
     tls.update(tlsOf(identity))
@@ -213,7 +215,7 @@ export async function serveCluster(
       })
     },
   })
-  // Before the first connection, of which it is told.
+  // The driver must exist before the first connection, since it is told of each connection.
   const rotation = createRotationDriver({
     ...{ nodeId, clusterId, store, keys, presence, now, identity, engine, rootSigner: outside, announce },
     load: issuing.load,

@@ -4,12 +4,12 @@ import type { NewTokenAnswer } from '../../contract/answers.ts'
 import type { Engine, LogMember } from '../ports/engine.ts'
 import type { FoundOptions } from './found.ts'
 
-/** A log that several managers have together, outside their data directories, and how one of them gets at it. */
+/** A log that several managers share outside their data directories, and the ways in which a manager gets access. */
 export interface SharedLog {
-  /** Founds a cluster whose log lies there. */
+  /** Founds a cluster with its log in this place. */
   readonly found: (directory: string, options: FoundOptions) => Promise<readonly NewTokenAnswer[]>
   /** Joins a cluster as one more manager. */
   readonly join: (directory: string, options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'>) => Promise<void>
-  /** @param manager - With the wrapper of its unlock key, null when there is no lock. */
+  /** @param manager - Includes the wrapper of the unlock key, or null if the manager is not locked. */
   readonly open: (manager: LogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<Engine>
 }

@@ -22,20 +22,20 @@ import { isLocked, openManager } from './unlocking.ts'
 
 /** A manager that runs until it is closed. */
 export interface RunningManager {
-  /** Null while it is locked. */
+  /** Returns null while the manager is locked. */
   readonly serving: () => Serving | null
-  /** Resolves when it is closed: with what ended it, or null. */
+  /** Resolves when the manager is closed: with the error that stopped it, or with null. */
   readonly ended: Promise<Error | null>
-  /** Fires when it begins to end. */
+  /** Fires when the manager begins to stop. */
   readonly signal: AbortSignal
   readonly close: () => Promise<void>
 }
 
-/** Opens the manager in a directory, and founds its cluster or joins one the first time. */
+/** Opens the manager in a directory. At the first start it founds a cluster or joins one. */
 export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
   const { directory, listen, operatorListen, root, trustPublic } = settings
   const metadata = trustPublic === null ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
-  // Before anything is made: a socket that cannot be made later.
+  // Validates the socket's path before anything is created.
   operatorSocket(directory)
   const takeBack = prepareDataDirectory(directory)
   const stopped = new AbortController()
@@ -58,7 +58,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     const fail = (error: unknown): void => {
       failure ??= asError(error)
       announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
-      // What cannot keep its state, or was thrown out, lets nobody in.
+      // A manager that cannot store its state, or that was evicted, must not admit any node.
       close().catch(() => undefined)
     }
     try {
@@ -141,7 +141,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   const ended = new Promise<Error | null>((resolve) => {
     tellEnd = resolve
   })
-  // The operator's socket first: it keeps a second manager out of this directory from the first moment on.
+  // The operator's socket is opened first, since it keeps a second manager out of this directory.
   const operator = await serveOperator(directory, find).catch((error: unknown) => {
     takeBack()
     throw describeSystemError(error, directory)
@@ -160,7 +160,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
       tellEnd(failure)
     }
   }
-  // Once: by a second time another manager may have the socket.
+  // `end` runs only once. At a second call the socket may belong to another manager.
   const close = async (): Promise<void> => {
     begun ??= end()
     await begun
@@ -175,7 +175,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     if (root?.kind === 'signer') rootSigner = await root.open()
     hadIdentity = isFounded(directory)
     if (!hadIdentity) {
-      // A key that is refused is so before there is a cluster.
+      // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
       await proveAddresses(operatorListen === null ? [listen] : [listen, operatorListen])
       const { shared, anchoring, join, ownCa, tokensFor } = settings

@@ -4,7 +4,7 @@ import type { Operation, Parts } from '../../contract/operator-request.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { Serving } from './serve.ts'
 
-/** How a manager is; without `serving` it is what `before` says. */
+/** Returns the manager's status. Without `serving` the state is `before`. */
 export const statusOf = (serving: Serving | null, before: 'locked' | 'starting'): StatusAnswer => ({
   state: serving === null ? before : serving.isReadOnly() ? 'read-only' : 'ready',
   clusterId: serving?.clusterId ?? '',
@@ -14,8 +14,8 @@ export const statusOf = (serving: Serving | null, before: 'locked' | 'starting')
 })
 
 /**
- * Answers `status` at any time, and with the cluster if that was asked for and is known. Other managers are not asked, since they may be what is
- * wrong.
+ * Answers `status` at any time. It adds the cluster's overview if that is requested and available. Other managers are
+ * not asked, since they may be the cause of a problem.
  */
 export const statusOperation =
   (serving: () => Serving | null, before: () => 'locked' | 'starting'): Operation =>
@@ -31,7 +31,7 @@ export const statusOperation =
     return { ...statusOf(now, before()), ...(wanted || degraded ? { degraded, conditions } : {}), ...cluster }
   }
 
-/** Tells an operator the recent events, and with `follow` each new one as well. */
+/** Sends an operator the recent events, and with `follow` each new one as well. */
 export const eventOperation =
   ({ recent, read }: EventStream<ManagerAnnouncement>): Operation =>
   ({ query }) => {

@@ -34,7 +34,7 @@ export function namesIn(content: KeyFileContent): { readonly clusterId: string; 
 
 /** How to open a manager's state. */
 export interface OpenOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
-  /** Null when there is no lock. It forgets the unlock key once everything is open and wrapped anew. */
+  /** Null if the manager is not locked. The wrapper forgets the unlock key when everything is open and re-wrapped. */
   readonly wrapper: DerivedKeyWrapper | null
   readonly now: () => number
 }

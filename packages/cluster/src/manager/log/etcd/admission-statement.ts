@@ -2,15 +2,16 @@ import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.
 import type { Signed } from '../../state/parts/issuer-list.ts'
 
 /**
- * What two managers say to each other through etcd, which both can reach and neither has to trust: each statement is signed with
- * the node key of the manager that makes it, over a label of its own and every field.
+ * The statements that managers exchange through etcd. Both sides can reach etcd, and neither has to trust it: the
+ * sender signs each statement with its node key. The signature covers every field and a label for the kind of
+ * statement.
  */
 
 /** A manager that joined asks the others to wrap the cluster's data key for it. */
 export interface AdmissionRequest {
   readonly clusterId: string
   readonly nodeId: string
-  /** Name of its box key among the members of the log. */
+  /** The name of the manager's box key among the members of the log. */
   readonly memberId: string
   /** X25519, 32 bytes. */
   readonly boxKey: Uint8Array
@@ -18,17 +19,17 @@ export interface AdmissionRequest {
   readonly at: number
 }
 
-/** The answer: where the chain of data keys stands, which nobody but a manager can vouch for. */
+/** The answer: the current position in the chain of data keys. Only a manager can vouch for it. */
 export interface AdmissionAnswer {
   readonly clusterId: string
-  /** Who asked. */
+  /** The member that sent the request. */
   readonly memberId: string
   readonly boxKey: Uint8Array
   readonly generation: number
   readonly mark: string
 }
 
-/** An admission request is good for so long; clocks of managers differ by less. */
+/** How long an admission request is valid. The clocks of managers differ by less than this. */
 export const REQUEST_AGE_MS = 600_000
 
 const REQUEST = 'leastwise-orchestrator admission request v1'
@@ -39,7 +40,7 @@ export const encodeRequest = (request: AdmissionRequest): Uint8Array => encodePl
 export const encodeAnswer = (answer: AdmissionAnswer): Uint8Array => encodePlain([ANSWER, { ...answer }])
 export const encodeSigned = (signed: Signed): Uint8Array => encodePlain({ ...signed })
 
-/** A value that {@link encodePlain} wrote, or null for anything else. */
+/** Decodes a value that {@link encodePlain} wrote. Returns null for any other bytes. */
 function valueIn(bytes: Uint8Array, maxBytes: number): unknown {
   if (bytes.length > maxBytes) return null
   try {
@@ -49,7 +50,7 @@ function valueIn(bytes: Uint8Array, maxBytes: number): unknown {
   }
 }
 
-/** What a statement says that has this label; null for any other. */
+/** Returns the content of a statement with this label, or null for any other statement. */
 export function saidIn(statement: Uint8Array, label: string, maxBytes: number = MAX_RECORD_BYTES): unknown {
   const pair = valueIn(statement, maxBytes)
   return Array.isArray(pair) && pair.length === 2 && pair[0] === label ? pair[1] : null

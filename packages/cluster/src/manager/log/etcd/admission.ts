@@ -26,11 +26,11 @@ const requests = (clusterId: string): KeyRange => {
   const start = folder(clusterId, 'asking')
   return { key: start, end: `${start.slice(0, -1)}0` }
 }
-/** The answer to one request: another request, even of the same manager, waits for another one. */
+/** The etcd key of the answer to one request. Each request has its own key, even from the same manager. */
 const answerKey = (clusterId: string, statement: Uint8Array): string =>
   folder(clusterId, 'admitted') + createHash('sha256').update(statement).digest('hex')
 
-/** Before asking etcd again, which was silent. */
+/** The pause before the next attempt when etcd did not answer. */
 const PAUSE_MS = 500
 
 const isPassing = (error: unknown): error is EtcdLogError =>
@@ -48,11 +48,11 @@ export interface AskOptions {
 }
 
 /**
- * Asks the managers of the cluster to let this one read the log, and waits for the answer of one of them. Who is in already is told where the chain of data keys
- * stands.
+ * Asks the cluster's managers to admit this one to the log, and waits until one of them answers. A manager that is
+ * admitted already gets the same answer.
  *
- * @returns where the chain of data keys stands, to open the log with.
- * @throws {@link ClusterError} `ADMISSION_REFUSED` when nobody answered in time.
+ * @returns the current position in the chain of data keys, which is needed to open the log.
+ * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
  */
 export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
   const { etcd, identity, request, now, waitMs, signal } = options
@@ -81,7 +81,7 @@ export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
         if (pin !== null) return pin
       } catch (error) {
         signal.throwIfAborted()
-        // A member of etcd that dies is no answer: asking twice is as good as once.
+        // The failure of an etcd member is not a refusal. The request is idempotent, so it is sent again.
         if (!isOver()) {
           if (!isPassing(error)) throw error
           silence = error
@@ -101,7 +101,7 @@ export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
   )
 }
 
-/** What a key holds, and then what it is given. */
+/** Yields the current value of a key, and then each new value. */
 async function* valuesOf(etcd: EtcdClient, key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
   const { kvs, revision } = await etcd.range({ key }, { signal })
   for (const { value } of kvs) yield value
@@ -118,7 +118,7 @@ async function pinIn(
   const record = decodeSigned(bytes)
   const answer = record === null ? null : decodeAnswer(record.statement)
   if (record === null || answer === null) return null
-  // Whoever can write to etcd can write an answer; only another manager can sign one, and only for this very request.
+  // Any writer of etcd can write an answer. Only a manager can sign one, and the answer must match this request.
   if (answer.clusterId !== clusterId || answer.memberId !== memberId || !same(answer.boxKey, boxKey)) return null
   const peer = await managerBehind(record, { trustBundle, clusterId: parseClusterId(clusterId), now })
   return peer === null ? null : { generation: answer.generation, mark: answer.mark }
@@ -134,7 +134,10 @@ export interface AdmitOptions {
   readonly signal: AbortSignal
 }
 
-/** Answers managers that ask, until the signal fires: wraps the data key for each that the cluster knows as a manager. */
+/**
+ * Answers admission requests until the signal fires. It wraps the data key for each requester that the cluster knows as
+ * a manager.
+ */
 export async function admitManagers(options: AdmitOptions): Promise<void> {
   const { etcd, store, signal } = options
   const range = requests(foundedCluster(store.state()).clusterId)
@@ -151,19 +154,20 @@ async function admitOne(
   const record = decodeSigned(value)
   const request = record === null ? null : decodeRequest(record.statement)
   if (record === null || request === null) return
-  // It may have joined by way of another manager just now, or have been removed.
+  // The requester may just have joined through another manager, or may have been removed.
   await store.upToDate()
   if (!(await mayEnter(request, record, store, now()))) return
   const { clusterId, memberId, boxKey } = request
   await log.refresh({ signal })
-  // Who has a box key already needs no other one let in; a request of earlier, sent again by somebody else, would bring an old one back.
+  // A manager that has a box key needs no second one. A replayed request could otherwise restore an old key.
   const { members } = log.membership
   const isIn = members.some(({ id, publicKey }) => id === memberId && same(publicKey, boxKey))
   if (!isIn && members.some(({ id }) => id !== memberId && isMemberOf(id, request.nodeId))) return
   try {
     await log.membership.admit({ id: memberId, publicKey: boxKey })
   } catch (error) {
-    // The name is taken by another box key, or the log has as many members as it can: whoever asks is told nothing, and the one who leads goes on.
+    // Another box key has this name, or the log has its maximum of members. The requester gets no answer, and the
+    // leader continues.
     if (error instanceof RangeError || (error instanceof EtcdLogError && error.code === 'MEMBER_EXISTS')) return
     throw error
   }
@@ -178,7 +182,7 @@ async function admitOne(
   onAdmitted(memberId)
 }
 
-/** Whether the request is of a manager that is in the cluster now, and of today. */
+/** Whether the request is recent and comes from a current manager. */
 async function mayEnter(request: AdmissionRequest, record: Signed, store: Store, now: number): Promise<boolean> {
   const state = store.state()
   if (request.clusterId !== foundedCluster(state).clusterId || Math.abs(now - request.at) > REQUEST_AGE_MS) return false

@@ -5,7 +5,7 @@ const clusterClaim = '/leastwise-orchestrator/cluster'
 
 type Change = Parameters<EtcdClient['txn']>[0]['success'][number]
 
-/** Makes a change, as long as no cluster is claimed. */
+/** Applies a change only if no cluster is claimed. */
 async function whileUnclaimed(
   etcd: EtcdClient,
   change: Change,
@@ -17,9 +17,9 @@ async function whileUnclaimed(
 }
 
 /**
- * Makes this the one cluster of this orchestrator in this etcd.
+ * Claims this etcd for the cluster. One etcd holds only one Leastwise cluster.
  *
- * @throws {@link ClusterError} `CLUSTER_EXISTS` if there is one.
+ * @throws {@link ClusterError} `CLUSTER_EXISTS` if it holds one already.
  */
 export async function claimCluster(
   etcd: EtcdClient,
@@ -50,7 +50,7 @@ export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly 
 }
 
 /**
- * Removes what lies below a path, as long as no cluster is claimed: what a restore left that was cut short.
+ * Removes all keys below a path, only if no cluster is claimed. An interrupted restore leaves such keys.
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */
@@ -59,6 +59,6 @@ export async function dropUnclaimed(
   path: string,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
-  // '0' is the character after '/': all that begins with the path, and nothing else.
+  // '0' is the character after '/', so the range has exactly the keys below the path.
   await whileUnclaimed(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
 }

@@ -2,12 +2,12 @@ import type { SnapshotSource } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { codeOf } from '../../../errors.ts'
 
-/** Snapshots that managers upload at the same time push each other out. In each round one of them stays. */
+/** Snapshots that managers upload at the same time replace each other. In each round one of them stays. */
 const MAX_ROUNDS = 16
 
 /**
- * Replaces all present entries of a shared log by a snapshot, and asks etcd to forget their history. The data key stays:
- * each new one makes the list of members longer for good.
+ * Replaces all current entries of a shared log by a snapshot, and asks etcd to compact their history. The data key is
+ * not rotated, since each new key makes the list of members permanently longer.
  */
 export async function dropEntries(log: SharedLog, snapshot: SnapshotSource, signal: AbortSignal): Promise<void> {
   const upTo = (await log.refresh({ signal })).index

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../../errors.ts'
 
-/** Runs what connects to etcd; words for settings that it cannot use. */
+/** Calls `connect`, and turns a failure into a `USAGE` error about the etcd settings. */
 export function usingEtcd<T>(connect: () => T): T {
   try {
     return connect()

@@ -19,25 +19,29 @@ import { openSharedStore } from './shared-store.ts'
 /** How soon a removal that failed is tried again. */
 const SETTLE_MS = 1000
 
-/** Several managers, their log in etcd. */
+/** The engine for several managers that share a log in etcd. */
 export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
   const { nodeId, log, keys, etcd } = member
   let membership = own
   const closing = new AbortController()
 
-  /** One at a time: each starts from what the one before it left, and none brings an old box key back. */
+  /** Changes run one at a time. Each starts from the result of the previous one, so none restores an old box key. */
   const inTurn = createSerialQueue()
   const keep = async (next: OwnMembership, wrapper = keys.wrapper()): Promise<void> => {
     await keys.saveCompanion(MEMBERSHIP, await encodeMembership(next, wrapper), wrapper)
     membership = next
   }
   /**
-   * Generation of the data key under which nothing was left behind of a change of the box key, and nothing to be kept; a start does not know. When the key has
-   * changed somebody went, who may have let in another one under the name of this manager.
+   * The generation of the data key under which `settle` last succeeded: no old box key was left, and everything was
+   * saved. It is null after a start. A new generation means that a member was removed, and that member may have
+   * admitted another one under this manager's name.
    */
   let settledUnder: number | null = null
   let waiting: Promise<void> | null = null
-  /** A later start believes nothing older than what was seen now. Who asks while another one waits for its turn is served with it. */
+  /**
+   * Saves the current pin and head, so that a later start refuses an older log. Callers that arrive while a save is
+   * queued share that save.
+   */
   const remember = async (): Promise<void> => {
     waiting ??= inTurn(async () => {
       waiting = null
@@ -46,12 +50,15 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
     try {
       await waiting
     } catch (error) {
-      // A disk that is full for a while ends no manager: the background goes on with it, and says what stands in the way.
+      // A disk that is full for a while must not stop the manager. The background work retries and reports the error.
       settledUnder = null
       throw error
     }
   }
-  /** Goes on under the newest box key, and removes what others of this manager's are there. In its turn: none is removed that comes in. */
+  /**
+   * Switches to the newest box key, and removes this manager's other members from the log. It runs in the queue, so it
+   * cannot remove a key that is just being admitted.
+   */
   const settle = async (snapshot: SnapshotSource): Promise<void> => {
     const { signal } = closing
     await inTurn(async () => {
@@ -87,7 +94,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       return store
     },
     lock: async (wrapper, { identity, snapshot }) => {
-      // The old box key has lain open on the disk: a new one comes in, and the data key changes when the old one goes.
+      // The old box key was exposed on the disk. A new one is admitted. Removing the old one changes the data key.
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
@@ -97,7 +104,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
           await keep({ number, secretKey: key.secretKey, pin, head: log.head }, wrapper)
         })
       })
-      // From here on the key file is under the new key, which nobody would be told if this failed.
+      // The key file is wrapped with the new key now. If this call threw, the operator would never get that key.
       return await settle(snapshot).then(
         () => null,
         (error: unknown) => codeOf(error) ?? 'INTERNAL',
@@ -112,11 +119,11 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       await inTurn(async () => {
         await log.refresh()
         const own = memberIdOf(nodeId, membership.number)
-        // He may have let in others under the name of this manager.
+        // The expelled manager may have admitted other members under this manager's name.
         const isGone = (id: string): boolean => isMemberOf(id, expelled) || (isMemberOf(id, nodeId) && id !== own)
         await removeMembers(log, isGone, { snapshot })
       })
-      // Also the data key, from which the next start believes nothing that was not handed down.
+      // This also saves the pin of the new data key. The next start trusts only keys that descend from it.
       await remember()
     },
     erase: async ({ snapshot }) => {

@@ -11,17 +11,17 @@ import { isMemberOf } from './member-id.ts'
 import type { EtcdMember } from './open-log.ts'
 import { removeMembers } from './remove-members.ts'
 
-/** A silent leader is replaced after that long. */
+/** A leader that does not respond is replaced after this time. */
 export const LEADERSHIP_MS = 4000
-/** The manager that admitted a node signs for it at once; whoever leads steps in when it did not. */
+/** The manager that admitted a node signs for it at once. If it has not after this time, the leader signs. */
 const PATIENCE_MS = 1000
 const PAUSE_MS = 500
-/** A large state is kept more rarely, so that a snapshot adds no more than this to an entry. */
+/** A large state gets snapshots less often, so that they add at most this many bytes per entry. */
 const SNAPSHOT_BYTES_AN_ENTRY = 1024
 
 const PASSING: ReadonlySet<string> = new Set([
   'APPEND_UNKNOWN',
-  // Somebody has to make room; until then this manager goes on answering.
+  // An operator has to free space. Until then this manager keeps answering.
   'ETCD_FULL',
   'ETCD_UNREACHABLE',
   'LEADERSHIP_LOST',
@@ -32,7 +32,7 @@ const PASSING: ReadonlySet<string> = new Set([
 
 const isPassing = (error: unknown): boolean => error instanceof EtcdLogError && PASSING.has(error.code)
 
-/** Waits to lead, does what one manager does for all, and waits again when it lost the lead. */
+/** Waits for the leadership, runs the leader's jobs, and waits again when the leadership is lost. */
 export async function leadForAll(
   member: EtcdMember,
   work: BackgroundWork,
@@ -62,8 +62,8 @@ async function lead(log: SharedLog, signal: AbortSignal): Promise<Leadership> {
 }
 
 /**
- * Repeats each of the jobs that failed, until the signal fires. None of them is worth a manager: what makes the log useless ends it by way of its
- * reader.
+ * Runs the jobs, and restarts each one that fails, until the signal fires. A failed job never stops the manager. If the
+ * log becomes unusable, the log's reader stops the manager.
  */
 export async function untilAllEnd<Given extends readonly unknown[]>(
   jobs: readonly ((...given: Given) => Promise<void>)[],
@@ -86,7 +86,7 @@ export async function untilAllEnd<Given extends readonly unknown[]>(
   await Promise.all(jobs.map(repeat))
 }
 
-/** Lets managers that join read the log. */
+/** Admits joining managers to the log. */
 async function letIn({ etcd, log, keys }: EtcdMember, { store, now, announce }: BackgroundWork, signal: AbortSignal) {
   const onAdmitted = (memberId: string): void => {
     announce({ event: 'manager-admitted', memberId })
@@ -108,17 +108,20 @@ function isManager(members: Membership, memberId: string): boolean {
   return node?.role === 'manager' && isMemberOf(memberId, node.nodeId)
 }
 
-/** Whether every member of the log is a manager now, and has a data key that no other one had. */
+/** Whether every member of the log is a current manager, and no former member has had the data key. */
 export const isReadByManagersAlone = (log: SharedLog, members: Membership): boolean =>
   !log.rotating && log.membership.members.every(({ id }) => isManager(members, id))
 
-/** A manager that threw out another one may have died before it changed the data key, or before nothing lay under the old one. */
+/**
+ * Finishes the removal of a manager. The manager that began it may have crashed before it changed the data key, or
+ * while data under the old key remained.
+ */
 async function expelRemoved({ log }: EtcdMember, { store }: BackgroundWork, signal: AbortSignal): Promise<void> {
   for await (const { membership } of store.watch({ signal })) {
     if (isReadByManagersAlone(log, membership)) continue
     await systemClock.sleep(PATIENCE_MS, { signal })
     await log.refresh({ signal })
-    // The members first: whoever is among them was a manager before, and this state knows it.
+    // The members are read before the state. Each member was a manager before its admission, so the state knows it.
     await store.upToDate()
     const isGone = (id: string): boolean => !isManager(store.state().membership, id)
     await removeMembers(log, isGone, { snapshot: store.snapshot, signal })

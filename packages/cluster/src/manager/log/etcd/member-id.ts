@@ -1,4 +1,7 @@
-/** A manager has one member of the log at a time, or two while it changes its box key; each bears its id. */
+/**
+ * The id of a manager as a member of the log; it contains the node id. A manager has one member, or two while it
+ * changes its box key.
+ */
 export const memberIdOf = (nodeId: string, number: number): string => `${nodeId}.${number}`
 export const isMemberOf = (memberId: string, nodeId: string): boolean =>
   memberId.startsWith(`${nodeId}.`) && /^\d{1,15}$/.test(memberId.slice(nodeId.length + 1))

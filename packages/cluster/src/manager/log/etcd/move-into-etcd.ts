@@ -17,8 +17,9 @@ export interface MoveOptions {
 }
 
 /**
- * Writes a log that was restored into an etcd that holds no cluster, under a data key that nobody had before; this manager is the only
- * member. Whoever calls claims the cluster when all else is durable: until then what lies there counts for nothing, and is written anew.
+ * Writes a restored log into an etcd that holds no cluster, under a new data key. This manager is the only member. The
+ * caller claims the cluster when everything else is durable. Until then the data in etcd is ignored, and the next
+ * attempt replaces it.
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */
@@ -33,7 +34,7 @@ export async function moveIntoEtcd(
   const snapshot = await source.loadSnapshot()
   if (snapshot !== null) await log.installSnapshot(snapshot)
   for await (const entries of source.batches({ from: (snapshot?.index ?? 0n) + 1n, signal })) {
-    // Together, so that they share transactions; each at its own place.
+    // The appends run concurrently, so that they share transactions. Each names its own index.
     await Promise.all(entries.map(async ({ data, term, index }) => await log.append([data], { term, at: index })))
   }
   return { number: FIRST, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }

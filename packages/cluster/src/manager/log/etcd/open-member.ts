@@ -17,21 +17,21 @@ import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP } from './own
 
 /** Name of the cluster's one log in etcd. */
 export const LOG_ID = 'cluster'
-/** Another manager has to be there, and to notice. */
+/** How long to wait for admission. Another manager must be running and must notice the request. */
 export const ADMISSION_WAIT_MS = 30_000
 
 export interface MemberParts extends LogMember {
   readonly etcd: EtcdClient
-  /** The epoch that begins with the log that the operator vouches for; null for none. */
+  /** The new epoch for which the operator accepts the log as it is, or null. */
   readonly accepted: number | null
 }
 
-/** Where the pin of a data key lies that this manager is about to make, in its key file. */
+/** The name, in the key file, of the pin of a data key that this manager is about to create. */
 const COMING = 'etcd-coming-key'
 
 const isCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(codeOf(error) ?? '')
 
-/** Opens the shared log as this manager; asks to be let in first when nobody has done so yet. */
+/** Opens the shared log as this manager. Asks for admission first if this manager is not admitted yet. */
 export async function openMember(parts: MemberParts): Promise<Engine> {
   const { etcd, clusterId, nodeId, keys, now, signal, accepted } = parts
   let own = await decodeMembership(parts.bytes, keys.wrapper())
@@ -56,12 +56,16 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
     own = { ...own, pin: await ask() }
     await keys.saveCompanion(MEMBERSHIP, await encodeMembership(own, keys.wrapper()))
   }
-  // What another manager vouched for, and what this one has seen: an etcd that was set back is refused.
+  // The log must match the pin that another manager vouched for, and the head that this manager has seen. So an etcd
+  // that was rolled back is refused.
   const remembered = own.head === null ? {} : { remembered: own.head }
   const pinned = async (pin: KeyPin | null): Promise<SharedLog> =>
     await open({ ...(pin === null ? {} : { pin }), ...remembered })
 
-  /** Under a data key that came while this manager was away: its own from before a crash, or one that another manager confirms. */
+  /**
+   * Opens the log under a data key that was created while this manager was down. The key is this manager's own from
+   * before a crash, or another manager confirms it.
+   */
   const confirmed = async (): Promise<SharedLog> => {
     const coming = decodePin(keys.sealed(COMING))
     if (coming !== null) {

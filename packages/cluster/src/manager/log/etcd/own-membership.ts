@@ -3,24 +3,27 @@ import type { KeyPin, LogHead } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
 import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
 
-/** What a manager keeps of its part in the shared log, in its key file; there the secret part is wrapped under its unlock key. */
+/**
+ * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is wrapped with
+ * the unlock key.
+ */
 export interface OwnMembership {
-  /** Counts its box keys, from 1. */
+  /** The number of the manager's current box key, from 1. */
   readonly number: number
-  /** Secret part of its box key, 32 bytes. */
+  /** The secret part of the box key, 32 bytes. */
   readonly secretKey: Uint8Array
-  /** The newest data key that it has seen; null until another manager has let it in. */
+  /** The newest data key that the manager has seen; null until another manager has admitted it. */
   readonly pin: KeyPin | null
-  /** The newest entry that it has seen when it last wrote this; null before. */
+  /** The newest entry that the manager had seen when it last saved this data; null before that. */
   readonly head: LogHead | null
-  /** How many logs it has taken on its operator's word, after it had refused them; left out for none. */
+  /** How many refused logs the manager has accepted on the operator's instruction; absent for none. */
   readonly epoch?: number
 }
 
-/** Its name among the companions of the key file. */
+/** The name of this data among the companions of the key file. */
 export const MEMBERSHIP = 'etcd-member'
 
-/** The key file authenticates what hosts keep in it and does not hide it: the secret part is wrapped here. */
+/** The key file authenticates its companions but does not encrypt them, so the secret key is wrapped here. */
 export async function encodeMembership(
   { number, secretKey, pin, head, epoch }: OwnMembership,
   wrapper: KeyWrapper,
@@ -38,7 +41,7 @@ const isPin = (value: unknown): value is KeyPin => fieldsIn(value, { generation:
 const isHead = (value: unknown): value is LogHead =>
   fieldsIn(value, { index: 'bigint', term: 'bigint', frames: 'bigint', tag: 'bytes' }) !== null
 
-/** A pin that was written by itself; null when there is none. */
+/** Decodes a pin that was stored on its own; null if there is none. */
 export function decodePin(bytes: Uint8Array | null): KeyPin | null {
   const value = bytes === null ? null : decodePlain(bytes)
   return isPin(value) ? value : null

@@ -1,24 +1,30 @@
 import { encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
 import { saidIn } from './admission-statement.ts'
 
-/** A manager says which nodes are connected to it, under a signature of its node key. */
+/** A manager's list of the nodes that are connected to it. The manager signs it with its node key. */
 export interface PresenceStatement {
   readonly clusterId: string
   readonly managerId: string
   readonly nodes: readonly string[]
-  /** The names of their machines, in the same order. Earlier releases leave them out, and so does a manager of more nodes than fit. */
+  /**
+   * The nodes' host names, in the same order. Earlier releases omit them, and so does a manager with too many nodes for
+   * the size limit.
+   */
   readonly hosts?: readonly string[]
-  /** Epoch milliseconds; a later one takes the place of an earlier one. */
+  /** Epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
-  /** The process that says so; of two with the identity of one manager the name of the earlier one sorts first. Earlier releases leave it out. */
+  /**
+   * The name of the sending process. If two processes have one manager's identity, the name of the older process sorts
+   * first. Earlier releases omit this field.
+   */
   readonly holder?: string
 }
 
 const LABEL = 'leastwise-orchestrator presence v1'
-/** Etcd takes 1.5 MiB in a request: some 35,000 nodes. */
+/** Etcd accepts 1.5 MiB in a request. This limit is enough for about 35,000 nodes. */
 export const MAX_PRESENCE_BYTES = 1024 * 1024
 
-/** What a signature and its certificates take beside the statement. */
+/** The space for the signature and its certificates. */
 const SIGNATURE_BYTES = 16 * 1024
 
 export function encodePresence({ hosts, ...statement }: PresenceStatement): Uint8Array {

@@ -1,7 +1,7 @@
 import type { SnapshotSource } from '@leastwise/raftlog'
 import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
 
-/** Removes members of the log, all at once; that another manager was faster is no failure. */
+/** Removes members of the log, all at once. It also succeeds if another manager has removed them first. */
 export async function removeMembers(
   log: SharedLog,
   isGone: (memberId: string) => boolean,
@@ -12,7 +12,7 @@ export async function removeMembers(
   if (ids.length === 0) return
   await log.membership.remove(ids, options).catch(async (error: unknown) => {
     if (!(error instanceof EtcdLogError && error.code === 'MEMBER_UNKNOWN')) throw error
-    // The same code says that this manager itself is out; then this fails as well.
+    // The same code is used when this manager itself was removed. Then the refresh fails as well.
     await log.refresh(options.signal === undefined ? {} : { signal: options.signal })
     if (gone().length > 0) throw error
   })

@@ -7,12 +7,12 @@ import { foundedCluster } from '../../state/founded-cluster.ts'
 import { decodeSigned, encodeSigned } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
 
-/** What a manager said is forgotten so long after it has gone. */
+/** A manager's statement expires this long after the manager has gone. */
 export const PRESENCE_TTL_MS = 6000
-/** Nodes come in crowds: of several changes in so short a time one is written. */
+/** Many nodes often connect at once. Several changes within this time cause one write. */
 const PAUSE_MS = 500
 const KEEP_MS = 2000
-/** Clocks of managers differ by less. */
+/** The clocks of managers differ by less than this. */
 const MAX_AGE_MS = 600_000
 
 const folderOf = (clusterId: string): KeyRange => {
@@ -27,11 +27,14 @@ export interface SharedPresenceOptions extends Needs<'nodeId' | 'presence' | 'st
   readonly signal: AbortSignal
   /** The name of this process; see {@link PresenceStatement}. */
   readonly holder: string
-  /** Told that another process lives which has the identity of this manager, and whether it was there first. */
+  /** Called when another running process has this manager's identity. `wasFirst` is true if that process is older. */
   readonly onRival: (wasFirst: boolean) => void
 }
 
-/** Tells the other managers who is connected here, until the signal fires or etcd fails; then it can be begun again. */
+/**
+ * Tells the other managers which nodes are connected here, until the signal fires or etcd fails. It can then be called
+ * again.
+ */
 export async function tellPresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId, store, identity, presence, clock, signal, holder } = options
   const { clusterId } = foundedCluster(store.state())
@@ -72,7 +75,7 @@ export async function tellPresence(options: SharedPresenceOptions): Promise<void
   }
 }
 
-/** Hears what the other managers tell, until the signal fires or etcd fails. */
+/** Receives the statements of the other managers, until the signal fires or etcd fails. */
 export async function hearPresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId: self, store, presence, clock, signal, holder, onRival } = options
   const range = folderOf(foundedCluster(store.state()).clusterId)
@@ -84,21 +87,21 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
     if (managerId === self) {
       const other = heard?.holder ?? holder
       if (other === holder) return
-      // It hears by this that it is not alone.
+      // The repeated statement tells the newer process that it has a rival.
       if (holder < other) presence.repeat()
       onRival(other < holder)
       return
     }
-    // Whoever can write to etcd can put back what a manager said before, but not sign for it.
+    // Any writer of etcd can replay an old statement of a manager, but cannot sign a new one.
     if (heard === null || heard.at < (newest.get(managerId) ?? 0)) return
     newest.set(managerId, heard.at)
     presence.elsewhere(managerId, heard.nodes, heard.hosts)
   }
   try {
     const now = await etcd.range(range, { signal })
-    // What is left under its own name may be from the process before this one.
+    // A statement under this manager's own id may be from the previous process.
     for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
-    // If etcd was away for all, the other managers need a moment to tell again.
+    // If etcd was down for all managers, the others need a moment to write their statements again.
     if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)
     for await (const { events } of etcd.watch(range, now.revision + 1n, { signal })) {
       for (const { kind, key, value } of events) {
@@ -107,7 +110,7 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
       }
     }
   } finally {
-    // What is not heard of is not known.
+    // Without the watch, the presence of nodes at other managers is unknown.
     presence.currentFrom(Number.POSITIVE_INFINITY)
     for (const managerId of newest.keys()) presence.elsewhere(managerId, null)
   }

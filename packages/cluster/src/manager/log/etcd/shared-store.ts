@@ -15,14 +15,15 @@ import { afterEntry, checkRoots, inSnapshot } from '../../state/validate-events.
 /** What a shared store needs beside its log. */
 export interface SharedStoreOptions {
   readonly signal: AbortSignal
-  /** The log can no longer be followed: this manager was removed, or what it read is not authentic. */
+  /** Called when the log can no longer be followed: this manager was removed, or the data is not authentic. */
   readonly fail: (error: unknown) => void
   /**
-   * Keeps, out of reach of whoever runs etcd, how far the log has come. Called whenever something was taken away, and nobody who asked for that is answered
-   * before: an etcd that is set back to before it then shows.
+   * Saves the log's position where the operator of etcd cannot change it. It is called after each event that takes
+   * something away, and before the caller of that command gets its answer. A rollback of etcd to before the event is
+   * then detected.
    */
   readonly remember?: () => Promise<void>
-  /** PEM of the roots that this manager trusted when it last looked. Left out by whoever has just made the log. */
+  /** PEM of the roots that this manager trusted at its last read. A caller that has just created the log omits it. */
   readonly trustBundle?: string
 }
 
@@ -45,9 +46,9 @@ const isConflict = (error: unknown): boolean => error instanceof EtcdLogError &&
 /**
  * The cluster's state in a log that other managers write as well.
  *
- * One reader applies what the log holds, whoever wrote it. A command is decided on what was applied, and its events are
- * appended at exactly the next index: if another manager was faster, nothing is appended and the command is decided anew. So a
- * manager that slept through a change of leader commits nothing on what it remembers.
+ * One reader applies all entries of the log, whichever manager wrote them. A command is decided on the applied state,
+ * and its events are appended at exactly the next index. If another manager was faster, nothing is appended and the
+ * command is decided again. So a manager that missed a change of leader commits nothing based on its stale state.
  */
 export async function openSharedStore(
   log: SharedLog,
@@ -60,7 +61,7 @@ export async function openSharedStore(
     },
   }: SharedStoreOptions,
 ): Promise<Store> {
-  // As many wait for an entry at once as there are commands under way.
+  // Each running command adds a listener while it waits for its entry.
   setMaxListeners(0, signal)
   let durable = emptyCluster
   let durableIndex = 0n
@@ -70,7 +71,7 @@ export async function openSharedStore(
   const queue: Waiting[] = []
   let working = false
   let isOpen = false
-  // The last entry that took something away, and how far it is remembered.
+  // The index of the last entry that took something away, and the index up to which `remember` has saved.
   let takenAt = 0n
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
@@ -81,7 +82,7 @@ export async function openSharedStore(
     wakeAll()
   }
 
-  /** Resolves when nothing that was taken away would be back if the log were set back; what failed is tried again. */
+  /** Resolves when `remember` has saved every entry that took something away. The next call retries a failed save. */
   const beRemembered = async (): Promise<void> => {
     while (rememberedAt < takenAt) {
       const at = takenAt
@@ -111,7 +112,7 @@ export async function openSharedStore(
           state = applied.state
           if (isOpen && takesAway(applied.events)) takenAt = index
         }
-        // Whoever asked for what was taken away hears of a failure.
+        // The caller of the command gets the error if this fails.
         beRemembered().catch(() => undefined)
         publish(state, last.index)
       }
@@ -161,14 +162,14 @@ export async function openSharedStore(
     return { decided, refused }
   }
 
-  /** Settles every command that stays in the batch, however many other managers get in between. */
+  /** Settles every command that stays in the batch, however often other managers append first. */
   const settle = async (batch: Waiting[]): Promise<void> => {
     for (let isFresh = false; ; isFresh = true) {
       const decidedOn = durableIndex
       const { decided, refused } = decideAll(batch)
       const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
       if (entries.length === 0) {
-        // A refusal, or finding nothing to do, may rest on what has changed elsewhere. An append proves that it does not.
+        // A refusal or an empty result may be based on a stale state. Only an append proves that the state is current.
         if (!isFresh) await upToDate()
         if (durableIndex !== decidedOn) continue
       } else
@@ -180,7 +181,7 @@ export async function openSharedStore(
           await upToDate()
           continue
         }
-      // A caller who finds nothing to do may ask again for what was taken away already.
+      // A command without events may be the retry of a command that took something away, so it waits as well.
       const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))
@@ -212,7 +213,7 @@ export async function openSharedStore(
     for (const wake of [...sleepers]) wake()
     fail(error)
   })
-  // A state that is known to be old would let in whom others have thrown out.
+  // A stale state would admit nodes that other managers have evicted.
   await Promise.race([upToDate(), following])
   check()
   if (trustBundle !== undefined) checkRoots(durable, trustBundle)
