@@ -1,19 +1,22 @@
 import type { Announcement } from '../contract/events.ts'
 
-/** How often something was told. */
+/** How often an event was announced. */
 export interface EventCount {
   readonly event: string
-  /** The code in it; null for those without one. */
+  /** The event's code; null for events without one. */
   readonly code: string | null
   readonly count: number
 }
 
-/** So many pairs of a kind and a code are told apart. A host may refuse with codes of its own, and others have a part in how many. */
+/**
+ * The most pairs of kind and code that are counted separately. A host may refuse with its own codes, and peers can
+ * influence how many there are.
+ */
 const MAX_PAIRS = 1000
 const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
 const ANY_OTHER = 'OTHER'
 
-/** Counts events by their kind and the code in them. */
+/** Counts events by kind and code. */
 export function createEventCounts(): {
   readonly add: (event: Announcement) => void
   readonly all: () => readonly EventCount[]

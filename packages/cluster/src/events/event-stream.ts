@@ -5,30 +5,30 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 import { createEventCounts, type EventCount } from './event-counts.ts'
 import { tell } from './listener.ts'
 
-/** So many events are kept for readers that come late or are slow. */
+/** How many events are kept for readers that start late or are slow. */
 export const KEPT_EVENTS = 1000
-/** So much text they have at most, together. */
+/** The most characters that the kept events have in total. */
 export const KEPT_CHARS: number = 1024 * 1024
 
-/** The events of one manager or node. All readers share what is kept, so that a slow one costs nothing. */
+/** The events of one manager or node. All readers share the kept events, so a slow reader needs no extra memory. */
 export interface EventStream<Told extends Announcement> {
   readonly announce: (announcement: Told) => void
-  /** The recent events, and then each new one until the stream is closed. */
+  /** Yields the recent events, and then each new one until the stream is closed. */
   readonly read: (options?: {
-    /** Ends the reading with its reason. */
+    /** Ends the iteration by throwing the signal's reason. */
     readonly signal?: AbortSignal
   }) => AsyncGenerator<(Told & { readonly at: number }) | Missed, void, void>
-  /** The recent events alone. */
+  /** Returns only the recent events. */
   readonly recent: () => readonly (Told & { readonly at: number })[]
   /** How many events there were. */
   readonly counts: () => readonly EventCount[]
-  /** Nothing comes any more. */
+  /** Ends the stream. Readers finish after the kept events. */
   readonly close: () => void
 }
 
 /**
- * @param name - The events also go out on the diagnostics channel `leastwise:NAME`.
- * @param onEvent - Hears of each event at once.
+ * @param name - The events are also published on the diagnostics channel `leastwise:NAME`.
+ * @param onEvent - Is called with each event at once.
  */
 export function createEventStream<Told extends Announcement>(
   name: 'manager' | 'node',
@@ -41,9 +41,9 @@ export function createEventStream<Told extends Announcement>(
   const wakeAll = (): void => {
     for (const wake of [...sleepers]) wake()
   }
-  /** In their order; a number that is missing is that of an event that had to go. */
+  /** The kept events, in order. A gap in the numbers means that an event was dropped. */
   const kept: { readonly number: number; readonly event: Event; readonly chars: number }[] = []
-  /** How many of each kind. */
+  /** How many events of each kind are kept. */
   const kinds = new Map<string, number>()
   const counts = createEventCounts()
   let [total, chars, isClosed] = [0, 0, false]
@@ -53,7 +53,7 @@ export function createEventStream<Told extends Announcement>(
     if (left === 0) kinds.delete(kind)
     else kinds.set(kind, left)
   }
-  /** What comes in masses, such as the refusals of a stranger who tries again and again, pushes out its own kind alone. */
+  /** A flood of one kind of event, such as refusals of a peer that keeps retrying, displaces only its own kind. */
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
     const at = (kinds.get(kind) ?? 0) > kept.length / 2 ? kept.findIndex(isSame) : 0

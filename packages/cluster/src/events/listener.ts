@@ -1,4 +1,7 @@
-/** Calls a listener of the host. What it throws is the host's own, and reaches it as an uncaught error; whoever calls goes on. */
+/**
+ * Calls a listener of the host. An error from the listener reaches the host as an uncaught exception, and the caller
+ * continues.
+ */
 export function tell<Told>(listener: (told: Told) => void, told: Told): void {
   try {
     listener(told)

@@ -5,11 +5,17 @@ import { checkArgument } from './options.ts'
 
 export type Address = ListenAddress
 
-/** Hosts as `parseManagerAddress` of `@leastwise/swarm` takes them, which most commands have no time to load. */
+/**
+ * Accepts the same hosts as `parseManagerAddress` of `@leastwise/swarm`. That package loads too slowly for most
+ * commands.
+ */
 const SHAPE =
   /^\s*(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):(\d{1,5})\s*$/u
 
-/** `host:port`, `192.0.2.1:port` or `[2001:db8::1]:port`, as it stands in a file. Port 0 lets the system choose. */
+/**
+ * Parses `host:port`, `192.0.2.1:port` or `[2001:db8::1]:port`. Whitespace around it, as in a file, is ignored. Port 0
+ * lets the system choose.
+ */
 export function parseAddress(text: string): Address {
   const [, bracketed, plain, digits] = SHAPE.exec(text) ?? []
   const host = bracketed ?? plain?.replace(/\.$/, '')

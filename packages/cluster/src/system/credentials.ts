@@ -7,7 +7,7 @@ import { ClusterError } from '../errors.ts'
 const utf8 = new TextEncoder()
 const text = new TextDecoder('utf-8')
 
-/** What the key file holds, as the agent wants it; null when this node has not joined yet. */
+/** Loads the key file as the agent's credentials. Returns null if this node has not joined yet. */
 export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | null> {
   const content = await file.load(clearWrapper)
   if (content === null) return null
@@ -33,7 +33,7 @@ export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | 
   }
 }
 
-/** Durable when it resolves. */
+/** Saves the credentials. They are durable when the call resolves. */
 export async function saveCredentials(
   file: KeyFile,
   { privateKey, certificateChain, trustBundle }: NodeCredentials,
@@ -41,7 +41,7 @@ export async function saveCredentials(
   await file.save({ privateKey, certificateChain, trustBundle: text.decode(trustBundle), companion: {} }, clearWrapper)
 }
 
-/** A key that the node asks for its identity with, after its certificate has expired; null when none was kept. */
+/** Loads the key with which the node asks for its identity after its certificate has expired; null if none is saved. */
 export async function loadRecoveryKey(file: KeyFile): Promise<PendingKey | null> {
   const content = await file.load(clearWrapper)
   const csr = content?.companion['request']
@@ -49,7 +49,7 @@ export async function loadRecoveryKey(file: KeyFile): Promise<PendingKey | null>
   return { privateKey: content.privateKey, publicKey: parseCsr(csr).publicKey, csr }
 }
 
-/** Durable when it resolves. */
+/** Saves the recovery key. It is durable when the call resolves. */
 export async function saveRecoveryKey(file: KeyFile, { privateKey, csr }: PendingKey): Promise<void> {
   await file.save({ privateKey, certificateChain: null, trustBundle: '', companion: { request: csr } }, clearWrapper)
 }

@@ -2,7 +2,7 @@ import { accessSync, constants, lstatSync, mkdirSync, realpathSync, rmdirSync, t
 import { dirname } from 'node:path'
 import { ClusterError, codeOf } from '../errors.ts'
 
-/** Whether a full disk is what is behind an error of a package. */
+/** Whether the error, or one of its causes, is a full disk. */
 export function isFull(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     const code = codeOf(at)
@@ -11,7 +11,7 @@ export function isFull(error: unknown): boolean {
   return false
 }
 
-/** A directory that is held open goes by its descriptor, which people cannot look into. */
+/** Resolves the descriptor path of an open directory to its real path, which people can use. */
 function nameOf(path: string): string {
   if (!path.startsWith('/proc/self/fd/')) return path
   try {
@@ -21,7 +21,7 @@ function nameOf(path: string): string {
   }
 }
 
-/** Words for what the operating system said of a path; the cause is kept. */
+/** Turns an operating system's error about a path into a readable error. The original becomes the cause. */
 export function describeSystemError(error: unknown, given: string): unknown {
   const path = nameOf(given)
   switch (isFull(error) ? 'ENOSPC' : codeOf(error)) {
@@ -58,7 +58,7 @@ export function describeSystemError(error: unknown, given: string): unknown {
 function statOf(path: string): Stats {
   const own = process.getuid?.()
   const link = lstatSync(path)
-  // Whoever else may write beside it could lead us into any directory of ours.
+  // Another user who can write to the parent directory could redirect this process into any of its own directories.
   if (link.isSymbolicLink() && own !== undefined && link.uid !== 0 && link.uid !== own)
     throw new ClusterError(
       'DATA_DIRECTORY_FOREIGN',
@@ -72,9 +72,10 @@ function statOf(path: string): Stats {
 }
 
 /**
- * Makes sure that `path` is a directory which is ours alone, or a link to one, creating its last part when missing.
+ * Makes sure that `path` is a directory that only this user can access, or a link to one. Creates the last part of the
+ * path if it is missing.
  *
- * @returns what takes a directory that was made here away again, as long as nothing is in it: for a start that is refused.
+ * @returns a function for a refused start. It removes the directory if this call created it and it is still empty.
  */
 export function prepareDataDirectory(path: string): () => void {
   try {
@@ -83,7 +84,7 @@ export function prepareDataDirectory(path: string): () => void {
       try {
         rmdirSync(path)
       } catch {
-        // Something is in it by now, so it stays.
+        // The directory is no longer empty, so it stays.
       }
     }
   } catch (error) {
@@ -102,7 +103,7 @@ export function prepareDataDirectory(path: string): () => void {
     throw new ClusterError('DATA_DIRECTORY_OPEN', `other users can enter the directory ${path}; run chmod 700 on it`)
   }
   try {
-    // Before a token is spent or a cluster is made whose keys cannot be kept.
+    // This is checked before a token is spent, or a cluster is created whose keys cannot be saved.
     accessSync(path, constants.W_OK | constants.X_OK)
   } catch (error) {
     throw describeSystemError(error, path)

@@ -1,12 +1,15 @@
 import type { Clock } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 
-/** A signal that aborts with another one, or when the time is over. */
+/** A signal that aborts when another signal does, or after a timeout. */
 export interface Deadline extends Disposable {
   readonly signal: AbortSignal
 }
 
-/** `AbortSignal.any` over an `AbortSignal.timeout` would be shorter, and may never abort: nothing holds the latter, and Node lets it go together with its timer. */
+/**
+ * `AbortSignal.any` with `AbortSignal.timeout` would be shorter, but may never abort. Nothing references the timeout
+ * signal, so Node may collect it together with its timer.
+ */
 export function deadlineOf(signal: AbortSignal, waitMs: number, clock: Clock = systemClock): Deadline {
   const over = new AbortController()
   const end = (): void => {

@@ -1,13 +1,14 @@
-/** A signal that came before the first line of ours opens the debugger a moment later. */
+/** A signal that arrived before this program's first line opens the debugger a moment later. */
 const SECOND_LOOK_MS = 500
 
-/** Whoever types one of these wants it; options in NODE_OPTIONS do not appear among the words of the command line. */
+/** A user who types one of these options wants its effect. Options from NODE_OPTIONS do not appear in `execArgv`. */
 const WANTED = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
 
 /**
- * Keeps Node's debugger shut. On loopback it is open to every user of the machine, who could read the keys of this process and act in its name; it opens
- * at SIGUSR1, which tools that rotate logs send, and by an option in the environment. Other options in the environment write the memory to a file at a signal:
- * none of them does. Whoever starts `node --inspect` by hand gets it. Called before anything else listens for a signal.
+ * Keeps Node's debugger closed. On loopback every user of the machine can reach it, and could read the keys of this
+ * process and act in its name. The debugger opens at SIGUSR1, which log rotation tools send, and through an option in
+ * the environment. Other options in the environment write the memory to a file at a signal; this function disables
+ * them, too. An explicit `node --inspect` still works. Call it before anything else listens for a signal.
  */
 export function keepDebuggerShut(): void {
   process.on('SIGUSR1', () => undefined)

@@ -4,7 +4,11 @@ const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_60
 
 const MAX_COUNT = 9_999_999
 
-/** `90d`, `12h`, `30m`, `45s`: a whole number and one unit. @param option - Where it was given. */
+/**
+ * Parses `90d`, `12h`, `30m` or `45s`: a whole number and one unit.
+ *
+ * @param option - The option's name, for error messages.
+ */
 export function parseDuration(text: string, option = 'a duration'): number {
   const refuse = (why: string): ClusterError => new ClusterError('USAGE', `${option} ${why}`)
   const [, digits, unit] = /^(0|[1-9]\d*)([smhd])$/.exec(text) ?? []
@@ -17,7 +21,7 @@ export function parseDuration(text: string, option = 'a duration'): number {
   return count * unitMs
 }
 
-/** The two largest units, as a person would say it. */
+/** Formats a duration for people, with its two largest units. */
 export function formatDuration(ms: number): string {
   const sign = ms < 0 ? '-' : ''
   let rest = Math.floor(Math.abs(ms) / 1000)

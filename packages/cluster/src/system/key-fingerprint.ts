@@ -1,10 +1,10 @@
 import { systemDigest } from '@leastwise/identity/node'
 
-/** Whether a text is a SHA-256 in hex. */
+/** Whether a string is a SHA-256 digest in hex. */
 export const isFingerprint = (text: string): boolean => /^[0-9a-f]{64}$/i.test(text)
 
 /**
- * By what operators sign for a manager: SHA-256 of its public key, lower-case hex.
+ * The fingerprint for which operators sign a manager: SHA-256 of its public key, in lower-case hex.
  *
  * @param publicKey - SubjectPublicKeyInfo, DER.
  */

@@ -19,7 +19,7 @@ async function isAnswered(path: string): Promise<boolean> {
   })
 }
 
-/** Gives a socket that listens already its name; false if that is taken. */
+/** Links a listening socket to its final name. Returns false if the name is taken. */
 function publish(own: string, path: string): boolean {
   try {
     linkSync(own, path)
@@ -30,7 +30,7 @@ function publish(own: string, path: string): boolean {
   }
 }
 
-/** Takes the socket of a manager that is gone out of the way, and puts back what turns out to be another one's by now. */
+/** Removes the socket of a dead process. If the name belongs to another process by now, its socket is put back. */
 function clearAway(path: string, dead: number | undefined, aside: string): void {
   try {
     renameSync(path, aside)
@@ -43,14 +43,15 @@ function clearAway(path: string, dead: number | undefined, aside: string): void 
 }
 
 /**
- * Listens on a socket of which there is one: of several processes that start at once, one gets it.
+ * Listens on an exclusive socket. If several processes start at once, only one gets it.
  *
- * The socket gets its name only when it listens, so that one which does not answer is certainly a dead process's.
+ * The socket gets its name only when it listens. So a socket that does not answer belongs to a dead process.
  *
- * @returns false, and the server is closed, when a living process has it.
+ * @returns false if a running process has the socket. The server is then closed.
  */
 export async function listenAlone(server: Server, path: string): Promise<boolean> {
-  // No longer than the final name, whose length was checked. A program may open a directory twice at once.
+  // The temporary name is no longer than the final name, whose length was checked. It has a counter because a program
+  // may open a directory twice at once.
   attempts += 1
   const own = join(dirname(path), `.${process.pid}-${attempts % 10}`)
   rmSync(own, { force: true })
@@ -77,9 +78,9 @@ export async function listenAlone(server: Server, path: string): Promise<boolean
 }
 
 /**
- * Shows by a socket that something is in use, for as long as this process lives. Nobody is answered there.
+ * Holds a socket as a lock for as long as this process runs. Connections to it are closed without an answer.
  *
- * @returns what ends it; null when a living process has it.
+ * @returns a function that releases the lock; null if a running process has it.
  */
 export async function holdSocket(path: string): Promise<(() => void) | null> {
   const server = createServer((caller) => {
@@ -88,7 +89,7 @@ export async function holdSocket(path: string): Promise<(() => void) | null> {
   if (!(await listenAlone(server, path))) return null
   server.unref()
   return () => {
-    // In this order: the name of a socket that no longer answers may be another process's a moment later.
+    // The name is removed first. Once the socket stops answering, another process may take the name.
     rmSync(path, { force: true })
     server.close()
   }

@@ -7,7 +7,7 @@ const isBytes = (value: unknown): boolean => isText(value) || isUint8Array(value
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !isUint8Array(value)
 
-/** An object as it is written in a program. A map or a promise has no members, and would pass for an empty one. */
+/** Accepts only a plain object. A map or a promise has no enumerable fields, and would pass as an empty object. */
 function isRecordOf(value: unknown, isMember: Check): boolean {
   if (!isObject(value)) return false
   const prototype: unknown = Object.getPrototypeOf(value)
@@ -15,7 +15,7 @@ function isRecordOf(value: unknown, isMember: Check): boolean {
   return (prototype === null || Object.getPrototypeOf(prototype) === null) && Object.values(value).every(isMember)
 }
 
-/** Neither a function, nor a big integer, nor what holds itself. */
+/** False for a function, a big integer, or a circular structure. */
 function isJson(value: unknown): boolean {
   try {
     return typeof JSON.stringify(value) === 'string'
@@ -24,7 +24,7 @@ function isJson(value: unknown): boolean {
   }
 }
 
-/** A name, or one version of it. */
+/** Whether the value is a secret's name, or a name with a version. */
 const isSecretMeant = (value: unknown): boolean =>
   isText(value) ||
   (isObject(value) &&
@@ -32,7 +32,7 @@ const isSecretMeant = (value: unknown): boolean =>
     isText((value as { readonly name?: unknown }).name) &&
     Number.isSafeInteger((value as { readonly version?: unknown }).version))
 
-/** What is asked of a value, by the words of the refusal. */
+/** The checks for values. Each key is the wording that the error message uses. */
 const WANTED = {
   anything: () => true,
   'a function': (value) => typeof value === 'function',
@@ -66,7 +66,7 @@ const WANTED = {
 
 type Wanted = keyof typeof WANTED
 
-/** What a value is, without the value: it may be a secret. */
+/** Describes the type of a value. The value itself is left out, since it may be a secret. */
 function kindOf(value: unknown): string {
   if (value === undefined || value === null || Number.isNaN(value)) return String(value)
   if (isUint8Array(value)) return 'bytes'
@@ -77,24 +77,24 @@ function kindOf(value: unknown): string {
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`
 }
 
-/** @throws TypeError that names the call and the argument, and says what it is to be. */
+/** @throws TypeError that names the call and the argument, and says what is expected. */
 export function checkArgument(call: string, name: string, value: unknown, wanted: Wanted): void {
   if (WANTED[wanted](value)) return
   const isOneOf = wanted.startsWith("'") && isText(value)
   throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another text' : kindOf(value)}; give ${wanted}`)
 }
 
-/** @throws TypeError if what others made, such as a module, lacks what is used of it. */
+/** @throws TypeError if an object from the caller, such as a module, lacks the property that is needed. */
 export function checkMember(call: string, wanted: string, value: unknown, member: string): void {
   if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
     throw new TypeError(`${call}: give ${wanted}`)
 }
 
 /**
- * The options, once it is known that each of them exists and is of its kind: a name that was mistyped would otherwise be left out without a word.
+ * Validates the names and types of the options, and returns them. A mistyped name would otherwise be silently ignored.
  *
- * @param wanted - What each is to be; with a question mark it may be left out.
- * @throws TypeError with the name of the first that is not.
+ * @param wanted - The expected type of each option. A question mark makes the option optional.
+ * @throws TypeError with the name of the first invalid option.
  */
 export function knownOptions<Options extends object>(
   call: string,
@@ -102,7 +102,7 @@ export function knownOptions<Options extends object>(
   wanted: Readonly<Partial<Record<keyof Options & string, Wanted | `${Wanted}?`>>>,
 ): Options {
   const names = Object.keys(wanted)
-  // JavaScript may leave them out, or give something else.
+  // A JavaScript caller may omit the options, or pass another type.
   if (!isObject(options)) throw new TypeError(`${call} wants an object with ${names.join(', ')}`)
   const unknown = Object.keys(options).find((name) => !names.includes(name))
   if (unknown !== undefined)
@@ -114,7 +114,7 @@ export function knownOptions<Options extends object>(
   return options
 }
 
-/** Options may come from an environment in which they are missing. */
+/** Refuses options that are `undefined`. They may come from environment variables that are not set. */
 export function noneUndefined(call: string, options: object): void {
   const missing = Object.entries(options).find(([, value]) => value === undefined)?.[0]
   if (missing !== undefined) throw new TypeError(`${call}: ${missing} is undefined; leave it out, or give a value`)

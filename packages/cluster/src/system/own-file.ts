@@ -2,8 +2,8 @@ import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, wri
 import { ClusterError, codeOf } from '../errors.ts'
 
 /**
- * Whether anybody beside its owner gets at the file of a key that is worth a cluster. Where the file belongs to root and we do not, our group is how it was handed to us: Kubernetes
- * does that with secrets.
+ * Whether a user other than the owner can access the file of a critical key. If root owns the file and this process is
+ * not root, the group may read it: Kubernetes hands over secrets that way.
  */
 function isShared({ mode, uid }: Stats): boolean {
   const handed = uid === 0 && process.getuid?.() !== 0
@@ -11,9 +11,9 @@ function isShared({ mode, uid }: Stats): boolean {
 }
 
 /**
- * Reads the file of a key.
+ * Reads a key file.
  *
- * @param refuse - Makes the error of what is wrong with it.
+ * @param refuse - Creates the error for a problem with the file.
  */
 export function readOwnFile(
   path: string,
@@ -41,9 +41,9 @@ export function syncDirectory(path: string): void {
 }
 
 /**
- * Writes a new file that only its owner can read. What it holds is durable then; see {@link syncDirectory} for its name.
+ * Writes a new file that only its owner can read. The content is then durable; see {@link syncDirectory} for its name.
  *
- * @param refuse - Makes the error of a file that is there already, or cannot be made.
+ * @param refuse - Creates the error for a file that exists already or cannot be created.
  */
 export function writeOwnFile(
   path: string,

@@ -1,28 +1,31 @@
 import type { Writable } from 'node:stream'
 import { ClusterError, codeOf } from '../errors.ts'
 
-/** What a terminal or a reader of logs acts upon instead of showing it: control codes, ends of lines, and marks that turn the direction of text. */
+/**
+ * Characters that a terminal or a log viewer interprets instead of showing them: control codes, line breaks, and marks
+ * that change the direction of text.
+ */
 const ACTING = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
 const ACTING_ON_LINES = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
-/** As JSON writes it: `\n`, `\u001b`. */
+/** Escapes a character as JSON does: `\n`, `\u001b`. */
 function escapeCode(character: string): string {
   const inJson = JSON.stringify(character).slice(1, -1)
   return inJson === character ? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}` : inJson
 }
 
-/** Text that nodes, users and files have a part in, as one line that does nothing but stand there. */
+/** Escapes a string from nodes, users or files, so that it prints as one line and cannot control the terminal. */
 export const onOneLine = (text: string): string => text.replaceAll(ACTING, escapeCode)
 
-/** The same for what has lines of its own, such as PEM, indented JSON, and what a task prints. */
+/** Like `onOneLine`, but keeps line feeds and tabs: for PEM, indented JSON, and the output of tasks. */
 const onItsLines = (text: string): string => text.replaceAll(ACTING_ON_LINES, escapeCode)
 
-/** JSON that reads back exactly, and does nothing to a terminal either. */
+/** JSON that parses back to the same value and cannot control a terminal. */
 export const json = (value: unknown, indent = 0): string => onItsLines(JSON.stringify(value, null, indent))
 
 /**
- * The answer of a manager with each text in it on one line, to be laid out for people.
+ * Returns a manager's answer with each string escaped to one line, for display to people.
  *
- * @param pem - The members that are PEM, or like it keep their lines.
+ * @param pem - The fields that keep their line breaks, such as PEM.
  */
 export function readable<T>(answer: T, pem: readonly string[] = []): T {
   const read = (value: unknown): unknown => {
@@ -39,7 +42,7 @@ export function readable<T>(answer: T, pem: readonly string[] = []): T {
   return shown
 }
 
-/** What was thrown and where, for whoever mends it: the message on one line, and each frame on its own. */
+/** Formats a thrown value for debugging: the message on one line, and each stack frame on its own line. */
 export const traceOf = (thrown: unknown): string =>
   (thrown instanceof Error ? (thrown.stack ?? thrown.message) : 'something that is no error was thrown')
     .split(/\n(?= {4}at )/)
@@ -47,9 +50,10 @@ export const traceOf = (thrown: unknown): string =>
     .join('\n')
 
 /**
- * Writes a command's answer and waits until it is out: what is shown once only may not get lost unnoticed.
+ * Writes a command's answer and waits until it is written. An answer that is shown only once must not get lost
+ * unnoticed.
  *
- * @throws ClusterError `ANSWER_LOST` if nobody reads any more, or the file that takes it is on a full disk.
+ * @throws ClusterError `ANSWER_LOST` if the reader has gone, or the output file is on a full disk.
  */
 export async function print(text: string, to: Writable = process.stdout, end = '\n'): Promise<void> {
   await new Promise<void>((resolve, reject) => {

@@ -23,7 +23,7 @@ export function privateKeyIn(
   try {
     return Uint8Array.from(createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }))
   } catch {
-    // No cause: it may quote the key.
+    // The error has no cause, since the cause may quote the key.
     throw new ClusterError(code, `${name} holds a private key that is damaged; bring it again`)
   }
 }

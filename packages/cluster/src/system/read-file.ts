@@ -12,10 +12,14 @@ const REASONS: Readonly<Record<string, string>> = {
   EISDIR: 'is a directory',
 }
 
-/** Why the system did not let a file be read. */
+/** Says why the operating system could not read a file. */
 export const unreadable = (cause: unknown): string => REASONS[codeOf(cause) ?? ''] ?? 'cannot be read'
 
-/** As {@link namedBytes}, for a file that no option names. @param name - What it is called in messages. */
+/**
+ * Reads a file of at most `maxBytes`.
+ *
+ * @param name - What the file is called in error messages.
+ */
 export function bytesAt(path: string, name: string, maxBytes: number = MAX_FILE_BYTES): Uint8Array {
   let bytes: Uint8Array
   try {
@@ -30,9 +34,12 @@ export function bytesAt(path: string, name: string, maxBytes: number = MAX_FILE_
 const OTHERS_READ_OR_WRITE = 0o006
 const OTHERS_PASS = 0o001
 
-/** Whether users beside its owner and group get at a file: by its own mode, and by those of all directories above it. */
+/**
+ * Whether users other than the owner and the group can access a file. This depends on the file's mode and on the modes
+ * of all directories above it.
+ */
 function isOpenToOthers(path: string): boolean {
-  // Where there are no such users, as on Windows, modes say nothing.
+  // On systems without user ids, such as Windows, modes have no meaning.
   if (process.getuid === undefined) return false
   const file = realpathSync(path)
   const stat = statSync(file)
@@ -53,7 +60,7 @@ export function secretBytesAt(path: string, name: string, warn?: (message: strin
   return content
 }
 
-/** The one line of text in the file of a secret. */
+/** Reads a secret's file that has exactly one line. */
 export function secretLineAt(path: string, name: string, warn?: (message: string) => void): string {
   const [line = '', ...more] = decodeText(secretBytesAt(path, name, warn))
     .split(/[\r\n]+/)

@@ -1,4 +1,7 @@
-/** Waits until something calls what it put among `sleepers`, or the signal fires; leaves neither set nor signal any fuller. */
+/**
+ * Waits until a waker calls the function that this adds to `sleepers`, or until the signal fires. It leaves nothing
+ * behind in the set or on the signal.
+ */
 export async function sleepUntilWoken(
   sleepers: Set<() => void>,
   signal: AbortSignal,
@@ -19,7 +22,7 @@ export async function sleepUntilWoken(
   })
 }
 
-/** Wakes all of them once for whatever happens in one go, such as a thousand commands that share a write. */
+/** Returns a function that wakes all sleepers once per tick, for example for a thousand commands that share a write. */
 export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
   let isDue = false
   return () => {
@@ -32,7 +35,7 @@ export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
   }
 }
 
-/** Makes what gives a state now, and again after changes; states that were passed over quickly are left out. */
+/** Returns a function that yields the state at once and after changes. Short-lived states may be skipped. */
 export function createWatch<State>(
   state: () => State,
   sleepers: Set<() => void>,
@@ -44,7 +47,7 @@ export function createWatch<State>(
       yield seen
       const hasChanged = (): boolean => {
         const before = seen
-        // Nobody who sleeps keeps an old state in memory.
+        // A sleeping watcher must not keep an old state in memory.
         seen = state()
         return before !== seen
       }

@@ -1,7 +1,10 @@
 import { join } from 'node:path'
 import { ClusterError } from '../errors.ts'
 
-/** The kernel's room for a socket's path (sun_path), less the closing zero. Linux has four bytes more than others. */
+/**
+ * The kernel's limit for a socket's path (`sun_path`), without the final zero byte. Linux allows four bytes more than
+ * other systems.
+ */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
 /** The path of a socket inside a data directory, which only its owner may enter. */
@@ -19,5 +22,5 @@ function socketIn(dataDirectory: string, name: string): string {
 /** Where a manager listens for its operator. */
 export const operatorSocket = (dataDirectory: string): string => socketIn(dataDirectory, 'operator.sock')
 
-/** Where a worker shows that its directory is taken; it answers nothing there. */
+/** The socket that a worker holds as the lock of its directory. It answers no requests. */
 export const workerSocket = (dataDirectory: string): string => socketIn(dataDirectory, 'worker.sock')

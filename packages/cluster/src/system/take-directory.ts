@@ -3,10 +3,10 @@ import { holdSocket } from './listen-alone.ts'
 import { workerSocket } from './socket-paths.ts'
 
 /**
- * Keeps a second worker out of a data directory, who would use the same identity and sweep the first one's files away.
+ * Keeps a second worker out of a data directory. It would use the same identity and delete the first worker's files.
  *
- * @param shown - What its user calls the directory.
- * @returns what gives the directory back.
+ * @param shown - The directory's name in error messages.
+ * @returns a function that releases the directory.
  */
 export async function takeDirectory(dataDirectory: string, shown: string = dataDirectory): Promise<() => void> {
   const leave = await holdSocket(workerSocket(dataDirectory))

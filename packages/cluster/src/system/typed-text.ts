@@ -1,6 +1,6 @@
 import { ClusterError } from '../errors.ts'
 
-/** Text in UTF-8, or in UTF-16 as Windows writes it, without its byte order mark. */
+/** Decodes UTF-8, or UTF-16 as Windows writes it, and drops the byte order mark. */
 export function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes
   const isWide = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0)
@@ -14,8 +14,8 @@ const FORMS = {
 } as const
 
 /**
- * The join token or unlock key in what a person gave, wherever it stands: in quotes, behind a name, in the midst of what a command printed. Text without one comes back without the spaces around it, for
- * whoever reads tokens to refuse.
+ * Finds the join token or unlock key anywhere in a user's input: in quotes, after a name, or inside a command's output.
+ * Input without one is returned trimmed, so that the token's parser refuses it.
  *
  * @throws ClusterError `USAGE` if there are several.
  */

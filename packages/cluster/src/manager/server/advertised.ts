@@ -5,15 +5,18 @@ import { type Address, formatAddress, parseAddress } from '../../system/address.
 
 /** Where nodes find a manager. */
 export interface Advertised {
-  /** For nodes that talk to it: of all interfaces at once, each is told the one that it came in by. */
+  /**
+   * The address for nodes that are connected to this manager. If it names all interfaces, each node gets the address
+   * through which it connected.
+   */
   readonly here: string
-  /** For nodes that talk to other managers. */
+  /** The address for nodes that are connected to other managers. */
   readonly elsewhere: string
 }
 
 const isEverywhere = (host: string): boolean => classifyAddress(host) === 'unspecified'
 
-/** Reads the address that a manager is told to advertise. Nodes keep it, so it has to be one that they can dial. */
+/** Parses the address that a manager should advertise. Nodes store it, so they must be able to dial it. */
 export function parseAdvertised(text: string): Address {
   const address = parseAddress(text)
   if (address.port !== 0 && !isEverywhere(address.host) && classifyAddress(address.host) !== 'multicast') return address
@@ -23,7 +26,7 @@ export function parseAdvertised(text: string): Address {
   )
 }
 
-/** The first address of this machine that others can dial; loopback on one without a network. */
+/** The first address of this machine that other machines can dial; loopback if there is no network. */
 function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
   const reachable = Object.values(interfaces)
     .flatMap((addresses) => addresses ?? [])
@@ -32,7 +35,7 @@ function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
   return best?.address ?? '127.0.0.1'
 }
 
-/** What a manager says of itself. Neither all interfaces at once nor port 0 is an address that anybody can dial. */
+/** Returns the addresses that a manager advertises. Nodes can dial neither the wildcard address nor port 0. */
 export function advertisedAt(wanted: Address, boundPort: number, interfaces = networkInterfaces()): Advertised {
   const port = wanted.port === 0 ? boundPort : wanted.port
   const here = formatAddress({ host: wanted.host, port })

@@ -2,18 +2,18 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { Store } from '../state/store.ts'
 
-/** Throws when this state gives whoever asks no right to. */
+/** Throws if the caller is not authorized in this state. */
 export type Judge = (state: ClusterState) => void
 
 const asking = new AsyncLocalStorage<Judge>()
 
-/** Runs an operation for somebody whose rights may end before it has come to its end. */
+/** Runs an operation for a caller whose rights may end before the operation does. */
 export const askedBy = async <Answer>(judge: Judge, operation: () => Answer): Promise<Awaited<Answer>> =>
   await asking.run(judge, operation)
 
 /**
- * The store for operations: whoever asks is judged by the newest state before it is read, and in each commit by the very state that the commit changes, whichever manager
- * has changed it before.
+ * Wraps the store for operations. The caller is authorized against the newest state before a read. In each commit it is
+ * authorized against exactly the state that the commit changes, including changes by other managers.
  */
 export const judging = (store: Store): Store => ({
   ...store,

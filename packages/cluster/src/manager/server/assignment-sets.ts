@@ -26,12 +26,14 @@ import type { Store } from '../state/store.ts'
 
 const isLiving = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasEnded(task)
 
-/** The living tasks that went and came, the oldest first. What a task reports of itself is no news for its node. */
+/**
+ * Returns the living tasks that were removed and added, the oldest first. A status report is no change for the node.
+ */
 function changesBetween(before: SharedMap<TaskRecord>, after: SharedMap<TaskRecord>) {
   const gone: TaskRecord[] = []
   const come: TaskRecord[] = []
   for (const one of differencesOf(before, after)) {
-    // A report leaves the secrets of a task what they are; another task may have got the id of a removed one.
+    // A report keeps the same `secrets` array. Another array means that a new task has the id of a removed one.
     if (one.before?.secrets === one.after?.secrets && isLiving(one.before) && isLiving(one.after)) continue
     if (isLiving(one.before)) gone.push(one.before)
     if (isLiving(one.after)) come.push(one.after)
@@ -39,13 +41,16 @@ function changesBetween(before: SharedMap<TaskRecord>, after: SharedMap<TaskReco
   return { gone: gone.sort(byAge), come: come.sort(byAge) }
 }
 
-/** Of all these tasks, a secret of two tasks twice. A task that asked for one version has it under an id of its own. */
+/**
+ * Returns the secret ids of the tasks, once for each task that uses a secret. A pinned version has a separate id for
+ * each task.
+ */
 const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
   tasks.flatMap(({ id, secrets }) => [
     ...new Set(secrets.map(({ secretId, version }) => (version === undefined ? secretId : `${secretId}.${id}`))),
   ])
 
-/** Under which ids the other valid value of a secret goes while it is rotated. */
+/** The ids under which the second valid value of a secret is sent during a rotation. */
 const otherIdsOf = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
 /** The secrets that a node has: which version of each, and how many of its tasks need it. */
@@ -54,7 +59,7 @@ class HeldSecrets {
 
   readonly has = (id: string): boolean => this.#held.has(id)
   readonly #drop = (id: string): readonly string[] => (this.#held.delete(id) ? [id] : [])
-  /** Gives those that are new, or have a new value. */
+  /** Adds tasks. Returns the secrets that are new or have a new value. */
   take(tasks: readonly TaskRecord[], granted: readonly AssignedSecret[]): readonly AssignedSecret[] {
     const fresh = granted.filter(({ id, valueVersion }) => {
       const one = this.#held.get(id)
@@ -68,7 +73,7 @@ class HeldSecrets {
     }
     return fresh
   }
-  /** Gives those that no task needs any more. */
+  /** Removes tasks. Returns the ids of the secrets that no task needs any more. */
   leave(tasks: readonly TaskRecord[]): readonly string[] {
     return secretIdsOf(tasks).flatMap((id) => {
       const one = this.#held.get(id)
@@ -77,7 +82,7 @@ class HeldSecrets {
       return one.users <= 0 ? [id, ...otherIdsOf(id)].flatMap(this.#drop) : []
     })
   }
-  /** Gives the other valid values of these secrets that are valid no more. */
+  /** Removes the second values of these secrets that are no longer valid, and returns their ids. */
   withdraw(ids: readonly string[], granted: readonly AssignedSecret[]): readonly string[] {
     return ids
       .flatMap(otherIdsOf)
@@ -88,7 +93,7 @@ class HeldSecrets {
 
 const isPlain = ([, template]: readonly [string, Template]): boolean => filesOf(template).length === 0
 
-/** Who alone may get secrets of the task, so that its node can refuse it, too. */
+/** Returns the restrictions on the task's secrets, so that its node can enforce them, too. */
 const reachesIn = (secrets: Secrets, task: TaskRecord): readonly Reach[] =>
   task.secrets.flatMap(({ secretId }) => {
     const reach = reachOf(inspectSecret(secrets, secretId) ?? {})
@@ -152,7 +157,7 @@ const drop = (kind: 'secret' | 'task', id: string): AssignmentChange => ({
 
 type Secrets = ClusterState['secrets']
 
-/** The secrets that have another value, and by node the tasks that use one of them. */
+/** The secrets that have a new value, and for each node the tasks that use one of them. */
 interface NewValues {
   readonly secretIds: readonly string[]
   readonly taskIds: ReadonlyMap<string, ReadonlySet<string>>
@@ -160,10 +165,13 @@ interface NewValues {
 
 const NO_VALUES: NewValues = { secretIds: [], taskIds: new Map() }
 
-/** By the later state. It must not keep the earlier one, nor this one those before it: their values would stay in memory. */
+/**
+ * A cache whose key is the later state. It refers to the earlier state only weakly. Otherwise a chain of old states and
+ * their secret values would stay in memory.
+ */
 const latest = new WeakMap<Secrets, NewValues & { readonly before: WeakRef<Secrets> }>()
 
-/** The watchers of all nodes ask for the same two states, so that one of them looks. */
+/** The watchers of all nodes compare the same two states, so the result is computed once and cached. */
 function newValues(before: Secrets, after: Secrets): NewValues {
   if (before === after) return NO_VALUES
   const known = latest.get(after)
@@ -177,7 +185,7 @@ function newValues(before: Secrets, after: Secrets): NewValues {
   return found
 }
 
-/** The nodes whose tasks differ, or have a secret with another value. */
+/** Returns the nodes whose tasks differ, or use a secret with a new value. */
 const concerned = (before: ClusterState, after: ClusterState): readonly string[] => [
   ...[...differencesOf(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
   ...newValues(before.secrets, after.secrets).taskIds.keys(),
@@ -195,7 +203,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   }
   look(state: ClusterState, before: ClusterState | null): AssignmentSet | null {
     const tasks = tasksOn(state.tasks, this.name)
-    // A task is granted its secrets when it is made and loses them when it ends or goes: whoever has the same tasks has the same secrets, but for new values.
+    // A task is granted its secrets when it is created, and loses them when it ends or is removed. So a node with the
+    // same tasks has the same secrets, except for new values.
     const { secretIds, taskIds } = newValues((before ?? state).secrets, state.secrets)
     const changed = secretIds.filter(this.#held.has)
     if (this.#number > 0 && tasks === this.#tasks && changed.length === 0) return null
@@ -222,9 +231,10 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
 }
 
 /**
- * First everything that the node is to have, then each difference. A change costs as much as has changed, however many tasks the node has.
+ * Yields the node's complete assignments, and then each difference. The cost of a change depends on its size, not on
+ * the number of the node's tasks.
  *
- * @param begin - Waited for before the first set.
+ * @param begin - Is awaited before the first set.
  */
 export const assignmentSets = (
   store: Pick<Store, 'follow'>,

@@ -1,9 +1,9 @@
 import type { ServerLimits } from '@leastwise/swarm/node'
 
-/** How many connections a manager takes; what is left out is as `ServerLimits` has it. */
+/** How many connections a manager accepts. An omitted limit has the default of `ServerLimits`. */
 export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'maxConnectionsPerAddress'>>
 
-/** Those of some options that are given. */
+/** Picks the connection limits that are defined in the options. */
 export const connectionLimits = ({
   maxConnections,
   maxConnectionsPerAddress,

@@ -3,7 +3,7 @@ import { guardAddress } from '@leastwise/identity/node'
 import { asError, ClusterError, codeOf } from '../../errors.ts'
 import type { Address } from '../../system/address.ts'
 
-/** The address behind the name, if a manager may listen on it. */
+/** Resolves the host name to an address, if a manager may listen on that address. */
 async function guarded(where: Address): Promise<string> {
   try {
     return await guardAddress(where)
@@ -24,10 +24,13 @@ async function guarded(where: Address): Promise<string> {
   }
 }
 
-/** Connections that the system holds until we take them, up to a limit of its own. Whoever finds no room there tries again a second later: all nodes may come at once. */
+/**
+ * How many connections the operating system queues until they are accepted; it also has its own limit. A client that
+ * finds the queue full retries a second later, and all nodes may connect at once.
+ */
 const BACKLOG = 4096
 
-/** Lets the server listen, or says in words why the machine does not allow it, or why a manager must not. */
+/** Makes the server listen. Throws a readable error if the machine refuses the address or a manager must not use it. */
 export async function listen(server: Server, where: Address): Promise<AddressInfo> {
   const { port } = where
   const host = await guarded(where)
@@ -56,7 +59,10 @@ export async function listen(server: Server, where: Address): Promise<AddressInf
   })
 }
 
-/** Proves that we may listen on all of them at once, before anything is made that a refusal would have to take back. */
+/**
+ * Checks that all addresses can be listened on at once. Call it before creating anything that a refusal would have to
+ * undo.
+ */
 export async function proveAddresses([address, ...others]: readonly Address[]): Promise<void> {
   if (address === undefined) return
   const server = createServer()

@@ -7,7 +7,10 @@ import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import type { Identifying } from '../nodes/identify.ts'
 import type { Standing } from '../nodes/standing.ts'
 
-/** The TLS of a manager for services of its host: whoever counts as a node here comes in with its certificate, and everybody else as nobody. */
+/**
+ * A manager's TLS for the services of its host. A member node is identified by its certificate. Every other peer is
+ * anonymous.
+ */
 export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'> {
   readonly adopt: (identity: ManagerIdentity) => void
 }
@@ -24,7 +27,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerTlsOpti
   const { identifying, standing, members, roots, announce } = options
   const door: Door = () => {
     const verified = trustOfConnection(roots)
-    // A node may renew while this handshake is under way.
+    // A node may renew while this handshake is in progress.
     let atBegin: Membership | null = members()
     return {
       identify: (socket) => {

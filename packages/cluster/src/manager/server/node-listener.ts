@@ -4,12 +4,12 @@ import { createSwarmServer, type SwarmServer, type SwarmServerOptions } from '@l
 import type { Address } from '../../system/address.ts'
 import { listen } from './listen.ts'
 
-/** Where nodes come in. */
+/** The listener to which nodes connect. */
 export interface NodeDoor extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
   readonly port: number
 }
 
-/** Opens the door of a manager: {@link openNodeDoor}, or one that leads nowhere out of this process. */
+/** Opens a manager's listener for nodes: {@link openNodeDoor}, or one that stays inside this process. */
 export type OpenNodeDoor = (where: Address, options: SwarmServerOptions & { readonly tls: HotTls }) => Promise<NodeDoor>
 
 /** Listens for nodes on the network. */

@@ -8,7 +8,7 @@ import { MAX_HEADER_BYTES } from './operator-server.ts'
 
 /** Options of {@link createOperatorPort}. */
 export interface OperatorPortOptions {
-  /** Gives the id of the operator behind a connection. Throws if the caller is no operator in good standing. */
+  /** Returns the id of a connection's operator. Throws if the caller is not an active operator. */
   readonly identify: (socket: Socket) => string
   /** Called once for each connection that is refused. */
   readonly onRefused: (address: string, code: string) => void
@@ -33,7 +33,7 @@ const TIMES = {
   requestMs: 60_000,
 }
 
-/** Silence after which TCP asks whether the operator is still there, as on the port for nodes. */
+/** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
 const KEEP_ALIVE_MS = 30_000
 
 /** Creates the HTTPS server for remote operators. It enforces the limits, and passes on only requests of operators. */
@@ -56,7 +56,7 @@ export function createOperatorPort(
   const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
   const refused = new WeakSet<Socket>()
 
-  /** Gives the body of the refusal. */
+  /** Marks the connection as refused, and returns the body of the refusal. */
   const refuse = (socket: Socket, error: unknown): string => {
     refused.add(socket)
     // The HTTP parser gets nothing more. The rest is dropped, so that the caller can finish and read the refusal.

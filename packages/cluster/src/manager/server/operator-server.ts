@@ -9,13 +9,16 @@ import { checkFields } from './request-fields.ts'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 const MAX_BODY_BYTES = 1024 * 1024
-/** The labels of a secret are in the address of its request, where a quote takes six characters: this is what all labels that a secret may have take there. */
+/**
+ * The labels of a secret are in the request's URL, where a quote takes six characters. This size fits the largest set
+ * of labels that a secret may have.
+ */
 export const MAX_HEADER_BYTES = 2 * 1024 * 1024
 
 async function readBody(request: IncomingMessage): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   let size = 0
-  // Without an iterator, which takes as long as all of the rest.
+  // An async iterator would take as long as all the rest of the request.
   await new Promise<void>((resolve, reject) => {
     request.on('data', (chunk: Buffer) => {
       size += chunk.length
@@ -25,7 +28,7 @@ async function readBody(request: IncomingMessage): Promise<Uint8Array> {
     request.once('end', resolve)
     request.once('error', reject)
   })
-  // What came may be a secret: there is to be one copy of it, which its receiver can wipe.
+  // The body may be a secret. Only one copy must remain, which the receiver can wipe.
   const body = new Uint8Array(size)
   let at = 0
   for (const chunk of chunks) {
@@ -41,12 +44,12 @@ function parseBody(bytes: Uint8Array): Readonly<Record<string, unknown>> {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>
   } catch {
-    // Falls through to the one refusal: what was sent is not repeated.
+    // Falls through to the common refusal, which does not repeat the request's content.
   }
   throw new ClusterError('USAGE', 'the request is not a JSON object')
 }
 
-/** Sends each part as a line of its own, no faster than its reader takes them. */
+/** Sends each part as one line, no faster than the client reads. */
 async function answerInParts(response: ServerResponse, parts: Parts): Promise<void> {
   const gone = new AbortController()
   response.once('close', () => {
@@ -72,7 +75,7 @@ export async function answerOperator(
   let status = 200
   let text: string
   try {
-    // Not as a URL, which not everything is that may stand there.
+    // Not parsed with `URL`, since the request's target may not be a valid URL.
     const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/su)
     const operation = request.method === 'POST' ? find(path.slice(1)) : undefined
     if (operation === undefined)
@@ -97,7 +100,10 @@ export async function answerOperator(
   response.end(text)
 }
 
-/** Listens on the data directory's socket, which only its owner can reach; of several managers that start at once one gets it. */
+/**
+ * Listens on the data directory's socket, which only its owner can reach. If several managers start at once, only one
+ * gets the socket.
+ */
 export async function serveOperator(
   dataDirectory: string,
   find: (path: string) => Operation | undefined,

@@ -6,12 +6,12 @@ import { ClusterError, codeOf } from '../../errors.ts'
 
 const PART_BYTES = 64 * 1024
 
-/** As publishers name them. Nothing else in the directory is for nodes, and nothing outside of it. */
+/** The file names that publishers use. Nodes must not get any other file, in the directory or outside it. */
 const NAME = /^[\w.!~*'()%-]+\.json$/
 
 async function opened(path: string): Promise<FileHandle | null> {
   try {
-    // Without waiting, where a pipe lies in the file's place.
+    // `O_NONBLOCK` keeps the call from blocking if the path is a pipe.
     return await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return null
@@ -20,9 +20,9 @@ async function opened(path: string): Promise<FileHandle | null> {
 }
 
 /**
- * Gives nodes what the operators have signed, as it lies in their directory at that moment.
+ * Serves nodes the metadata that the operators have signed. Each request reads the current file from the directory.
  *
- * @param directory - Their `trust/public`, or a copy.
+ * @param directory - The operators' `trust/public`, or a copy.
  * @throws ClusterError `USAGE` if it is another directory.
  */
 export function publicMetadata(directory: string): MetadataPort {

@@ -17,7 +17,7 @@ const NEW_TASK = {
   body: ['node', 'zone', 'service', 'command', 'spec', 'secrets', 'secretSignal', 'stopGraceMs', 'templates', 'env'],
 }
 
-/** An operation that is not listed takes no field. A field stays for good, because released commands send it. */
+/** An operation that is not listed takes no field. Never remove a field, because released commands send it. */
 const FIELDS: Readonly<Record<string, Fields>> = {
   'autolock/on': UNLOCK_KEY,
   'autolock/rotate': UNLOCK_KEY,

@@ -12,7 +12,7 @@ import { listen } from './listen.ts'
 import { createOperatorPort } from './operator-port.ts'
 import { answerOperator } from './operator-server.ts'
 
-/** What the endpoint for operators from afar works with. */
+/** The dependencies of the endpoint for remote operators. */
 export interface OperatorEndpointOptions {
   readonly tls: HotTls
   readonly trust: () => OperatorTrust
@@ -26,7 +26,7 @@ export interface OperatorEndpoint {
   readonly close: () => void
 }
 
-/** What names a file of the manager's machine: from afar it would be a way to write there. */
+/** Operations that name a file on the manager's machine. A remote operator could use them to write files there. */
 const ON_THE_MACHINE: ReadonlySet<string> = new Set(['backup/create'])
 
 const onlyOnTheMachine = (): never => {
@@ -34,8 +34,8 @@ const onlyOnTheMachine = (): never => {
 }
 
 /**
- * Serves operators from afar what the local socket serves: over TLS, to whoever shows the certificate of an operator that is in good standing at
- * this very request. Nodes are refused, managers too.
+ * Serves remote operators the operations of the local socket, over TLS. The client's certificate must belong to an
+ * active operator at the time of each request. Nodes are refused, including managers.
  */
 export async function serveOperators(
   where: Address,
@@ -57,7 +57,7 @@ export async function serveOperators(
     judge(operator, store.state())
     return operator
   }
-  /** The body may have been kept back until the operator was removed. */
+  /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
     (socket: unknown, operation: Operation): Operation =>
     async (request) => {
@@ -90,7 +90,7 @@ export async function serveOperators(
       })
     },
   })
-  // A renewed certificate of this manager, and another trust bundle, act on the next connection.
+  // A renewed certificate of this manager, or a new trust bundle, applies from the next connection.
   const leave = tls.serve(server)
   const { port } = await listen(server, where)
   return {

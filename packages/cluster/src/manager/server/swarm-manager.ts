@@ -53,7 +53,7 @@ import { assignmentSets } from './assignment-sets.ts'
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
 
-/** So long a manager may take a session for alive whose node has gone to another one, and the others hear of its end. */
+/** The longest time until a manager notices that a node has moved to another manager, and the others learn of it. */
 const LONGEST_MOVE_MS = 25_000
 const LOOK_MS = 250
 
@@ -63,19 +63,19 @@ export interface SwarmManagerOptions extends Needs<'announce' | 'issuing' | 'now
   readonly presence: Pick<PresenceBoard, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
 }
 
-/** Each may have a message of 3 KiB in the log. */
+/** Each update may add a message of 3 KiB to the log. */
 const UPDATES_PER_ENTRY = 100
 
 const bundles = new WeakMap<ClusterState['authority'], Uint8Array>()
 
-/** What members trust; while the root rotates, both roots. */
+/** The bundle that members trust. During a root rotation it has both roots. */
 function bundleOf(state: ClusterState): Uint8Array {
   const bundle = bundles.get(state.authority) ?? utf8(trustBundleOf(foundedCluster(state)))
   bundles.set(state.authority, bundle)
   return bundle
 }
 
-/** Where the node's certificate stands, or null for an unknown node. */
+/** Returns the status of the node's certificate, or null for an unknown node. */
 function statusOf(state: ClusterState, nodeId: string): CertificateStatus | null {
   const node = nodeOf(state.membership, nodeId)
   if (node === null) return null
@@ -88,10 +88,10 @@ function statusOf(state: ClusterState, nodeId: string): CertificateStatus | null
   }
 }
 
-/** What all sessions are told alike. */
+/** The fields of a session update that are the same for all sessions. */
 type CommonNews = Omit<SessionUpdate, 'availability' | 'certificate'>
 
-/** Gives the same object for as long as it says the same, so that thousands who were told it hold it once. */
+/** Returns the same object while its content is unchanged, so that thousands of sessions share one copy. */
 function createCommonNews(managers: () => ManagerList): (state: ClusterState) => CommonNews {
   let last: { readonly said: string; readonly news: CommonNews } | null = null
   return (state) => {
@@ -108,7 +108,7 @@ function createCommonNews(managers: () => ManagerList): (state: ClusterState) =>
   }
 }
 
-/** What one session is told. */
+/** Produces the updates of one session. */
 class SessionNews implements Follower<ClusterState, SessionUpdate> {
   readonly name: string
   readonly #commonNews: (state: ClusterState) => CommonNews
@@ -137,7 +137,7 @@ class SessionNews implements Follower<ClusterState, SessionUpdate> {
   }
 }
 
-/** The nodes to whose sessions a change is news. */
+/** Returns the nodes whose sessions a change affects, or null for all. */
 const concerned = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
   before.authority === after.authority &&
   before.managers === after.managers &&
@@ -146,7 +146,7 @@ const concerned = (before: ClusterState, after: ClusterState): Iterable<string> 
     ? changedNodes(before.membership, after.membership)
     : null
 
-/** This orchestrator's side of the node protocol: what each call means for the cluster's state. */
+/** The manager's side of the node protocol: the effect of each call on the cluster's state. */
 export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   const { store, issuing, managers, presence, now, announce } = options
   const commonNews = createCommonNews(managers)
@@ -155,7 +155,10 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     const state = await store.commit((latest) => twoHoldersSeen(latest, nodeId, now()))
     if (!isKnown && hasTwoHolders(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
   }
-  /** A node that has moved is soon gone from the manager where it was. One that stays there has another holder. */
+  /**
+   * Waits until no other manager reports the node. A node that has moved soon disappears from its previous manager. If
+   * it does not, a second machine uses its identity.
+   */
   const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
     for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += LOOK_MS) {
       if (waitedMs >= LONGEST_MOVE_MS) await rival(nodeId)
@@ -163,7 +166,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
   }
   const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
-    // Thrown out, a node loses its session a moment later.
+    // An evicted node loses its session a moment later.
     if (nodeOf(store.state().membership, nodeId) === null) {
       presence.forget(nodeId)
       return
@@ -209,7 +212,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
         }
         if (before !== null) {
           nodeId = parseNodeId(before.nodeId)
-          // The token remembers its answers; a node that was thrown out since must not get in again by an old one.
+          // The token remembers its redemptions. A node that was evicted since must not rejoin by repeating its
+          // request.
           if (isEvicted(state.membership, nodeId))
             throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
           return []
@@ -259,7 +263,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     },
 
     session: ({ nodeId }, { hostname, plugins }) => {
-      // Docker's engines name this driver; they reject whatever is no container.
+      // Docker engines report this driver. They reject any task that is not a container.
       const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
       presence.named(nodeId, hostname, isEngine)
       return store.follow(concerned, new SessionNews(nodeId, commonNews))
@@ -268,7 +272,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     assignments: ({ nodeId }, options) =>
       assignmentSets(store, nodeId, async () => {
         await aloneHere(nodeId, options)
-        // Another manager may have thrown the node out, or taken a secret from it.
+        // Another manager may have evicted the node, or taken a secret from it.
         await store.upToDate()
         checkOneHolder(store.state(), nodeId)
       }),
@@ -280,7 +284,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       const isStopping = updates.some(({ state, message }) => message === WORKER_STOPS && state !== 'complete')
       // A host that repeats a task at once must not be given this node.
       if (isStopping) hear(nodeId, 'disconnected')
-      // What a thousand tasks have to say would not fit into one entry of a log in etcd.
+      // The reports of a thousand tasks would not fit into one entry of a log in etcd.
       for (let at = 0; at < updates.length; at += UPDATES_PER_ENTRY)
         await store.commit((state) =>
           updates.slice(at, at + UPDATES_PER_ENTRY).flatMap(({ taskId, state: reached, exitCode, message, error }) => {
@@ -295,7 +299,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
               message: error === '' ? message : error,
               now: now(),
             } as const
-            // An ended task needs its secrets no more: the grant goes in the same entry.
+            // An ended task no longer needs its secrets, so its grant is released in the same entry.
             const ended = hasEnded({ ...task, state: reached })
             return ended
               ? [
