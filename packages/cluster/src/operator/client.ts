@@ -23,7 +23,7 @@ export interface OperatorCall {
   /** For instance `secret/create`. */
   readonly path: string
   readonly query?: Readonly<Record<string, string>>
-  /** JSON, or bytes that go over as they are. */
+  /** JSON, or bytes that are sent unchanged. */
   readonly body?: Uint8Array | object
 }
 
@@ -32,18 +32,18 @@ export interface PartsCall extends OperatorCall {
   readonly inParts: true
 }
 
-/** A call whose answer is a list, as long as it may be. */
+/** A call whose answer is a list of any length. */
 export interface ListCall {
   readonly list: string
   /** Each as `NAME=VALUE`. */
   readonly filters: readonly string[]
 }
 
-/** Every eviction that a cluster remembers fits. */
+/** Large enough for all evictions that a cluster remembers. */
 // Limit (Connections to a manager): answer to an operator | $; a list has no limit | `INPUT_TOO_LARGE`
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
-/** Somebody far away who has not proven to be the manager by then is given up. */
+/** The connection fails if a remote peer has not authenticated as a manager within this time. */
 const CONNECT_MS = 10_000
 
 class ConnectTimeoutError extends Error {
@@ -73,7 +73,7 @@ function notRunning(error: unknown, dataDirectory: string): unknown {
 interface Route {
   readonly send: typeof request
   readonly where: RequestOptions
-  /** What a broken exchange means. */
+  /** Turns a connection error into the error for the caller. */
   readonly failure: (error: unknown) => unknown
 }
 
@@ -85,10 +85,10 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
       failure: (error) => notRunning(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
-  // Without one Node would ask this machine's own server of websites.
+  // Without an address Node would connect to the web server on this machine.
   checkArgument('callManager', 'address', target.address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')
-  // Most commands are local, and need none of it.
+  // These modules load lazily, since most commands are local and do not need them.
   const [{ request: send }, { remoteFailure, remoteOptions }] = await Promise.all([
     import('node:https'),
     import('./remote-manager.ts'),
@@ -101,7 +101,7 @@ interface Answered {
   readonly error?: { readonly code: string; readonly message: string }
 }
 
-/** What Node's server itself refuses has no text. */
+/** Node's HTTP server sends this status itself, without a body. */
 const HEADER_TOO_LARGE = 431
 
 function readAnswer({ status, text }: { readonly status: number; readonly text: string }): unknown {
@@ -126,7 +126,7 @@ interface Answering {
   readonly failure: Route['failure']
 }
 
-/** Sends `call`, and gives the answer when it begins to come. */
+/** Sends `call`, and resolves when the response begins. */
 async function begin(target: string | RemoteManager, call: OperatorCall): Promise<Answering> {
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
@@ -153,12 +153,12 @@ async function begin(target: string | RemoteManager, call: OperatorCall): Promis
     if (typeof target === 'string') sent.end(body)
     else
       sent.on('socket', (socket) => {
-        // The time until it has proven itself; how long a command then takes is its own matter.
+        // This timeout covers only the authentication of the manager, not the duration of the command.
         const limit = setTimeout(() => socket.destroy(new ConnectTimeoutError()), CONNECT_MS)
         socket.once('close', () => {
           clearTimeout(limit)
         })
-        // Nothing leaves this machine before.
+        // The body is sent only after the manager is authenticated.
         socket.once('secureConnect', () => {
           clearTimeout(limit)
           sent.end(body)
@@ -167,7 +167,7 @@ async function begin(target: string | RemoteManager, call: OperatorCall): Promis
   })
 }
 
-/** Sends `call` to the manager that runs in a data directory, or is somewhere else, and gives its answer. */
+/** Sends `call` to the manager that runs in a data directory, or to a remote manager, and returns its answer. */
 export async function callManager<Answer>(target: string | RemoteManager, call: OperatorCall): Promise<Answer> {
   checkArgument('callManager', 'call', call, 'an object')
   checkArgument('callManager', 'path', call.path, 'a text')
@@ -186,7 +186,7 @@ export async function callManager<Answer>(target: string | RemoteManager, call: 
   return readAnswer({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8') }) as Answer
 }
 
-/** Sends `call`, and gives each part of its answer as it comes, until the manager ends it. */
+/** Sends `call`, and yields each part of the answer as it arrives, until the manager ends it. */
 export async function* followManager<Part>(
   target: string | RemoteManager,
   call: OperatorCall,
@@ -205,11 +205,11 @@ export async function* followManager<Part>(
   } catch (error) {
     throw codeOf(error) === 'ECONNRESET' ? new ClusterError('MANAGER_NOT_RUNNING', 'the manager has ended') : error
   }
-  // A refusal has no end of its line.
+  // A refusal does not end with a line break.
   if (rest !== '') yield readAnswer({ status, text: rest }) as Part
 }
 
-/** Asks for a list page by page, and gives all of it. */
+/** Requests a list page by page, and returns all items. */
 export async function listFromManager<Item>(target: string | RemoteManager, call: ListCall): Promise<readonly Item[]> {
   const { list, filters } = knownOptions('listFromManager', call, { filters: 'a list of texts', list: 'a text' })
   const all: Item[] = []

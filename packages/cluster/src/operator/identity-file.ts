@@ -19,7 +19,7 @@ const MAX_FILE_BYTES = 32 * 1024 * 1024
 const unfit = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('OPERATOR_IDENTITY_UNFIT', `the identity file ${problem}`, options)
 
-/** As whom an operator comes, and whom they take for a manager. */
+/** An operator's TLS identity, and the rules for which managers it trusts. */
 export interface OperatorTlsIdentity extends TlsIdentity {
   readonly managers?: ManagerTrust
 }

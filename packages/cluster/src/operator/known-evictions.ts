@@ -14,9 +14,9 @@ import { ClusterError } from '../errors.ts'
 const BLOCK = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----END LEASTWISE EVICTIONS-----/
 const ORGANIZATION = '2.5.4.10'
 
-/** Who is evicted in a cluster, as a block for the file of an operator. */
+/** Formats the evictions of a cluster as a block for an operator's identity file. */
 export function formatEvictions(book: EvictionBook, clusterId: ClusterId): string {
-  // It only says whom not to believe, and nobody goes by its end.
+  // The block only lists peers to distrust, and no reader checks its expiry.
   const bytes = encodeEvictionView({ ...viewOf(book), validUntil: 0 }, clusterId, systemDigest)
   const lines =
     Buffer.from(bytes)
@@ -26,13 +26,14 @@ export function formatEvictions(book: EvictionBook, clusterId: ClusterId): strin
 }
 
 /**
- * The evictions in the file of an operator with this certificate; null where an earlier release made it.
+ * Reads the evictions from the identity file of the operator with this certificate. Returns null for a file from an
+ * earlier release.
  *
  * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if they are damaged.
  */
 export function readEvictions(text: string, { subject }: Certificate): EvictionView | null {
   const [, block] = BLOCK.exec(text) ?? []
-  // A block that is cut off is none of an earlier release: whoever is in it must not be believed.
+  // A truncated block must not pass as a file of an earlier release. The managers in it would be trusted again.
   if (block === undefined && !text.includes('LEASTWISE EVICTIONS')) return null
   try {
     const cluster = subject.attributes.find(({ type }) => type === ORGANIZATION)?.value ?? ''

@@ -4,13 +4,16 @@ import { ClusterError, codeOf } from '../errors.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 
-/** A manager somewhere else, and whom to appear as. */
+/** A remote manager, and the identity with which to connect. */
 export interface RemoteManager {
   readonly address: Address
   readonly identity: OperatorTlsIdentity
 }
 
-/** How a request reaches it: a manager of the operator's own cluster, who was not evicted when the identity was issued, or nobody. */
+/**
+ * The request options for a remote manager. They accept only a manager of the operator's cluster that was not evicted
+ * when the identity was issued.
+ */
 export const remoteOptions = ({ address, identity }: RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
   ...clientContextOptions(identity, 'swarm-manager', identity.managers),
   ALPNProtocols: ['http/1.1'],
@@ -21,7 +24,7 @@ export const remoteOptions = ({ address, identity }: RemoteManager): RequestOpti
 
 const GONE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ENOTFOUND', 'ETIMEDOUT'])
 
-/** What a broken exchange means. */
+/** Turns a connection error into the error for the caller. */
 export function remoteFailure(error: unknown, { address }: RemoteManager): unknown {
   const code = codeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error

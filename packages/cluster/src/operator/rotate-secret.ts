@@ -11,23 +11,26 @@ import {
 import { ClusterError } from '../errors.ts'
 import type { OperatorCall } from './client.ts'
 
-/** What a rotation asks of a manager, in this process or of one elsewhere. */
+/** The calls that a rotation makes to a manager, in this process or another. */
 export interface RotationCalls {
-  /** The newest first. */
+  /** Returns the versions, the newest first. */
   readonly versions: () => Promise<readonly SecretVersion[]>
-  /** Where the rotation stands, now and after each change, until the signal fires; null while there is none. */
+  /** Yields the rotation's progress at once and after each change, until the signal fires; null while there is none. */
   readonly follow: (signal: AbortSignal) => AsyncIterable<SecretRotation | null>
-  /** Gives tasks another value beside the one that they use, in place of the version that was offered before; says which version it is. */
+  /**
+   * Gives tasks a new value beside the one that they use. It replaces the version that was offered before. Returns the
+   * new version.
+   */
   readonly offer: (value: Uint8Array, replaced: number | null) => Promise<number>
-  /** Lets tasks use the version that was offered. */
+  /** Switches the tasks to the version that was offered. */
   readonly switchTo: (version: number) => Promise<void>
-  /** Lets them use the value of an earlier one again; says which version has it now. */
+  /** Switches the tasks back to the value of an earlier version. Returns the version that has this value now. */
   readonly backTo: (version: number) => Promise<number>
-  /** Erases one that they are not to use. */
+  /** Erases a version that tasks must not use. */
   readonly withdraw: (version: number) => Promise<void>
 }
 
-/** The same of the operations of a manager. */
+/** Implements `RotationCalls` with the operations of a manager. */
 export function rotationCalls(
   secret: string,
   ask: (call: OperatorCall) => Promise<unknown>,
@@ -77,7 +80,7 @@ export interface RotationEnd {
   readonly unconfirmed: readonly string[]
 }
 
-/** A step is given up when no task gets any further for so long. */
+/** A step fails when no task makes progress for this long. */
 const PATIENCE_MS = 60_000
 const SOME = 3
 
@@ -209,7 +212,7 @@ export async function* rotateSecret(
   let version: number
   if (before?.step !== 'switched') version = yield* switchForward(calls, options, before?.version ?? null)
   else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
-  // Some programs never report. An operator who continues was told which ones, and has seen to them.
+  // Some programs never report. An operator who continues was told which ones, and has checked them.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
   const { former, waitsFor } = yield* untilAll(calls, { step: 'switched', version, isBack, clock, signal, trusting })
   await calls.withdraw(former)

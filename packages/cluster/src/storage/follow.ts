@@ -1,18 +1,22 @@
-/** Whom a change concerns; null for everybody. */
+/** Returns the names of the followers that a change affects; null for all. */
 export type Concerned<State> = (before: State, after: State) => Iterable<string> | null
 
-/** One of thousands who follow a state, each for news of its own. */
+/** A follower of a state. There may be thousands, and each wants only the changes that affect it. */
 export interface Follower<State, Value> {
-  /** By which {@link Concerned} names it. */
+  /** The name by which {@link Concerned} refers to this follower. */
   readonly name: string
-  /** What there is to say; null for nothing. Nothing that concerns it has happened up to `before`, which is null at the beginning. */
+  /**
+   * Returns the value to yield, or null for none. `before` is the state before the first unseen change that affects
+   * this follower. It is null at the first call.
+   */
   readonly look: (after: State, before: State | null) => Value | null
 }
 
 /**
- * What a follower has to say: at the beginning, and whenever it is concerned. A change is asked once whom it concerns, and only those are woken; they all have to give the same function.
+ * Yields a follower's values: at the start, and after each change that affects it. `concerned` is called once per
+ * change, and only the followers that it names are woken. For that, all of them must pass the same function.
  *
- * @param begin - Waited for before the first look.
+ * @param begin - Is awaited before the first `look`.
  */
 export type Follow<State> = <Value>(
   concerned: Concerned<State>,
@@ -21,17 +25,17 @@ export type Follow<State> = <Value>(
 ) => AsyncIterableIterator<Value, void, void>
 
 interface Member<State> {
-  /** Something that concerns it has happened since `before`. */
+  /** Called when a change since `before` affects this member. */
   readonly hear: (before: State) => void
 }
 
-/** Those who follow with the same {@link Concerned}. */
+/** The followers that use the same {@link Concerned} function. */
 class Crowd<State> {
   readonly state: () => State
   readonly #sleepers: Set<() => void>
   readonly #concerned: Concerned<State>
   readonly #members = new Map<string, readonly Member<State>[]>()
-  /** Up to which they have been told; null while there are none. */
+  /** The last state of which the members were notified; null while there are no members. */
   #seen: State | null = null
 
   constructor(state: () => State, sleepers: Set<() => void>, concerned: Concerned<State>) {
@@ -63,15 +67,15 @@ class Crowd<State> {
 
 const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-/** Asleep it is one object with one promise, and holds no state. */
+/** While it waits, an iterator is one object with one promise, and references no state. */
 class Following<State, Value> implements AsyncIterableIterator<Value, void, void> {
   readonly #crowd: Crowd<State>
-  /** null once it is over. */
+  /** Null after the iteration has ended. */
   #follower: Follower<State, Value> | null
   #begin: (() => Promise<void>) | null
   #isIn = false
   #isDue = true
-  /** The state before what it has not looked at yet. */
+  /** The state before the first change that the follower has not seen yet. */
   #before: State | null = null
   #resolve: ((result: IteratorResult<Value, void>) => void) | null = null
   #reject: ((error: unknown) => void) | null = null

@@ -3,16 +3,16 @@ import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/raftlog'
 import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 
-// At one go: a hash that is an object keeps the last block that it has seen until the garbage collector takes it.
+// The one-shot function is used because a hash object keeps its last block until it is garbage collected.
 const sha512 = (data: Uint8Array): Uint8Array => hash('sha512', data, 'buffer')
 
-/** What wraps under an unlock key until it is told to forget it. */
+/** Returns a wrapper that uses the unlock key until `forget` is called. */
 export const lockWith = (key: UnlockKey): DerivedKeyWrapper =>
   key.expose((bytes) => derivedKeyWrapper(bytes, systemRandom, sha512))
 
 /**
- * The wrapper that an unlock key stands for, as the operator types the key: one line, spaces around it do not matter. The bytes
- * that were given are wiped.
+ * Returns the wrapper for an unlock key as the operator types it: one line, with surrounding spaces ignored. The input
+ * bytes are wiped.
  */
 export function wrapperOf(unlockKey: Uint8Array): DerivedKeyWrapper {
   let text: string

@@ -7,48 +7,49 @@ import { encodePlain } from './plain-data.ts'
 
 /** A state whose every change is in a sealed log, and the only way to change it: decide, make durable, publish. */
 export interface LogStore<State, Command> {
-  /** What is durable. */
+  /** Returns the durable state. */
   readonly state: () => State
-  /** Resolves when `state` holds everything that anybody was told is durable before the call, also by another manager. */
+  /** Resolves when `state` includes every change that any manager had acknowledged before the call. */
   readonly upToDate: () => Promise<void>
   /**
-   * Decides what `plan` asks for on the newest state and resolves when its events are durable; all of them in one log
-   * entry, so that a crash leaves all or none. It resolves with the state right after them. Rejects with the decider's coded error, and then nothing has changed.
+   * Decides the commands from `plan` on the newest state, and resolves when their events are durable. All events go
+   * into one log entry, so a crash leaves all or none. The result is a state that includes them. If the decider
+   * refuses, the call rejects with its coded error and nothing has changed.
    */
   readonly commit: (plan: (state: State) => readonly Command[]) => Promise<State>
-  /** The durable state now, and again after changes; states that were passed over quickly are left out. */
+  /** Yields the durable state at once and after changes. Short-lived states may be skipped. */
   readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
-  /** For thousands who watch, each of them for news of its own. */
+  /** For thousands of watchers, each of which wants only the changes that affect it. */
   readonly follow: Follow<State>
-  /** The state as a snapshot holds it, together with the entry that it includes: `atLeast`, or a later one. */
+  /** Returns a snapshot of the state. Its index is `atLeast` or later. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
 }
 
-/** What makes a state of a log. */
+/** The functions that derive a state from a log. */
 export interface StoreRules<State, Command, Event> {
   readonly initial: State
   readonly decide: (state: State, commands: readonly Command[]) => readonly Event[]
   readonly evolve: (state: State, event: Event) => State
-  /** The events of one commit as an entry; a plain list unless given. */
+  /** Encodes the events of one commit as an entry. The default is a plain list. */
   readonly encode?: (events: readonly Event[]) => Uint8Array
   /** The state after such an entry. */
   readonly replay: (state: State, entry: Uint8Array) => State
   readonly restore: (snapshot: Uint8Array) => State
   readonly snapshotOf: (state: State, index: bigint, term: bigint) => Promise<Snapshot>
-  /** What of a snapshot can be removed again, in bytes. */
+  /** How many bytes of a snapshot belong to data that can be removed again. */
   readonly sizeOf: (state: State) => number
 }
 
 const TERM = 1n
 
-/** After so many entries the state is kept as a snapshot and the log before it is dropped. */
+/** After this many entries the state is saved as a snapshot, and the log before it is dropped. */
 export const ENTRIES_PER_SNAPSHOT = 1_000n
-/** The same after so many bytes of entries, so that a few large ones fill no disk. */
+/** A snapshot is also saved after this many bytes of entries, so that a few large entries cannot fill the disk. */
 const BYTES_PER_SNAPSHOT: number = 16 * 1024 * 1024
 
 /**
- * Whether it is time for the next snapshot. The entries since the last one have to take as much as it does, so that a snapshot adds the same to the cost of a
- * command however large the state is.
+ * Whether the next snapshot is due. The entries since the last snapshot must be at least as large as that snapshot. So
+ * snapshots add the same cost to each command, however large the state is.
  */
 const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
   bytes >= size && (entries >= ENTRIES_PER_SNAPSHOT || bytes >= BYTES_PER_SNAPSHOT)
@@ -71,7 +72,10 @@ export function entryOf<Event>(
   )
 }
 
-/** @param onBroken - is told once, when a write failed: from then on the store gives what is durable and takes nothing more. */
+/**
+ * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
+ * accepts no more writes.
+ */
 export async function openLogStore<State, Command, Event>(
   log: SealedLog,
   { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf }: StoreRules<State, Command, Event>,
@@ -91,8 +95,8 @@ export async function openLogStore<State, Command, Event>(
     bytesSince += entry.data.length
   }
 
-  // Decisions are made on `ahead`, which runs in front of the disk, so that commands which arrive together share one
-  // write. A write that fails ends the log for good, and with it whatever `ahead` had promised.
+  // Commands are decided on `ahead`, which includes changes that are not durable yet. So commands that arrive together
+  // share one write. A failed write stops the log permanently, and the changes in `ahead` are lost with it.
   let ahead = durable
   let lastWrite: Promise<unknown> = Promise.resolve()
   let broken: Error | null = null
@@ -117,7 +121,7 @@ export async function openLogStore<State, Command, Event>(
   const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, TERM)
 
   const keepSnapshot = async (): Promise<void> => {
-    // What was removed since then is to leave the disk before as much was written.
+    // Removals make the next snapshot due earlier, so that removed data leaves the disk sooner.
     const size = snapshotBytes - Math.max(0, sizeThen - sizeOf(durable))
     if (isKeeping || !isSnapshotDue(size, durableIndex - snapshotIndex, bytesSince)) return
     isKeeping = true
@@ -130,7 +134,7 @@ export async function openLogStore<State, Command, Event>(
       await log.saveSnapshot(kept)
       await log.compact(kept.index)
     } catch (error) {
-      // While the log changed its data key it was given one that reaches further.
+      // A change of the data key may have saved a later snapshot meanwhile.
       if ((log.snapshotAt?.index ?? 0n) < kept.index) throw error
     } finally {
       isKeeping = false
@@ -139,7 +143,7 @@ export async function openLogStore<State, Command, Event>(
 
   return {
     state: () => durable,
-    // Nobody else writes, and what was acknowledged was published before.
+    // This store is the only writer, and it publishes each change before it acknowledges it.
     upToDate: async () => {
       await Promise.resolve()
     },
@@ -156,7 +160,7 @@ export async function openLogStore<State, Command, Event>(
         events = decide(ahead, plan(ahead))
         entry = entryOf(events, MAX_ENTRY_BYTES, encode)
       } catch (refusal) {
-        // What it was refused for may not be durable yet, and then it never was.
+        // The refusal may be based on a change that is not durable yet, and whose write may still fail.
         await lastWrite
         throw refusal
       }
@@ -164,7 +168,7 @@ export async function openLogStore<State, Command, Event>(
         ahead = events.reduce(evolve, ahead)
         const reached = ahead
         const written = log.append([entry], { term: TERM })
-        // When an earlier write failed nobody waits for this one any more.
+        // If an earlier write fails, this promise is never awaited.
         written.catch(() => undefined)
         const previous = lastWrite
         lastWrite = (async () => {
@@ -175,11 +179,12 @@ export async function openLogStore<State, Command, Event>(
           })
           bytesSince += entry.length
           publish(reached, last)
-          // Beside the writes: a log that changes its data key waits for them and lets no snapshot in between.
+          // The snapshot is not awaited. A log that changes its data key waits for the writes, and accepts no snapshot
+          // meanwhile.
           keepSnapshot().catch(fail)
         })()
       }
-      // Also a command that changed nothing waits: what it saw may not be durable yet.
+      // A command that changed nothing also waits, since the state that it saw may not be durable yet.
       await lastWrite
       return durable
     },

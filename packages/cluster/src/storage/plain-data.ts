@@ -1,9 +1,10 @@
 import { asError, ClusterError } from '../errors.ts'
 
 /**
- * Values of packages and hosts (events, states) as bytes: JSON in which bytes, maps, sets, dates and big integers carry a tag.
+ * The encoding of events and states of packages and hosts. It is JSON in which bytes, maps, sets, dates and big
+ * integers carry a tag.
  *
- * Only authenticated bytes out of the sealed log come back in, still every shape is checked.
+ * Every shape is validated when it is decoded, even though bytes from the sealed log are authenticated.
  */
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
@@ -27,7 +28,7 @@ function toJson(value: unknown): Json {
     return value
   }
   if (typeof value === 'bigint') return { [BIG]: value.toString() }
-  // An object is never a text, so this tag says which of the two it is.
+  // Dates share this tag with plain objects. A string as the value means a date.
   if (value instanceof Date) return { [PLAIN]: dateText(value) }
   if (value instanceof Uint8Array) return { [BYTES]: Buffer.from(value).toString('base64') }
   if (value instanceof Map) return { [MAP]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
@@ -39,7 +40,7 @@ function toJson(value: unknown): Json {
   ) {
     const entries = Object.entries(value).filter(([, item]) => item !== undefined)
     const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
-    // An object of the user's whose only key looks like a tag must not come back as something else.
+    // A user's object with a key that looks like a tag must not be decoded as another type.
     return entries.some(([key]) => TAGS.has(key)) ? { [PLAIN]: object } : object
   }
   throw new TypeError(
@@ -47,7 +48,9 @@ function toJson(value: unknown): Json {
   )
 }
 
-/** Whether JSON says the value as it is: most events consist of texts and numbers alone, and need no copy with tags. */
+/**
+ * Whether plain JSON represents the value exactly. Most events have only strings and numbers, and need no tagged copy.
+ */
 function isJson(value: unknown): boolean {
   if (typeof value !== 'object')
     return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)
@@ -116,10 +119,11 @@ export function checkPlain(call: string, value: unknown): void {
 export function decodePlain(bytes: Uint8Array): unknown {
   try {
     const value = fromJson(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as Json)
-    // A value has one form: padding, repeated keys and the like would be read here and be gone in the next snapshot.
+    // Each value has one encoding. Padding, repeated keys and the like would be accepted here and lost in the next
+    // snapshot.
     if (Buffer.compare(encodePlain(value), bytes) === 0) return value
   } catch {
-    // What was there is not repeated: it may hold secrets.
+    // The error does not repeat the content, which may hold secrets.
   }
   throw unreadable()
 }
@@ -132,7 +136,7 @@ interface Kinds {
   readonly string: string
 }
 
-/** The fields of an object that has all of them; null for anything else. */
+/** Returns the named fields if the value has all of them with the right types; otherwise null. */
 export function fieldsIn<const Fields extends Readonly<Record<string, keyof Kinds>>>(
   value: unknown,
   fields: Fields,
@@ -147,14 +151,20 @@ export function fieldsIn<const Fields extends Readonly<Record<string, keyof Kind
 const [QUOTE, BACKSLASH, COMMA] = Buffer.from('"\\,')
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
 
-/** Writes the bytes that {@link encodePlain} gives for an array, one item after the other: as one piece of text it would end at 512 MB. */
+/**
+ * Writes the same bytes as {@link encodePlain} does for an array, but item by item. A single string would be limited to
+ * 512 MB.
+ */
 export interface ListWriter {
-  /** Gives the bytes that the item took. */
+  /** Adds an item, and returns its size in bytes. */
   readonly add: (item: unknown) => number
   readonly end: () => Uint8Array<ArrayBuffer>
 }
 
-/** @param sizeBytes - How much will come, so that a long list is not copied on the way. Memory that nothing is written to costs nothing. */
+/**
+ * @param sizeBytes - The expected size, so that a long list is not copied while it grows. Memory that is never written
+ * costs nothing.
+ */
 export function writeList(sizeBytes = 0): ListWriter {
   let bytes = Buffer.from(new ArrayBuffer(Math.max(sizeBytes, 4096)))
   let at = bytes.write('[')
@@ -181,7 +191,7 @@ export function writeList(sizeBytes = 0): ListWriter {
   }
 }
 
-/** Where a text ends that begins before `from`. */
+/** Returns the position after the end of a JSON string whose opening quote is before `from`. */
 function endOfText(bytes: Buffer, from: number): number {
   for (let end = bytes.indexOf('"', from); end >= 0; end = bytes.indexOf('"', end + 1)) {
     let slashes = 0

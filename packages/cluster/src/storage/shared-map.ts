@@ -1,7 +1,7 @@
 /** A leaf, or sixteen branches by four bits of the key's hash. */
 type Tree<Value> = ReadonlyMap<string, Value> | readonly (Tree<Value> | null)[]
 
-/** A map that is never changed: another one with an entry more or less copies one path of it and shares the rest. */
+/** An immutable map. Adding or removing an entry copies one path of the tree and shares the rest. */
 export interface SharedMap<Value> {
   readonly size: number
   readonly tree: Tree<Value>
@@ -16,7 +16,7 @@ export const emptySharedMap = <Value>(): SharedMap<Value> => ({ size: 0, tree: n
 
 const isLeaf = <Value>(tree: Tree<Value>): tree is ReadonlyMap<string, Value> => tree instanceof Map
 
-/** FNV-1a with a final mix: ids that differ in few letters spread, too. */
+/** FNV-1a with a final mix, so that ids that differ in few letters are also spread evenly. */
 function hashOf(key: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)
@@ -65,7 +65,7 @@ export function withEntry<Value>(map: SharedMap<Value>, key: string, value: Valu
   return { size, tree: grown(map.tree, hashOf(key), 0, key, value) }
 }
 
-/** The same map when it has no such key. */
+/** Removes an entry. Returns the same map if it has no such key. */
 export function withoutEntry<Value>(map: SharedMap<Value>, key: string): SharedMap<Value> {
   if (lookUp(map, key) === null) return map
   return { size: map.size - 1, tree: shrunk(map.tree, hashOf(key), 0, key) ?? new Map() }
@@ -77,7 +77,7 @@ function* walk<Value>(tree: Tree<Value> | null): Generator<Value, void, void> {
   else for (const branch of tree) yield* walk(branch)
 }
 
-/** In no order that means anything. */
+/** Yields the values in no particular order. */
 export const valuesOf = <Value>(map: SharedMap<Value>): Generator<Value, void, void> => walk(map.tree)
 
 /** An entry that differs between two maps: null where a map has none. */
@@ -106,7 +106,10 @@ function* differencesIn<Value>(
   for (const [key, value] of now) if (!old.has(key)) yield { key, before: null, after: value }
 }
 
-/** What differs between a map and one that was made from it. It costs as much as has changed, not as much as is there. */
+/**
+ * Yields the differences between a map and one that was derived from it. The cost depends on the number of changes, not
+ * on the size of the maps.
+ */
 export const differencesOf = <Value>(
   before: SharedMap<Value>,
   after: SharedMap<Value>,

@@ -2,7 +2,7 @@ import type { AgentEvent } from '@leastwise/swarm'
 import type { NodeAnnouncement } from '../contract/events.ts'
 import { serialOf } from '../system/credentials.ts'
 
-/** What the node tells of an event of its agent; null for nothing. */
+/** Converts an event of the node's agent to an announcement; null if it is not announced. */
 export function announcementOf(event: AgentEvent): NodeAnnouncement | null {
   if (event.type === 'managers') return null
   if (event.type === 'renewal-scheduled') return { event: event.type, when: event.at }

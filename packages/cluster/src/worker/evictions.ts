@@ -7,7 +7,7 @@ import type { AnnounceNode } from '../contract/events.ts'
 
 const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions')
 
-/** What this node has heard of evictions, kept beside its key. */
+/** Opens the evictions that this node has received. They are stored beside its key. */
 export async function openEvictions(
   dataDirectory: string,
   credentials: NodeCredentials,
@@ -16,7 +16,7 @@ export async function openEvictions(
   const clusterId = parseClusterId(credentials.clusterId)
   const file = await openEvictionFile(pathIn(dataDirectory), { clusterId })
   const kept = await file.load().catch((error: unknown) => {
-    // Worth no node: until the next list this one is in the same place as a new one, and lets nobody in.
+    // A damaged file must not stop the node. Until the next list arrives it admits no peer, like a new node.
     if (!(error instanceof IdentityError) || error.code !== 'EVICTION_FILE_MALFORMED') throw error
     announce({ event: 'evictions-lost', code: error.code })
     return null

@@ -14,17 +14,20 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
  *   7946. If no engine runs there, overlay networks do not connect.
  */
 export interface NetworkKeys {
-  /** Encrypts. Its number goes with each message, so that the receiver finds the key. */
+  /** The key for encrypting. Send its number with each message, so that the receiver finds the key. */
   readonly current: { readonly number: number; readonly key: Buffer }
-  /** By their numbers, all that decrypt: the current key, the one before and the one after. Each has 32 bytes. */
+  /** All keys for decrypting, by number: the current key, the previous one and the next one. Each has 32 bytes. */
   readonly keys: ReadonlyMap<number, Buffer>
 }
 
-/** Engines use the same keys, each in a way of its own: what both encrypted under one key could give it away. */
+/**
+ * Docker engines use the same keys in another way. Using one key for both purposes could reveal it, so a separate key
+ * is derived.
+ */
 const PURPOSE = 'leastwise data plane'
 const KEY_BYTES = 32
 
-/** As Docker's engines choose: the second oldest is the one in use, which every node has had since it was the next. */
+/** As in Docker engines, the second oldest key is the current one. Every node has had it since it was the next key. */
 function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
   const keys = new Map(
     sent
@@ -39,10 +42,10 @@ function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
   return current === undefined ? null : { current: { number: current[0], key: current[1] }, keys }
 }
 
-/** What a node was told of them. */
+/** Holds the network keys that a node has received. */
 export interface NetworkKeyBoard {
   readonly take: (sent: readonly NetworkKey[]) => void
-  /** The ring of now, and each later one until the signal fires. */
+  /** Yields the current ring, and each later one until the signal fires. */
   readonly read: (signal: AbortSignal) => AsyncGenerator<NetworkKeys, void, void>
 }
 

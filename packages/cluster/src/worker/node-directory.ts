@@ -21,7 +21,7 @@ const addressesOf = ([first, ...others]: NodeSettings['managers']): readonly [st
   ...others.map(formatAddress),
 ]
 
-/** Managers that the node was told of earlier; the file only saves a detour, so anything odd in it is ignored. */
+/** Adds the managers that the node learned of earlier. The file is only a cache, so invalid content is ignored. */
 function knownManagers(path: string, given: readonly [string, ...string[]]): readonly [string, ...string[]] {
   try {
     const kept: unknown = JSON.parse(readFileSync(path, 'utf8'))
@@ -58,7 +58,8 @@ async function identityOf(
   const kept = await loadCredentials(file)
   if (kept !== null) return { credentials: kept, save, forget }
   const token = ask()
-  // By its key the manager knows the node again, whose request may wait for a CA that does not sign now: a token for one use is not spent by that.
+  // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
+  // that does not sign now, and a retry must not spend a single-use token again.
   const joiningPath = join(dataDirectory, 'joining.key')
   const joining = await openKeyFile(joiningPath)
   const key = (await loadRecoveryKey(joining)) ?? (await createPendingKey())
@@ -94,12 +95,13 @@ async function identityOf(
   return { credentials, save, forget }
 }
 
-/** Opens the home of a node in its data directory, and joins the first time. */
+/** Opens a node's state in its data directory. At the first start the node joins. */
 export async function openNodeDirectory(settings: NodeSettings, beginTrust: BeginTrust): Promise<NodeHome> {
   const { directory, managers, secrets, announce, signal } = settings
   let takeBack = prepareDataDirectory(directory)
   try {
-    // Tasks of the same user may rename a directory above it, and must not be given the next key for that.
+    // The directory is held open. A task of the same user could otherwise rename a parent directory and so get the next
+    // key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
     const unmake = takeBack
     const leave = await takeDirectory(home.path, directory)
@@ -107,7 +109,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       leave()
       unmake()
     }
-    // A directory that is not memory is refused before a join token is spent.
+    // A directory that is not in memory is refused before a join token is spent.
     const early = secrets === null ? null : openMount('chosen', resolve(secrets))
     const managersFile = join(home.path, 'managers.json')
     const managersNow = (): readonly [string, ...string[]] => knownManagers(managersFile, addressesOf(managers))
@@ -127,7 +129,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       await early?.remove()
       throw error
     })
-    // From here on the directory is in use, and stays whatever happens.
+    // From here on the directory is in use, and is not removed after a failure.
     takeBack = leave
     const { nodeId } = credentials
     const place = await openDeliveryPlace({
@@ -155,7 +157,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       saveCredentials: async (next) => {
         await save(next)
         newest = next
-        // A new bundle alone leaves a request that is under way what it is.
+        // If only the trust bundle is new, a pending recovery request stays valid.
         if (!Buffer.from(next.privateKey).equals(ownKey)) rmSync(recoveryPath, { force: true })
         ownKey = next.privateKey
       },

@@ -22,58 +22,64 @@ export interface JoinedNode {
 /** What a node needs to join and to work. */
 export interface NodeSettings extends LinkOptions {
   readonly directory: string
-  /** Where managers are; one is enough. */
+  /** The addresses of managers; one is enough. */
   readonly managers: readonly [Address, ...Address[]]
-  /** Asked for others before each new try. */
+  /** Is asked for more addresses before each new attempt. */
   readonly findManagers?: () => readonly string[]
   /** Needed when the node has no identity yet. Otherwise it is `optional`, and only compared with the identity. */
   readonly token: (need?: 'optional') => string
-  /** What it calls itself; the name of this machine unless given. */
+  /** The node's name. The default is the host name of this machine. */
   readonly name?: string
-  /** A directory in memory for secrets; null for one of the node's own choice. */
+  /** A directory in memory for secrets; null lets the node choose one. */
   readonly secrets: string | null
-  /** Lets secrets go to the disk where the system has no memory for them. */
+  /** Allows secrets on the disk if the system has no in-memory file system for them. */
   readonly writeSecretsToDisk?: boolean
-  /** Where to answer other nodes; null for nowhere. */
+  /** The address on which to serve other nodes; null for none. */
   readonly serveAt: Address | null
   /** Directories that tasks may use although the node is not root. */
   readonly share: readonly string[]
-  /** What does the tasks that have a specification in place of a command. */
+  /** Runs the tasks that have a spec instead of a command. */
   readonly handler?: Promise<TaskHandler>
-  /** Given where the node keeps its own, whose signatures tasks need; they need none unless given. */
+  /**
+   * Gets the node's directory, and returns the operators whose signatures tasks need. By default tasks need no
+   * signature.
+   */
   readonly trust?: (home: string) => NodeTrust
-  /** Gets what the commands of tasks print; nobody does unless given. */
+  /** Receives the output of the tasks' commands. By default the output is not echoed. */
   readonly echo?: Writable
   readonly announce: AnnounceNode
-  /** Told once, when the node has its identity. */
+  /** Called once, when the node has its identity. */
   readonly joined?: (node: JoinedNode) => void
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
   /** Fires with `signal` or after it, and ends the grace periods of the tasks. */
   readonly kill?: AbortSignal
-  /** {@link openNodeDirectory} unless given. */
+  /** The default is {@link openNodeDirectory}. */
   readonly openHome?: (settings: NodeSettings, beginTrust: BeginTrust) => Promise<NodeHome>
-  /** The system's unless given. */
+  /** The default is the system clock. */
   readonly clock?: Clock
 }
 
-/** Called before a node joins, or meets any manager, with where it keeps its own. Whoever trusts without a source has it join first. */
+/**
+ * Called with the node's directory before the node joins or contacts any manager. If the trust has no source of its
+ * own, this function makes the node join first.
+ */
 export type BeginTrust = (home: string, mark: TrustMark, managers: AskManagers) => Promise<SignedPolicy | null>
 
-/** What a node keeps, and where its tasks find their secrets. */
+/** A node's stored state, and the place where its tasks find their secrets. */
 export interface NodeHome
   extends Pick<AgentOptions, 'managers' | 'saveCredentials' | 'saveManagers'>,
     Required<Pick<RunAgentOptions, 'saveRecoveryKey'>> {
-  /** No task sees it. */
+  /** The node's directory. Tasks cannot see it. */
   readonly path: string
   readonly credentials: NodeCredentials
   readonly evictions: HeldEvictions
   readonly history: TaskHistory
-  /** What its operators have signed; null for a node that does whatever its managers say. */
+  /** What the node's operators have signed; null for a node that trusts its managers fully. */
   readonly policy: SignedPolicy | null
   readonly place: DeliveryPlace
-  /** Null when no request for the next identity is under way. */
+  /** Null when no request for the next identity is pending. */
   readonly recoveryKey: PendingKey | null
-  /** Called once, when everything else has ended. A node that was thrown out forgets what it knew. */
+  /** Called once, after everything else has ended. An evicted node deletes its stored state. */
   readonly leave: (end: 'evicted' | 'stopped') => Promise<void>
 }

@@ -7,11 +7,11 @@ import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.
 import type { SignedPolicy } from './trust/node-trust.ts'
 import { signedManagers } from './trust/signed-managers.ts'
 
-/** The TLS of a node, by what its managers have pushed: none of them is asked. */
+/** The TLS of a node. It relies on the data that managers have pushed, and never queries them. */
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
-  /** The node has another certificate, or trusts other roots. */
+  /** Call it when the node has a new certificate or trusts other roots. */
   readonly adopt: (credentials: NodeCredentials) => void
-  /** Told what the managers say in each message: whether connections under a root that has left may drain. */
+  /** Called for each message from a manager, with whether connections under a former root may drain. */
   readonly onFormerRoots: (drain: boolean) => void
   readonly close: () => void
 }
@@ -30,11 +30,11 @@ function trustOf({ trustBundle, certificateChain }: NodeCredentials) {
 export interface NodeTlsOptions {
   readonly evictions: HeldEvictions
   readonly announce: AnnounceNode
-  /** Which managers count; null for all whom the CA has made one. */
+  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
   readonly policy: SignedPolicy | null
 }
 
-/** When the managers have pushed no list of evictions for a day, nobody with a certificate is let in. */
+/** If the managers have pushed no list of evictions for a day, no peer with a certificate is admitted. */
 export function createNodeTls(credentials: NodeCredentials, { evictions, announce, policy }: NodeTlsOptions): NodeTls {
   let trust = trustOf(credentials)
   let formerRootsDrain = false
@@ -46,7 +46,7 @@ export function createNodeTls(credentials: NodeCredentials, { evictions, announc
   const door: Door = () => {
     const verified = trustOfConnection(changing)
     return {
-      // Without the evictions, which the gate goes by: a peer that is refused for them is known by name.
+      // The gate checks the evictions later, so that a peer that it refuses is known by name.
       identify: (socket) =>
         verified((by) => peerOf(socket, { ...by, clusterId: evictions.clusterId, now: Date.now() })).result,
       judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,

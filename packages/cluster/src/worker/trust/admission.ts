@@ -7,7 +7,7 @@ import { digestsOf } from './file-digests.ts'
 import type { SignedPolicy } from './node-trust.ts'
 
 /**
- * Resolves when the operators have signed a task.
+ * Resolves if the operators have signed the task.
  *
  * @throws ClusterError `TASK_UNTRUSTED` with the reasons if they have not.
  */
@@ -46,7 +46,7 @@ const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
   ],
 })
 
-/** Lets a node do only what its operators have signed. */
+/** Admits only the tasks that the node's operators have signed. */
 export const admissionBy =
   (policy: SignedPolicy): Admission =>
   async (task) => {

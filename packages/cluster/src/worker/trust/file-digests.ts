@@ -4,7 +4,7 @@ import { open } from 'node:fs/promises'
 
 async function digestOf(path: string): Promise<string | null> {
   try {
-    // Without waiting, where a pipe lies in the file's place.
+    // `O_NONBLOCK` keeps the call from blocking if the path is a pipe.
     await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
     if (!(await file.stat()).isFile()) return null
     const hash = createHash('sha256')
@@ -15,7 +15,7 @@ async function digestOf(path: string): Promise<string | null> {
   }
 }
 
-/** SHA-256 in hex by path, of those files that can be read. */
+/** Returns the SHA-256 in hex of each readable file, by path. */
 export async function digestsOf(paths: readonly string[]): Promise<Readonly<Record<string, string>>> {
   const digests: (readonly [string, string])[] = []
   for (const path of new Set(paths)) {

@@ -5,20 +5,20 @@ import { asError } from '../../errors.ts'
 
 /** What a node needs to ask its managers for what its operators have signed. */
 export interface AskManagers extends LinkOptions {
-  /** Joins first, if the node has not. */
+  /** Returns the node's credentials. The node joins first if it has none. */
   readonly credentials: () => Promise<NodeCredentials>
   readonly managers: () => readonly string[]
 }
 
-/** Managers as a source. */
+/** A source of signed metadata that reads from the managers. */
 export interface ManagerSource extends MetadataSource {
-  /** Closes the connection. The next manager is asked next, so that none keeps news back for long. */
+  /** Closes the connection. The next read asks the next manager, so that no manager can withhold updates for long. */
   readonly turn: () => void
 }
 
 /**
- * Reads from any manager whom the CA vouches for, also from one for whom the operators have not signed: a node whose metadata has expired believes
- * nobody, and needs news all the more.
+ * Reads from any manager that the CA has certified, even one that the operators have not signed. A node with expired
+ * metadata trusts no manager, and still needs the update.
  */
 export function managerSource(
   { credentials, managers, openLink = openManagerLink }: AskManagers,

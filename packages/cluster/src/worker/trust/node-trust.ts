@@ -8,27 +8,33 @@ import type { TrustMark } from './trust-mark.ts'
 
 /** The operators that a node trusts, and where it reads what they have signed. */
 export interface NodeTrust extends Omit<TrustParts, 'source'> {
-  /** Where the signed metadata comes from. The node's managers unless given: they need the option `trustPublic`, and have not to be trusted. */
+  /**
+   * The source of the signed metadata. The default is the node's managers. They need the option `trustPublic`, and do
+   * not have to be trusted.
+   */
   readonly source?: TrustParts['source']
-  /** The `root.json` of the operators, or its SHA-256 in hex. Take it from them. It is needed until the node has verified something with it. */
+  /**
+   * The operators' `root.json`, or its SHA-256 in hex. Get it directly from the operators. It is needed until the node
+   * has verified metadata with it.
+   */
   readonly root: Uint8Array | string
-  /** Where the node is, for work that the operators allow in certain zones only. */
+  /** The node's zone, for work that the operators allow only in certain zones. */
   readonly zone?: string
 }
 
 /** What the operators of a node have signed. */
 export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
-  /** What was verified last; null before anything was. */
+  /** The metadata that was verified last; null before the first verification. */
   readonly repository: () => Repository | null
-  /** Takes up what was published since. A source that does not answer is waited for a short time only. */
+  /** Fetches newly published metadata. It waits only a short time for a source that does not answer. */
   readonly refresh: () => Promise<void>
-  /** What is to be added to a refusal: why the last refresh failed; empty if it did not. */
+  /** Why the last refresh failed, as a suffix for a refusal; empty if it succeeded. */
   readonly failure: () => string
-  /** Called after each refresh, and when the source has not answered in time. */
+  /** Registers a function to call after each refresh, and when the source has not answered in time. */
   readonly follow: (look: () => void) => void
 }
 
-/** With the wait between two looks at the source. */
+/** Adds the function that waits between two polls of the source. */
 type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
 
 /** This wait keeps no process alive. */
@@ -36,19 +42,19 @@ const rest: Clock['sleep'] = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
 
-/** How long everybody waits for a source that does not answer. What was verified last decides then. */
+/** How long callers wait for a source that does not answer. After that, the metadata that was verified last applies. */
 const PATIENCE_MS = 5_000
 
-/** How often a node looks for news when nothing else makes it look. */
+/** How often a node polls for new metadata when nothing else causes a refresh. */
 const LOOK_MS = 5 * 60_000
 
 /**
- * Begins to trust the operators, or goes on.
+ * Starts or resumes trusting the operators.
  *
- * @param trust - Missing for a node that does whatever its managers say.
- * @param signal - When it fires, the node is over: nothing is kept any more.
- * @param managers - For a trust without a source.
- * @throws ClusterError `USAGE` when it is missing for a node that had one.
+ * @param trust - Undefined for a node that trusts its managers fully.
+ * @param signal - Fires when the node stops. Nothing is saved after that.
+ * @param managers - Used if `trust` has no source.
+ * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
  */
 export async function beginTrust(
   trust: PolledTrust | undefined,
@@ -66,9 +72,9 @@ export async function beginTrust(
 }
 
 /**
- * Has the node join before anything is verified: managers answer nobody without a certificate.
+ * Makes the node join before anything is verified, since managers answer only peers with a certificate.
  *
- * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified anything, and cannot now.
+ * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified any metadata, and cannot now.
  */
 async function openPolicyFrom(
   managers: AskManagers,
@@ -79,7 +85,7 @@ async function openPolicyFrom(
   await managers.credentials()
   const source = managerSource(managers, signal)
   const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
-  // One manager may keep back what the others bring.
+  // One manager may withhold metadata that the others serve.
   for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
   if (mark.isSet() || policy.repository() !== null) return policy
   throw new SwarmError(
@@ -96,13 +102,13 @@ async function openPolicy(
   refreshed: () => void = () => undefined,
 ): Promise<SignedPolicy> {
   const save = async (bytes: Uint8Array): Promise<void> => {
-    // A late answer must not replace what the next node here has seen.
+    // A late answer must not overwrite what the next node in this directory has saved.
     signal.throwIfAborted()
     await given.memory.save(bytes)
   }
   const parts = { ...given, memory: { load: given.memory.load, save } }
   const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
-  // Whoever has verified nothing yet may have been given the wrong root.
+  // A node that has verified nothing yet may have been given the wrong root.
   const isNew = known === null || (!mark.isSet() && known.repository() === null)
   const afresh = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
   const trust = isNew ? await createTrust(root, afresh) : known
@@ -133,9 +139,9 @@ async function openPolicy(
         over.abort()
       })
     }
-    // All together wait for a slow source once.
+    // All callers share one wait for a slow source.
     await patience
-    // Also without an answer: what was verified last may have expired.
+    // Followers are called even without an answer, since the last verified metadata may have expired.
     for (const look of followers) look()
   }
   const look = async (): Promise<void> => {

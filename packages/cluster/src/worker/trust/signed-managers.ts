@@ -6,9 +6,9 @@ import { keyFingerprint } from '../../system/key-fingerprint.ts'
 import type { SignedPolicy } from './node-trust.ts'
 
 /**
- * Refuses managers for whom the operators have not signed, whatever the CA says; passes everybody else.
+ * Refuses managers that the operators have not signed, even if the CA has certified them. Accepts all other roles.
  *
- * What it throws has the code `MANAGER_UNSIGNED`.
+ * The error has the code `MANAGER_UNSIGNED`.
  */
 export const signedManagers =
   (policy: SignedPolicy): LeafAuthorizer =>
@@ -17,7 +17,10 @@ export const signedManagers =
     throw new SwarmError('MANAGER_UNSIGNED', `the operators have not signed for this manager${policy.failure()}`)
   }
 
-/** Has a node open connections only to managers for whom the operators have signed, and ends those to managers who lose that. */
+/**
+ * Makes a node connect only to managers that the operators have signed. A connection is closed when its manager is no
+ * longer signed.
+ */
 export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptions['openLink']): LinkOptions {
   if (policy === null) return openLink === undefined ? {} : { openLink }
   const open = openLink ?? openManagerLink
@@ -32,7 +35,7 @@ export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptio
       }
   })
   const openSigned: typeof open = (address, trust) => {
-    // Nothing but the question for the roots, whose digest is known, goes over a connection that is not verified.
+    // An unverified connection only fetches the roots, whose digest is known.
     if (trust.kind === 'unverified') return open(address, trust)
     let judge = (): void => undefined
     const opened = open(address, {
@@ -44,7 +47,7 @@ export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptio
         try {
           judge()
         } catch (error) {
-          // It may have been signed for a moment ago: the next try will know.
+          // The operators may have signed this manager just now. The next attempt uses the refreshed metadata.
           void policy.refresh()
           throw error
         }

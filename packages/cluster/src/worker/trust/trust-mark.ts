@@ -3,10 +3,13 @@ import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemFiles } from '@leastwise/identity/node'
 
-/** Says that a node has verified what operators have signed. It lies apart from what the trust has seen, whose loss is noticed by that. */
+/**
+ * Records that a node has verified its operators' metadata. The mark is stored apart from that metadata, so that a loss
+ * of the metadata is detected.
+ */
 export interface TrustMark {
   readonly isSet: () => boolean
-  /** Durable when it resolves. */
+  /** Sets the mark. It is durable when the call resolves. */
   readonly set: () => Promise<void>
 }
 
