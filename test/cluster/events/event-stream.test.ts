@@ -10,7 +10,7 @@ interface Told {
 const told = (number: number, more: object = {}): Told => ({ event: 'told', number, ...more })
 
 describe('a stream of events', () => {
-  it('begins with the recent ones, goes on with each new one, and ends when it is closed', async () => {
+  it('yields the recent events, then each new one, and ends when it is closed', async () => {
     const stream = createEventStream<Told>('node')
     stream.announce(told(1))
     const seen: unknown[] = []
@@ -29,7 +29,7 @@ describe('a stream of events', () => {
     expect(seen).toEqual([told(1), told(2), told(3)])
   })
 
-  it('tells a slow reader how many it missed, and keeps no more for it than for all others', async () => {
+  it('tells a slow reader how many events it missed, and keeps no extra events for it', async () => {
     const stream = createEventStream<Told>('node')
     stream.announce(told(0))
     const slow = stream.read()
@@ -42,7 +42,7 @@ describe('a stream of events', () => {
     expect((await stream.read().next()).value).toMatchObject(told(6))
   })
 
-  it('keeps a rare event while a stranger is refused again and again', async () => {
+  it('keeps a rare event during a flood of connection refusals', async () => {
     const stream = createEventStream<{ readonly event: string; readonly number: number }>('manager')
     stream.announce({ event: 'log-failed', number: 0 })
     const reader = stream.read()
@@ -56,7 +56,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject({ event: 'connection-refused', number: firstKept })
   })
 
-  it('keeps a bounded amount of text, however long an event is', async () => {
+  it('limits the total size of the kept events, however long an event is', async () => {
     const stream = createEventStream<Told>('node')
     const long = 'x'.repeat(KEPT_CHARS / 4)
     const reader = stream.read()
@@ -68,7 +68,7 @@ describe('a stream of events', () => {
     expect((await reader.next()).value).toMatchObject(told(11))
   })
 
-  it('ends for a reader with the reason of its signal, and refuses an option that it does not have', async () => {
+  it("throws the signal's reason to a reader, and refuses an unknown option", async () => {
     const stream = createEventStream<Told>('node')
     const stop = new AbortController()
     const next = stream.read({ signal: stop.signal }).next()
@@ -77,7 +77,7 @@ describe('a stream of events', () => {
     expect(() => stream.read({ follow: true } as never)).toThrow(/no option "follow"/)
   })
 
-  it('also goes out on a diagnostics channel, and a listener that throws harms nobody but its own process', async () => {
+  it("publishes on a diagnostics channel, and reports a listener's error as an uncaught exception", async () => {
     const heard: unknown[] = []
     const listen = (event: unknown): void => {
       heard.push(event)

@@ -39,11 +39,11 @@ describe('a state in a log', () => {
     expect(await keptAt(100)).toEqual([1_000n, 2_000n, 3_000n, 4_000n, 5_000n])
   })
 
-  it('is kept more rarely when it is large: after entries of the same size', async () => {
+  it('gets snapshots less often when it is large: after entries of the same total size', async () => {
     expect(await keptAt(2_500 * ENTRY_BYTES)).toEqual([1_000n, 3_500n])
   })
 
-  it('is kept sooner when much was removed from it', async () => {
+  it('gets a snapshot sooner when much was removed from it', async () => {
     const sizeOf = (count: number): number => (count < 2_200 ? 200_000 : 0)
     expect(await keptAt(2_500 * ENTRY_BYTES, sizeOf)).toEqual([1_000n, 2_200n, 4_700n])
   })

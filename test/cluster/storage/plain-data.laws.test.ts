@@ -29,7 +29,7 @@ const { value: plain } = fc.letrec<{ value: unknown }>((tie) => ({
 }))
 
 describe('a journal record', () => {
-  it('gives back every value that went in', () => {
+  it('decodes to the value that was encoded', () => {
     fc.assert(
       fc.property(plain, (value) => {
         expect(decodePlain(encodePlain(value))).toEqual(value)
@@ -38,7 +38,7 @@ describe('a journal record', () => {
     )
   })
 
-  it('has one form only: what can be read is written again as the same bytes', () => {
+  it('has only one encoding: a decoded record encodes to the same bytes', () => {
     fc.assert(
       fc.property(plain, (value) => {
         const bytes = encodePlain(value)
@@ -86,7 +86,7 @@ describe('a journal record', () => {
 })
 
 describe('a list in a journal', () => {
-  it('is the same bytes when its items are written one by one, and gives them back one by one', () => {
+  it('has the same bytes when it is written item by item, and can be read item by item', () => {
     fc.assert(
       fc.property(fc.array(plain, { maxLength: 6 }), fc.nat(200), (items, expected) => {
         const list = writeList(expected)
@@ -99,7 +99,7 @@ describe('a list in a journal', () => {
     )
   })
 
-  it('is refused wherever a value of the same bytes is refused', () => {
+  it('is refused by readList whenever decodePlain refuses the same bytes', () => {
     const near = fc
       .tuple(fc.array(plain, { maxLength: 3 }), fc.nat(), fc.constantFrom('', ',', '"', '[', ']', '{', '}', ' ', '\\'))
       .map(([items, at, other]) => {
@@ -182,11 +182,11 @@ describe('a damaged journal record', () => {
     expect(() => decodePlain(utf8(json))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('is refused when it is nested beyond all measure', () => {
+  it('is refused when it is nested 200,000 levels deep', () => {
     expect(() => decodePlain(utf8('['.repeat(200_000) + ']'.repeat(200_000)))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('says nothing of what it held', () => {
+  it('is refused without its content in the error', () => {
     const mark = 'MARKED-VALUE-IN-THE-JOURNAL'
     for (const json of [`"${mark}`, `{"$bytes":["${mark}"]}`, `{"$big":"${mark}"}`]) {
       let said = ''

@@ -40,7 +40,7 @@ function collisions(): readonly string[] {
   return found
 }
 
-it('is what a plain map is after any history, and never changed', () => {
+it('a shared map equals a plain map after any sequence of changes, and is never mutated', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), (steps) => {
       let map: SharedMap<number> = emptySharedMap()
@@ -61,7 +61,7 @@ it('is what a plain map is after any history, and never changed', () => {
   )
 })
 
-it('holds keys of one hash', () => {
+it('a shared map holds many keys with the same hash', () => {
   const keys = collisions()
   expect(new Set(keys).size).toBeGreaterThan(16)
   const full = keys.reduce((map, each, index) => withEntry(map, each, index), emptySharedMap<number>())
@@ -69,7 +69,7 @@ it('holds keys of one hash', () => {
   expect(keys.reduce(withoutEntry, full)).toEqual(emptySharedMap())
 })
 
-it('knows what differs from any earlier one', () => {
+it('a shared map lists its differences from any earlier version', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.option(fc.nat(9))), { maxLength: 300 }), fc.nat(300), (steps, from) => {
       let map: SharedMap<{ readonly at: string; readonly value: number }> = emptySharedMap()

@@ -11,14 +11,14 @@ const aborted = async (signal: AbortSignal): Promise<void> => {
   })
 }
 
-it('a deadline comes, although the collector has been there meanwhile', async () => {
+it('a deadline fires even after a garbage collection', async () => {
   const { signal } = new AbortController()
   const over = aborted(deadlineOf(signal, 200).signal)
   expect(await isCollected(new WeakRef({}))).toBe(true)
   await over
 })
 
-it('a deadline aborts with its signal, also with one that has aborted, and leaves it no listener', () => {
+it('a deadline aborts with its signal, even one that has aborted already, and leaves no listener on it', () => {
   const control = new AbortController()
   const reason = new Error('stopped')
   const first = deadlineOf(control.signal, 60_000)

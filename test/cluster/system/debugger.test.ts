@@ -65,7 +65,7 @@ describe('the debugger of Node', () => {
     expect(readdirSync(pictures)).toEqual([])
   })
 
-  it.each(['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'])('is shut in %s', async (command) => {
+  it.each(['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'])('is closed in %s', async (command) => {
     const child = spawn(process.execPath, [resolve(import.meta.dirname, '../../..', command), '--help'], {
       env: { ...process.env, NODE_OPTIONS: `--inspect=${PORT}` },
       stdio: ['ignore', 'pipe', 'pipe'],

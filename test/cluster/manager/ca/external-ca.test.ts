@@ -65,7 +65,7 @@ const refused = async (data: string, more: readonly string[]): Promise<string> =
   refusalCode(await run(['manager', '--data', sandbox.path(data), '--listen', '127.0.0.1:0', '--json', ...more]))
 
 describe('a cluster whose key is with an external CA', () => {
-  it('is founded on its root, and says where the key is', async () => {
+  it("is founded on the CA's root, and ca info shows where the key is", async () => {
     const answer = await info()
     expect(answer.certificate).toBe(ca.root.pem)
     expect(answer.externalCa).toEqual({
@@ -76,14 +76,14 @@ describe('a cluster whose key is with an external CA', () => {
     expect(answerOf(shown, (text) => text)).toContain(`key           outside, with ${ca.address}`)
   })
 
-  it('had a throw-away request signed first, for a node that never was', async () => {
+  it('had the CA sign a test request for a made-up node before the founding', async () => {
     const [throwAway, own] = ca.asked
     expect(own).toBe(manager.nodeId)
     expect(throwAway).not.toBe(manager.nodeId)
     expect((await nodes()).map(({ id }) => id)).toEqual([manager.nodeId])
   })
 
-  it('has every node signed there: managers and workers', async () => {
+  it('has the CA sign the certificates of managers and workers', async () => {
     const worker = await sandbox.worker(manager, 'worker')
     // Lists of evictions need no key of the root: the manager signs them with its own.
     await worker.process.wait('evictions')
@@ -113,7 +113,7 @@ describe('a cluster whose key is with an external CA', () => {
     expect(await managerSays(manager.address, identity, 'Dispatcher/Assignments')).not.toBe('PEER_UNKNOWN')
   })
 
-  it('renews the manager there too, which then shows its own certificate', async () => {
+  it("renews the manager at the CA, with the manager's certificate as client certificate", async () => {
     const { serial } = (await kept(manager.data)).leaf
     await manager.call('node/renew', { node: manager.nodeId })
     expect((await kept(manager.data)).leaf.serial).not.toBe(serial)
@@ -121,7 +121,7 @@ describe('a cluster whose key is with an external CA', () => {
     expect(ca.clients.at(-1)).toBe(manager.nodeId)
   })
 
-  it('keeps a request while the CA is away, says so, and has it signed when it is back', async () => {
+  it('keeps a request pending while the CA is down, announces the delay, and has it signed later', async () => {
     ca.mood = 'away'
     const joining = sandbox.worker(manager, 'patient')
     joining.catch(() => undefined)
@@ -157,7 +157,7 @@ describe('a cluster whose key is with an external CA', () => {
     await manager.call('node/rm', { node: pending?.id })
   })
 
-  it('spends no token for one use while it refuses: the worker that is started again gets in', async () => {
+  it('lets a worker retry with a single-use token after the CA has refused its request', async () => {
     const made = await operate(['token', 'create', 'worker', '--uses', '1', '--data', manager.data])
     const token = answerOf(made, (text) => text).split('\n')[0]!
     ca.mood = 'refusing'
@@ -169,7 +169,7 @@ describe('a cluster whose key is with an external CA', () => {
     expect(readdirSync(data)).not.toContain('joining.key')
   })
 
-  it('has the certificate of a node that is thrown out revoked there, too', async () => {
+  it('revokes the certificate of an evicted node at the CA', async () => {
     const { nodeId, data } = await sandbox.worker(manager, 'leaver')
     const { serial } = (await kept(data)).leaf
     await manager.call('node/rm', { node: nodeId })
@@ -177,7 +177,7 @@ describe('a cluster whose key is with an external CA', () => {
     await until('the CA is told', async () => await Promise.resolve(ca.revoked.includes(told)))
   })
 
-  it('has operators signed there, too, who act from afar; what another has signed is not handed out', async () => {
+  it('has the CA sign remote operators, and refuses a certificate with another subject', async () => {
     const identity = sandbox.path('alice.identity')
     const csr = sandbox.path('alice.csr')
     writeFileSync(
@@ -210,7 +210,7 @@ describe('a cluster whose key is with an external CA', () => {
     expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('starts again with the addresses alone, and not without them or with another root', async () => {
+  it("restarts with only the CA's addresses, and refuses to start without them or with another root", async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused('manager', [])).toBe('EXTERNAL_CA_NEEDED')
     await using other = await FakeExternalCa.start()
@@ -237,7 +237,7 @@ describe('founding with an external CA', () => {
     ['is away', 'away', true, 'EXTERNAL_CA_UNREACHABLE'],
     ['turns it down', 'refusing', true, 'EXTERNAL_CA_REFUSED'],
     ['signs more than was asked for', 'widening', true, 'ISSUED_SUBJECT_MISMATCH'],
-  ] as const)('is refused where the server %s', async (_name, mood, ownRoot, code) => {
+  ] as const)('is refused if the server %s', async (_name, mood, ownRoot, code) => {
     await using other = await FakeExternalCa.start()
     other.mood = mood
     const root = (ownRoot ? other : ca).rootFile(sandbox.directory)
@@ -269,14 +269,14 @@ describe('founding with an external CA', () => {
     expect(await refused('unborn', more)).toBe('EXTERNAL_CA_REFUSED')
   })
 
-  it('does not put an external CA beside a key of its own', async () => {
+  it('refuses an external CA for a cluster that has its own root key', async () => {
     const own = await sandbox.manager('own')
     expect((await own.call<CaAnswer>('ca/info')).externalCa).toBeNull()
     await own.process.kill('SIGTERM')
     expect(await refused('own', options(ca))).toBe('EXTERNAL_CA_DIFFERS')
   })
 
-  it('founds on a key of its own when the CA is for the next root', async () => {
+  it('founds the cluster on its own key when the CA is for the next root', async () => {
     const more = [...options(ca), '--external-ca-for-next-root']
     const waiting = await sandbox.manager('waiting', '127.0.0.1:0', { more })
     const answer = await waiting.call<CaAnswer>('ca/info')
@@ -347,7 +347,7 @@ describe('founding with an external CA', () => {
     expect(inspect(refusal)).not.toContain('MARKED')
   })
 
-  it('takes the full address of an endpoint as it stands', () => {
+  it('uses the full URL of an endpoint unchanged', () => {
     const url = 'https://ca.example:8888/swarm/sign'
     expect(externalCaSettings(givenOf('--external-ca', `${url},https://ca.example/`))?.urls).toEqual([
       url,

@@ -59,7 +59,7 @@ describe('a manager that issues from an intermediate of its own', () => {
     expect(chain[1]!.notAfter - Date.now()).toBeGreaterThan(6.9 * DAY_MS)
   })
 
-  it('renews workers from there, and goes on with the same one after a restart', async () => {
+  it('renews workers from the intermediate, and keeps that intermediate after a restart', async () => {
     const before = await credentialsIn(worker.data)
     await manager.call('node/renew', { node: worker.nodeId })
     const after = await until('a new certificate', async () => {
@@ -115,7 +115,7 @@ describe('a manager that issues from an intermediate of its own', () => {
     ])
   })
 
-  it('makes managers and operators with the root, whatever token they come with', async () => {
+  it('signs the certificates of managers and operators with the root', async () => {
     const promoted = await sandbox.worker(manager, 'promoted')
     await manager.call('node/promote', { node: promoted.nodeId })
     await until('it is a manager', async () => (await credentialsIn(promoted.data)).chain.length === 1)
@@ -146,7 +146,7 @@ describe('a manager that issues from an intermediate of its own', () => {
     expect((await stealIssuer(manager.data)).intermediate.serial).toBe((await issuers())[0]!.serial)
   })
 
-  it('has an intermediate of the new root when the root changes, and all workers below it', async () => {
+  it('gets an intermediate of the new root in a root rotation, and reissues all workers below it', async () => {
     const before = await ca()
     answerOf<RootAnswer>(await manager.operate(['root', 'rotate', '--token-overlap', '1h']))
     await until('the rotation ends', async () => {
@@ -167,7 +167,7 @@ describe('a manager that issues from an intermediate of its own', () => {
   })
 })
 
-it('the option is root or intermediate, and no external CA makes intermediates', async () => {
+it('--issue-from accepts only root or intermediate, and refuses intermediate with an external CA', async () => {
   const refused = async (...more: readonly string[]): Promise<string> =>
     refusalCode(await run(['manager', '--data', sandbox.path('no'), '--listen', '127.0.0.1:0', '--json', ...more]))
   expect(await refused('--issue-from', 'leaf')).toBe('USAGE')

@@ -160,7 +160,7 @@ async function scene() {
 const pendingAt = (store: Store, id: string): number | null => store.state().issuers.get(id)?.pending?.at ?? null
 
 describe('the intermediate of a manager', () => {
-  it('is asked for anew at half of its life, with another key, while the old one goes on', async () => {
+  it('is requested again with a new key at half its lifetime, while the old one stays in use', async () => {
     const { issuer, holder, issued, advance, parts, now, events } = await scene()
     holder()
     const own = issuer()
@@ -180,7 +180,7 @@ describe('the intermediate of a manager', () => {
     expect((await own.authority(parts())).intermediates[0]?.serial).toBe(second!.serial)
   })
 
-  it('ends an hour before it ends, when nobody with the key of the root comes; asked for it stays', async () => {
+  it('is not used in its last hour, and the request stays pending until a manager with the root key answers', async () => {
     const { issuer, holder, advance, parts, store, nodeId, now, events } = await scene()
     const leave = holder()
     const own = issuer()
@@ -203,7 +203,7 @@ describe('the intermediate of a manager', () => {
     expect((await own.authority(parts())).intermediates).toHaveLength(1)
   })
 
-  it('is cut to the life that it has when it grants more', async () => {
+  it('shortens a granted lifetime so that the certificate expires no later than the intermediate', async () => {
     const { issuer, holder, advance, parts, now, events, clusterId } = await scene()
     const leave = holder()
     const own = issuer()
@@ -219,7 +219,7 @@ describe('the intermediate of a manager', () => {
     expect(leaf.notAfter).toBe(authority.intermediates[0]!.notAfter)
   })
 
-  it('is durable as a key before it is asked for, and is taken by another start of the manager', async () => {
+  it('has its key saved before the request, and is picked up after a restart of the manager', async () => {
     const { issuer, holder, store, nodeId, events, issued, parts } = await scene()
     const own = issuer()
     const before = own.start()
@@ -236,7 +236,7 @@ describe('the intermediate of a manager', () => {
     expect(store.state().issuers.get(nodeId)?.issued).toHaveLength(1)
   })
 
-  it('is none when its key file cannot be written', async () => {
+  it('is not requested when the key file cannot be written', async () => {
     const { issuer, store, nodeId, events, identity } = await scene()
     const broken = {
       identity: () => identity,
@@ -248,7 +248,7 @@ describe('the intermediate of a manager', () => {
     expect(store.state().issuers.get(nodeId)).toBeUndefined()
   })
 
-  it('is not what somebody else wrote into the log as its answer', async () => {
+  it('is not replaced by an invalid or foreign certificate that was written into the log as the answer', async () => {
     const { issuer, holder, store, nodeId, events, admit } = await scene()
     const other = await admit('manager')
     const own = issuer()
@@ -321,7 +321,7 @@ describe('the intermediate of a manager', () => {
     expect(issued(second.nodeId)).toHaveLength(1)
   })
 
-  it('is withdrawn by an entry of the log that stays small, however many nodes are below it', async () => {
+  it('is withdrawn by a small log entry, however many nodes are below it', async () => {
     const { issuer, holder, store, events, admit, now, issued } = await scene()
     holder()
     const second = await admit('manager')
@@ -394,7 +394,7 @@ describe('a request for an intermediate', () => {
     await leave()
   })
 
-  it('with the key of its manager, or no request at all, is signed by nobody, and keeps no other from it', async () => {
+  it("is not signed if it is malformed or uses the manager's node key, and does not block other requests", async () => {
     const { store, clusterId, nodeId, identity, holder, events, issued, now, admit, issuer } = await scene()
     holder()
     for (const csr of [(await createCsr(openSigner(identity.privateKey))).pem, 'no request']) {
@@ -415,7 +415,7 @@ describe('a request for an intermediate', () => {
     await until(() => issued(second.nodeId).length === 1)
   })
 
-  it('is answered once, and not when another one has taken its place', () => {
+  it('is answered once, and not at all after a newer request has replaced it', () => {
     const request = (csr: string) => ({ type: 'request', managerId: 'm', csr, proof: PROOF, now: 1 }) as const
     const record = (csr: string, notAfter = 9) =>
       ({ type: 'record', managerId: 'm', csr, certificate: csr, serial: '0a', notAfter }) as const
@@ -440,7 +440,7 @@ describe('a request for an intermediate', () => {
 })
 
 describe('a manager without the key of the root', () => {
-  it('leaves certificates of managers to one that has it, and waits for its own', async () => {
+  it('leaves manager certificates to a manager with the key, and waits for its own certificate', async () => {
     const { store, nodeId, identity, holder, signal, admit } = await scene()
     // As if the key were in a token of another manager.
     const without = createIssuing({

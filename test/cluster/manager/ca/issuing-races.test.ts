@@ -110,7 +110,7 @@ async function issue(
 }
 
 describe('a certificate that was signed while the cluster changed', () => {
-  it('is not given out when another root issues by now', async () => {
+  it('is not handed out if another root has begun to issue', async () => {
     const cluster = await testCluster()
     const { now } = cluster
     const store = await storeOf(cluster, await cluster.issue({ role: 'manager' }))
@@ -124,7 +124,7 @@ describe('a certificate that was signed while the cluster changed', () => {
     expect(leaf?.authorityKeyId).toEqual(next.certificate.subjectKeyId)
   })
 
-  it('is not given out when the manager whose intermediate it is from was removed', async () => {
+  it('is not handed out if the manager that owns its intermediate was removed', async () => {
     const cluster = await testCluster()
     const { now } = cluster
     const issuer = await issuingManager({ cluster })

@@ -46,14 +46,14 @@ describe('the settings of a cluster', () => {
     expect(await worker.process.wait('clock-skew')).toMatchObject({ skewed: false })
   })
 
-  it('a longer one makes nobody renew', async () => {
+  it('a longer certificate lifetime makes no node renew', async () => {
     const before = manager.process.events.filter(({ event }) => event === 'renewed').length
     const changed = answerOf<ClusterSettingsAnswer>(await operate('cluster', 'update', '--cert-lifetime', '30d'))
     expect(changed).toMatchObject({ nodeCertificateLifetimeMs: 30 * DAY_MS, overlong: 0 })
     expect(manager.process.events.filter(({ event }) => event === 'renewed').length).toBe(before)
   })
 
-  it('one that is longer than the life of the root lets nodes join, until the root ends', async () => {
+  it("a certificate lifetime beyond the root's expiry still lets nodes join", async () => {
     answerOf(await operate('cluster', 'update', '--cert-lifetime', '7300d'))
     const worker = await sandbox.worker(manager, 'long')
     const { notAfter } = await worker.process.wait('joined')
@@ -61,21 +61,21 @@ describe('the settings of a cluster', () => {
     answerOf(await operate('cluster', 'update', '--cert-lifetime', '30d'))
   })
 
-  it('the grace for expired nodes is set, and taken away', async () => {
+  it('the recovery grace period for expired nodes can be set and removed', async () => {
     const set = async (grace: string) =>
       answerOf<ClusterSettingsAnswer>(await operate('cluster', 'update', '--recovery-grace', grace)).recoveryGraceMs
     expect(await set('2d')).toBe(2 * DAY_MS)
     expect(await set('none')).toBe(0)
   })
 
-  it('are refused with a code when they make no sense', async () => {
+  it('invalid lifetimes and grace periods are refused with a code', async () => {
     const update = async (...args: readonly string[]) => refusalCode(await operate('cluster', 'update', ...args))
     expect(await update('--cert-lifetime', '59m')).toBe('LIFETIME_TOO_SHORT')
     expect(await update('--cert-lifetime', '0h')).toBe('USAGE')
     expect(await update('--recovery-grace', '8d')).toBe('USAGE')
   })
 
-  it('nobody waits for approval, and nobody can be approved that does not', async () => {
+  it('node approve refuses a node that is unknown or does not wait for approval', async () => {
     expect(answerOf(await operate('node', 'waiting'))).toEqual([])
     const [first] = answerOf<readonly { readonly id: string }[]>(await operate('node', 'ls'))
     expect(refusalCode(await operate('node', 'approve', first?.id ?? ''))).toBe('RECOVERY_UNKNOWN')

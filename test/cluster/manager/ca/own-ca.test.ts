@@ -74,7 +74,7 @@ afterAll(async () => {
   await sandbox[Symbol.asyncDispose]()
 })
 
-describe("the key of a CA of one's own", () => {
+describe('the key of an imported CA', () => {
   it('is refused while every user of the machine can read it', () => {
     const options = files('open', [company.certificate], company.privateKey)
     const [, , , key = ''] = options
@@ -106,8 +106,8 @@ describe("the key of a CA of one's own", () => {
   })
 })
 
-describe("a CA of one's own", () => {
-  it('founds a cluster, and a change of the root brings in another one', async () => {
+describe('an imported CA', () => {
+  it('founds a cluster, and a root rotation can import another CA', async () => {
     const manager = await sandbox.manager('on-root', '127.0.0.1:0', {
       more: files('company', [company.certificate], company.privateKey),
     })
@@ -131,7 +131,7 @@ describe("a CA of one's own", () => {
     expect(refusalCode(again)).toMatch(/^(AUTHORITY_UNFIT|ROTATION_TARGET_UNFIT)$/)
   })
 
-  it('may be an intermediate: nodes trust its root, and its key alone is in the log', async () => {
+  it("may be an intermediate: nodes trust its root, and only the intermediate's key is in the log", async () => {
     const more = files('below', [intermediate.certificate, company.certificate], intermediate.privateKey)
     const manager = await sandbox.manager('on-intermediate', '127.0.0.1:0', { more })
     const worker = await sandbox.worker(manager, 'w2')
@@ -147,7 +147,7 @@ describe("a CA of one's own", () => {
     expect(refusalCode(rotated)).toBe('ROOT_KEY_OUTSIDE')
   })
 
-  it('is refused with its reason, and then nothing was founded', async () => {
+  it('is refused with the reason if it is unsuitable, and no cluster is founded', async () => {
     const other = await make('other')
     const short = await make('short', 30 * DAY_MS)
     const { certificate, privateKey } = company

@@ -38,8 +38,8 @@ function setting(refusals: Map<string, Error>) {
   }
 }
 
-describe('requests that were put off', () => {
-  it('asks for no more of them when the one that signs is not there', async () => {
+describe('the queue of postponed certificate requests', () => {
+  it('tries no further request when the signer is unavailable', async () => {
     const { putOff, tried, told } = setting(new Map([['b', busy()]]))
     await putOff.all(['a', 'b', 'c', 'd'])
     expect(tried).toEqual(['a', 'b'])
@@ -47,21 +47,21 @@ describe('requests that were put off', () => {
     expect(putOff.state()).toEqual({ requests: 3, code: 'EXTERNAL_CA_UNREACHABLE' })
   })
 
-  it('goes on with the others when one is refused for good', async () => {
+  it('continues with the other requests when one is refused permanently', async () => {
     const { putOff, tried } = setting(new Map([['a', wrong()]]))
     await putOff.all(['a', 'b'])
     expect(tried).toEqual(['a', 'b'])
     expect(putOff.state()).toEqual({ requests: 1, code: 'ISSUED_SUBJECT_MISMATCH' })
   })
 
-  it('hides nothing that is no refusal to sign', async () => {
+  it('rethrows an error that is not a refusal to sign', async () => {
     const { putOff } = setting(new Map([['a', new RangeError('the disk is gone')]]))
     await expect(putOff.all(['a'])).rejects.toThrow(RangeError)
     expect(putOff.add('a', new RangeError('the disk is gone'))).toBeNull()
     expect(putOff.state()).toEqual({ requests: 0, code: null })
   })
 
-  it('tries again with growing pauses until all are signed, and then waits', async () => {
+  it('retries with growing pauses until all requests are signed, and then waits', async () => {
     const refusals = new Map<string, Error>([['a', busy()]])
     const { putOff, pauses, onPause, stop, tried } = setting(refusals)
     onPause(() => {

@@ -45,7 +45,7 @@ const refused = async (...more: readonly string[]): Promise<string> => {
 }
 
 describe('a cluster whose root key is in a file', () => {
-  it('has it there, for its owner alone, and nowhere else', async () => {
+  it('stores the key only in that file, which only its owner can read', async () => {
     expect(statSync(file()).mode & 0o777).toBe(0o600)
     expect(keyIn(file()).publicKey).toEqual(parseCertificate((await ca()).certificate).publicKey)
     expect(await ca()).toMatchObject({ rootKey: 'file', issueFrom: 'intermediate' })
@@ -73,7 +73,7 @@ describe('a cluster whose root key is in a file', () => {
     await manager.call('node/renew', { node: manager.nodeId })
   })
 
-  it('has the next key beside it when the root changes', async () => {
+  it("stores the next root's key in a second file during a root rotation", async () => {
     const before = readFileSync(file(), 'utf8')
     // It is here, so it stands in nobody's way.
     expect(await blockers()).not.toContain('root-key-elsewhere')
@@ -87,7 +87,7 @@ describe('a cluster whose root key is in a file', () => {
     expect((await ca()).rootKey).toBe('file')
   })
 
-  it('does not start with a file that others can read, that is no key, or beside another root signer', async () => {
+  it('does not start with a key file that others can read or that holds no key, or with a second root signer', async () => {
     await manager.process.kill('SIGTERM')
     expect(await refused(...withFile(), '--external-ca', 'https://127.0.0.1:1')).toBe('USAGE')
     chmodSync(file(), 0o640)
@@ -103,7 +103,7 @@ describe('a cluster whose root key is in a file', () => {
   })
 })
 
-it('a key that nothing came of is removed again, and no file is written over', async () => {
+it('the root key file signer removes a discarded key, and never overwrites a file', async () => {
   const path = join(tempDir(), 'key.pem')
   writeFileSync(path, 'of somebody else', { mode: 0o600 })
   const rootSigner = openRootKeyFile(path)

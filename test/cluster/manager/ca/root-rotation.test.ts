@@ -36,7 +36,7 @@ const kept = async (data: string) => {
 }
 
 describe('the root of a cluster', () => {
-  it('is changed by one command: all nodes come over, and tokens of both roots are good for a while', async () => {
+  it('is rotated by one command: all nodes move to the new root, and tokens of both roots work for a while', async () => {
     const before = await ca()
     const worker = await sandbox.worker(manager, 'one')
     workers.push(worker)
@@ -63,7 +63,7 @@ describe('the root of a cluster', () => {
     expect(refusalCode(await manager.operate(['root', 'abort']))).toBe('ROTATION_PHASE')
   })
 
-  it('waits for a node that is away, says so, and goes back when told to', async () => {
+  it('reports an offline node that a rotation waits for, and reverts the rotation on request', async () => {
     const before = await ca()
     const sleeper = workers[0]!
     await sleeper.process.kill('SIGTERM')

@@ -57,7 +57,7 @@ const restarted = async (...more: readonly string[]): Promise<void> => {
 }
 
 describe('a cluster that becomes a trust domain', () => {
-  it('has no bundle before, and workloads after: the manager, new nodes, and the others with their next certificate', async () => {
+  it('gets a SPIFFE bundle, and SPIFFE IDs for the manager, new nodes, and other nodes at their next renewal', async () => {
     expect(refusalCode(await manager.operate(['ca', 'bundle']))).toBe('NOT_FOUND')
     const [before] = await manager.call<readonly IssuerAnswer[]>('ca/issuers')
     await restarted(...ISSUING, ...WORKLOADS)
@@ -101,7 +101,7 @@ describe('a cluster that becomes a trust domain', () => {
     expect(codes).toEqual(['PEER_SPIFFE_ID_INVALID', 'PEER_SPIFFE_ID_INVALID', 'PEER_NAMES_FORBIDDEN'])
   })
 
-  it('stays what it is, whatever a later start says', async () => {
+  it('keeps its trust domain at later starts, and refuses another one', async () => {
     await restarted(...ISSUING)
     expect(await bundle()).toMatchObject({ trustDomain: DOMAIN, sequence: 1 })
     await manager.process.kill('SIGTERM')
@@ -114,7 +114,7 @@ describe('a cluster that becomes a trust domain', () => {
     expect((await known(await chainOf(other.data))).spiffeId).toBe(`spiffe://prod.example/node/${other.nodeId}`)
   })
 
-  it('publishes both roots while they change, each time under a higher number', async () => {
+  it("publishes both roots during a rotation, and raises the bundle's sequence number at each change", async () => {
     const rootsIn = ({ bundle: text }: BundleAnswer): number => parseSpiffeBundle(text).roots.length
     const sleeper = worker
     await sleeper.process.kill('SIGTERM')

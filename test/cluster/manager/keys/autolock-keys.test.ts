@@ -18,7 +18,7 @@ async function shownBy({ address }: Manager): Promise<string> {
   return Buffer.from(parseCertificate(raw).publicKey).toString('hex')
 }
 
-it('a manager has another key of its own as soon as autolock is on, and with each rotation of the unlock key', async () => {
+it('a manager gets a new node key when autolock is turned on, and at each rotation of the unlock key', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const { privateKey } = await contentOfKeyFile(join(manager.data, 'state', 'node.key'))

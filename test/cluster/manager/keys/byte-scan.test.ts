@@ -16,26 +16,26 @@ function findings(content: Uint8Array | string, needles: readonly Needle[] = [ne
 }
 
 describe('the scan for planted values', () => {
-  it.each([0, 1, 2, 7])('finds them as they are, after %i other bytes', (before) => {
+  it.each([0, 1, 2, 7])('finds an unencoded value after %i other bytes', (before) => {
     expect(findings(Buffer.concat([Buffer.alloc(before, 1), VALUE, Buffer.from('more')]))).toEqual(['the value'])
   })
 
-  it('finds them in hex', () => {
+  it('finds a value in hex', () => {
     expect(findings(`key: ${VALUE.toString('hex')}\n`)).toEqual(['the value in hex'])
   })
 
-  it('finds them in upper-case hex', () => {
+  it('finds a value in upper-case hex', () => {
     expect(findings(`key: ${VALUE.toString('hex').toUpperCase()}\n`)).toEqual(['the value in hex'])
   })
 
-  it.each([0, 1, 2, 3, 4, 5])('finds them in base64 that began %i bytes before', (before) => {
+  it.each([0, 1, 2, 3, 4, 5])('finds a value in base64 that began %i bytes earlier', (before) => {
     for (const after of [0, 1, 2, 3]) {
       const text = Buffer.concat([Buffer.alloc(before, 0xa5), VALUE, Buffer.alloc(after, 0x5a)]).toString('base64')
       expect(findings(`{"x":"${text}"}`), `${after} bytes after`).toEqual(['the value in base64'])
     }
   })
 
-  it.each([0, 1, 2])('finds them in base64 for addresses that began %i bytes before', (before) => {
+  it.each([0, 1, 2])('finds a value in base64url that began %i bytes earlier', (before) => {
     const bytes = Buffer.from(Array.from({ length: 30 }, (_, at) => 0xfb ^ (at >> 2)))
     const text = Buffer.concat([Buffer.alloc(before), bytes, Buffer.from('x')]).toString('base64url')
     expect(text).toMatch(/[-_]/)
@@ -63,7 +63,7 @@ describe('the scan for planted values', () => {
     )
   })
 
-  it('counts what it looked at, and follows no link', () => {
+  it('counts the scanned files and bytes, and follows no symbolic link', () => {
     const directory = tempDir()
     writeFileSync(join(directory, 'a'), 'abc')
     writeFileSync(join(directory, 'b'), 'defg')

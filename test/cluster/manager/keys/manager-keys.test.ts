@@ -62,7 +62,7 @@ describe("the manager's key file", () => {
     expect(keys.identity().certificateChain).toBe(second.certificateChain)
   })
 
-  it('stays under its lock when the identity is renewed', async () => {
+  it('stays locked when the identity is renewed', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, locked)
     await keys.saveIdentity(second)
@@ -73,7 +73,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('opens again when the lock is taken off', async () => {
+  it('opens without an unlock key after the lock is removed', async () => {
     const { keys, stored } = await open()
     await keys.keyStore.save(RING, locked)
     await keys.keyStore.save(RING, clearWrapper)
@@ -93,7 +93,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(first.certificateChain)
   })
 
-  it('does not bring an identity back that was replaced while the data keys changed', async () => {
+  it('does not restore an identity that was replaced while the data keys changed', async () => {
     const { keys, stored } = await open()
     await keys.withIdentity(second, async () => {
       await keys.keyStore.save(RING, clearWrapper)
@@ -103,7 +103,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it('writes one after the other, each on what the one before left', async () => {
+  it('serializes writes, so that each starts from the result of the previous one', async () => {
     const { keys, stored } = await open()
     await Promise.all([
       keys.saveIdentity(second),
@@ -117,7 +117,7 @@ describe("the manager's key file", () => {
     })
   })
 
-  it('goes on after a write that failed, with what it had before', async () => {
+  it('keeps its previous content after a failed write, and accepts the next write', async () => {
     const { keys, stored } = await open()
     const mismatched = { ...second, privateKey: third.privateKey }
     await expect(keys.saveIdentity(mismatched)).rejects.toThrowCode('KEY_FILE_KEY_MISMATCH')
@@ -126,7 +126,7 @@ describe("the manager's key file", () => {
     expect((await stored(clearWrapper))?.certificateChain).toBe(third.certificateChain)
   })
 
-  it('wraps what is sealed at each write, under whatever the file is under then', async () => {
+  it("wraps sealed values at each write with the file's current wrapper", async () => {
     const { keys, stored } = await open()
     const secret = new TextEncoder().encode('marked secret of this manager')
     const holds = (companion: KeyFileContent['companion'] | undefined): boolean =>

@@ -100,7 +100,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('is asked for again when etcd was silent, at the request or while the answer was waited for', async () => {
+  it('is requested again when etcd fails during the request or during the wait for the answer', async () => {
     const here = await setting()
     const { etcd } = here
     let silences = 0
@@ -120,7 +120,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses a stranger, another node’s name, another cluster, an old request and a member id of somebody else', async () => {
+  it('refuses a stranger, another node’s name, another cluster, an old request and another node’s member id', async () => {
     const here = await setting()
     const stranger = await newCluster(NOW)
     const other = parseNodeId('a'.repeat(25))
@@ -156,7 +156,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('lets no second box key of a manager in, so that a request of earlier brings none back', async () => {
+  it('refuses a second box key of a manager, so that a replayed request cannot restore an old key', async () => {
     const here = await setting()
     await ask(here, { memberId: `${here.nodeId}.1` })
     const key = createMemberKey(systemRandom)
@@ -168,7 +168,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('tells a manager that is in where the data keys stand, whoever else was let in under its name', async () => {
+  it('gives an admitted manager the current pin, even if other keys were admitted under its name', async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)
@@ -178,7 +178,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('lets nobody in for whom there is no room, and the next one when there is', async () => {
+  it('refuses a manager while the log has its maximum of members, and admits it when there is room', async () => {
     const here = await setting()
     const { membership } = here.log
     for (let count = membership.members.length; count < MAX_MEMBERS; count += 1)
@@ -189,7 +189,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('believes no answer that is not signed by a manager of the cluster, for this very request', async () => {
+  it('trusts only an answer that a manager of the cluster has signed for this request', async () => {
     const here = await setting()
     const stranger = await newCluster(NOW)
     const key = boxKey()
@@ -222,13 +222,13 @@ describe('admission of a manager to the shared log', () => {
 describe('admission statements', () => {
   const request = { clusterId: CLUSTER, nodeId: 'n', memberId: 'n.1', boxKey: new Uint8Array(32).fill(3), at: NOW }
 
-  it('come back as they were', () => {
+  it('decode to the values that were encoded', () => {
     expect(decodeRequest(encodeRequest(request))).toEqual(request)
     const record = { statement: encodeRequest(request), signature: new Uint8Array([1, 2]), chain: 'pem' }
     expect(decodeSigned(encodeSigned(record))).toEqual(record)
   })
 
-  it('are null for cuts, garbage, other shapes and too many bytes, and never throw', () => {
+  it('decode to null if they are truncated, malformed or too large, and never throw', () => {
     const bytes = encodeRequest(request)
     for (let length = 0; length < bytes.length; length += 1) expect(decodeRequest(bytes.subarray(0, length))).toBeNull()
     for (const text of ['', 'null', '[]', '{}', '7', '["x",{}]', '{"statement":1}', '\u0000']) {

@@ -11,7 +11,7 @@ const create = async (manager: Manager, name: string): Promise<void> => {
 }
 
 describe('a manager with an anchor', () => {
-  it('refuses yesterday’s data directory, unless the operator gives up what is missing', {
+  it('refuses an older copy of its data directory, unless the operator accepts the rollback', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()
@@ -69,7 +69,7 @@ describe('a manager with an anchor', () => {
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('LOG_FOREIGN') as string })
   })
 
-  it('says what does not go together', async () => {
+  it('refuses invalid values and combinations of the anchor options', async () => {
     await using sandbox = new Sandbox()
     const start = ['manager', '--data', sandbox.path('m'), '--listen', '127.0.0.1:0']
     const wrong = [

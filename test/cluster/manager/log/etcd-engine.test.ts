@@ -59,7 +59,7 @@ const ids = ({ log }: Awaited<ReturnType<typeof setting>>): readonly string[] =>
   log.membership.members.map(({ id }) => id)
 
 describe('a manager that changes its box key', () => {
-  it('has the new one in the log and in its key file, and nothing opens with the old one', async () => {
+  it('has the new box key in the log and in its key file, and the old key opens nothing', async () => {
     const here = await setting()
     expect(await here.lock()).toBeNull()
     expect(ids(here)).toEqual([`${here.nodeId}.2`])
@@ -113,7 +113,7 @@ describe('a manager that changes its box key', () => {
     await engine.close()
   })
 
-  it('keeps everything under the old key when the new one does not get into the log', async () => {
+  it('keeps the old key when the new one cannot be added to the log', async () => {
     const here = await setting()
     here.fault.on = true
     await expect(here.lock()).rejects.toThrowCode('ETCD_REFUSED')
@@ -150,7 +150,7 @@ describe('a manager that is removed', () => {
     await engine.close()
   })
 
-  it('leaves none either when somebody else removes it', async () => {
+  it("leaves no key under another manager's name when a third manager removes it", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const second = `${nodeId}.2`
@@ -171,7 +171,7 @@ describe('a manager that is removed', () => {
 })
 
 describe('a manager whose disk is full', () => {
-  it('goes on, and keeps what it has seen of the log when there is room again', async () => {
+  it('keeps running, and saves its position in the log when there is space again', async () => {
     const here = await setting()
     const { engine, log, store, keys, nodeId } = here
     let isFull = true
@@ -213,8 +213,8 @@ describe('a manager whose disk is full', () => {
   })
 })
 
-describe('the manager that leads', () => {
-  it('removes who is no manager from the log, and not one that came in while it looked', async () => {
+describe('the leading manager', () => {
+  it('removes log members that are not managers, but not a manager that joined during the check', async () => {
     const here = await setting()
     const { log, store, engine, nodeId } = here
     const boxKey = (): Uint8Array => createMemberKey(systemRandom).publicKey
@@ -238,8 +238,8 @@ describe('the manager that leads', () => {
   })
 })
 
-describe('members that are removed', () => {
-  it('may be gone already, by the hand of another manager; not so the one that removes', async () => {
+describe('removing members of the log', () => {
+  it('succeeds if another manager removed them first, and fails if the caller itself was removed', async () => {
     const cluster = testCluster()
     const first = await cluster.create('m1')
     for (const id of ['m2', 'm3'])

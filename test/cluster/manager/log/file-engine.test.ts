@@ -119,7 +119,7 @@ describe('a manager with a log of its own', () => {
     await engine.close()
   })
 
-  it('does not lose its new unlock key when the disk fails behind the key file, and its next start finishes', async () => {
+  it('keeps its new unlock key when the disk fails after the key file is saved, and finishes at the next start', async () => {
     const files = nodeFiles(join(tempDir(), 'log'))
     let isLocking = false
     const rename = async (from: string, to: string): Promise<void> => {
@@ -145,7 +145,7 @@ describe('a manager with a log of its own', () => {
     await log.close()
   })
 
-  it('keeps the key of before when there is no snapshot, or the key file cannot be written', async () => {
+  it('keeps the previous key when the snapshot fails or the key file cannot be written', async () => {
     const { engine, identity, keys, log, store, stop } = await setting()
     const broken = { id: 'broken', wrap: full, unwrap: () => null }
     await expect(engine.lock(broken, { identity, snapshot: store.snapshot })).rejects.toThrowCode('DISK_FULL')

@@ -94,7 +94,7 @@ it('a manager refuses an etcd that was set back, until its operator accepts that
   await expect(start(1)).rejects.toThrow(/--accept-rolled-back-log 2 /)
 })
 
-it('a manager that lost its power while it changed the data key goes on by itself', async () => {
+it('a manager that crashed while it changed the data key restarts without help', async () => {
   const { first, start, keys } = await setting()
   const before = keys.companion(MEMBERSHIP)!
   await (first.engine.source as SharedLog).rotateDek({ snapshot: first.store.snapshot })

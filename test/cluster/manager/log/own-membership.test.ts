@@ -16,13 +16,16 @@ const { secretKey: wrappedKey, ...rest } = full
 const plain = { ...rest, wrappedKey }
 const lock = unlockKeyWrapper(new Uint8Array(32).fill(1), systemRandom)
 
-describe('what a manager keeps of its part in the shared log', () => {
-  it.each([full, { ...full, head: null }, { ...full, pin: null, head: null }])('comes back as it was', async (own) => {
-    for (const wrapper of [clearWrapper, lock])
-      expect(await decodeMembership(await encodeMembership(own, wrapper), wrapper)).toEqual(own)
-  })
+describe("a manager's stored membership in the shared log", () => {
+  it.each([full, { ...full, head: null }, { ...full, pin: null, head: null }])(
+    'decodes to the value that was encoded',
+    async (own) => {
+      for (const wrapper of [clearWrapper, lock])
+        expect(await decodeMembership(await encodeMembership(own, wrapper), wrapper)).toEqual(own)
+    },
+  )
 
-  it('hides the secret part under the unlock key, which alone opens it', async () => {
+  it('encrypts the secret key, so that only the unlock key opens it', async () => {
     const bytes = await encodeMembership(full, lock)
     const secret = Buffer.from(full.secretKey)
     for (const form of ['base64', 'hex', 'latin1'] as const)
@@ -31,7 +34,7 @@ describe('what a manager keeps of its part in the shared log', () => {
     await expect(decodeMembership(bytes, other)).rejects.toThrowCode('JOURNAL_UNREADABLE')
   })
 
-  it('is refused in any other shape', async () => {
+  it('is refused if it is malformed', async () => {
     const wrong = [
       { ...plain, number: '3' },
       { ...plain, wrappedKey: new Uint8Array(31) },
@@ -48,8 +51,8 @@ describe('what a manager keeps of its part in the shared log', () => {
   })
 })
 
-describe('the name of a member', () => {
-  it('belongs to one node', () => {
+describe('the id of a log member', () => {
+  it('matches only its own node', () => {
     expect(isMemberOf(memberIdOf('abc', 12), 'abc')).toBe(true)
     for (const other of ['abc', 'abc.', 'abc.x', 'abcd.1', 'ab.1', 'abc.1.2', 'abc.-1'])
       expect(isMemberOf(other, 'abc')).toBe(false)

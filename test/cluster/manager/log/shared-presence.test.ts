@@ -114,7 +114,7 @@ async function setting(): Promise<Setting> {
   return { clusterId, first: { nodeId, identity }, etcd, store, clock, stop, board, admit, put, heard }
 }
 
-it('managers hear of the nodes of one another, and forget those of a manager that has gone', async () => {
+it('managers learn which nodes are connected to the others, and forget the nodes of a manager that has gone', async () => {
   const { etcd, store, clock, stop, board, admit, heard } = await setting()
   const second = await admit('manager')
   const there = createPresenceBoard()
@@ -150,7 +150,7 @@ it('managers hear of the nodes of one another, and forget those of a manager tha
   stop.abort()
 })
 
-it('hears nobody but a manager of the cluster, for itself, of today, and nothing that it said before', async () => {
+it('a presence statement counts only if a manager of the cluster signed it for itself, recently, and it is no replay', async () => {
   const { clusterId, clock, stop, board, admit, put, heard, first } = await setting()
   const second = await admit('manager')
   const worker = await admit('worker')
@@ -187,7 +187,7 @@ it('hears nobody but a manager of the cluster, for itself, of today, and nothing
   stop.abort()
 })
 
-it('two processes with the identity of one manager hear of each other, and agree on who was first', async () => {
+it("two processes with one manager's identity detect each other, and agree on which was first", async () => {
   const { etcd, store, clock, stop, admit, heard } = await setting()
   const { nodeId, identity } = await admit('manager')
   const { signal } = stop
@@ -212,7 +212,7 @@ it('two processes with the identity of one manager hear of each other, and agree
   stop.abort()
 })
 
-it('a statement comes back as it was, and anything else is null', () => {
+it('a presence statement decodes to the value that was encoded, and other bytes decode to null', () => {
   const statement = { clusterId: 'c', managerId: 'm', nodes: ['a', 'b'], at: 7 }
   const bytes = encodePresence(statement)
   expect(decodePresence(bytes)).toEqual(statement)
@@ -223,7 +223,7 @@ it('a statement comes back as it was, and anything else is null', () => {
   expect(decodePresence(encodePresence({ ...statement, at: 0.5 }))).toBeNull()
 })
 
-it('a manager that has not heard etcd does not trust its view of nodes until the others could tell again', async () => {
+it('after losing etcd, a manager distrusts its view of nodes until the other managers had time to report again', async () => {
   const { first, etcd, store, clock, stop } = await setting()
   let aheadMs = 0
   const presence = createPresenceBoard(() => clock.now() + aheadMs)

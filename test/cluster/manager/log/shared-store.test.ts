@@ -60,7 +60,7 @@ describe('a store that managers share', () => {
     expect(at(stores, 0).state()).toEqual(last)
   })
 
-  it('decides anew when another manager was faster, and never on what it remembers', async () => {
+  it('decides a command again when another manager was faster, and never commits on a stale state', async () => {
     const { stores, logs } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('taken')])
@@ -76,7 +76,7 @@ describe('a store that managers share', () => {
     expect(at(logs, 0).lastIndex).toBe(2n)
   })
 
-  it('refuses on the newest state alone', async () => {
+  it('refuses a command only on the newest state', async () => {
     const { stores } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('a')])
@@ -85,7 +85,7 @@ describe('a store that managers share', () => {
     await expect(one.commit(() => [createSecret('b')])).rejects.toThrowCode('SECRET_EXISTS')
   })
 
-  it('keeps the events of one commit together, and lets a refused one leave nothing behind', async () => {
+  it('writes the events of one commit as one entry, and writes nothing for a refused commit', async () => {
     const { stores, logs } = await managers(1)
     const store = at(stores, 0)
     await store.commit(() => [createSecret('a'), createSecret('b')])
@@ -97,7 +97,7 @@ describe('a store that managers share', () => {
     expect(at(logs, 0).lastIndex).toBe(2n)
   })
 
-  it('takes commands together that are too large for one append, and refuses what is too large by itself', async () => {
+  it('splits a batch that is too large for one append, and refuses a single commit that is too large', async () => {
     const { stores } = await managers(1)
     const store = at(stores, 0)
     const large = new Uint8Array(400_000)
@@ -123,7 +123,7 @@ describe('a store that managers share', () => {
     expect(names(again.state())).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('says so when it was thrown out of the log, and commits nothing any more', async () => {
+  it('reports that it was removed from the log, and commits nothing after that', async () => {
     const { stores, logs, failures } = await managers(2)
     const [one, two] = [at(stores, 0), at(stores, 1)]
     await one.commit(() => [createSecret('a')])
@@ -135,7 +135,7 @@ describe('a store that managers share', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it('answers who took something away only when the head is remembered, and tells him when it is not', async () => {
+  it('answers a command that takes a right away only after the head is saved, and rejects it if the save fails', async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false
@@ -177,7 +177,7 @@ describe('a store that managers share', () => {
     expect(kept).toEqual([2n, 4n])
   })
 
-  it('law: whoever commits what, in whatever order, all end in one state that replay gives too', async () => {
+  it('law: after any commits in any order, all managers have the same state, which a replay gives too', async () => {
     const step = fc.record({
       manager: fc.nat(2),
       name: fc.constantFrom('a', 'b', 'c', 'd', 'e'),

@@ -15,7 +15,7 @@ import { roleOperations } from '../../../../packages/cluster/src/manager/operati
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 
-it('a demoted manager loses the shared log, and does not get back into it with the certificate that it has', async () => {
+it('a demoted manager loses access to the shared log, and is not readmitted with its old certificate', async () => {
   const at = Date.now()
   const now = (): number => at
   const stop = new AbortController()

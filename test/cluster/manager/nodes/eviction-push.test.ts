@@ -74,7 +74,7 @@ const refusedTimes = async (count: number): Promise<void> => {
 }
 
 describe('workers that talk to each other', () => {
-  it('have the evictions of their cluster from the first moment on', async () => {
+  it('have the evictions of their cluster from the start', async () => {
     const { sequence, validUntil } = await service.process.wait('evictions')
     expect(sequence).toBe(0)
     expect(Number(validUntil) - Date.now()).toBeGreaterThan(DAY_MS - 60_000)
@@ -101,7 +101,7 @@ describe('workers that talk to each other', () => {
     expect(existsSync(join(leaving.data, 'evictions'))).toBe(false)
   })
 
-  it('refuse the certificate of a role that was taken away, and take the new one', async () => {
+  it("refuse a node's certificate of a former role, and accept its new one", async () => {
     const before = sandbox.path('before.key')
     copyFileSync(keyOf(other), before)
     answerOf(await manager.operate(['node', 'promote', other.nodeId]))
@@ -138,7 +138,7 @@ describe('workers that talk to each other', () => {
     expect(service.process.events.some(({ event }) => event === 'evictions')).toBe(false)
   })
 
-  it('let nobody in when what they had heard is damaged, until a manager is there again', async () => {
+  it('admit no peer while their stored evictions are damaged, until a manager is reachable again', async () => {
     await service.process.kill('SIGTERM')
     writeFileSync(join(service.data, 'evictions'), 'nothing of the kind', { mode: 0o600 })
     service = {

@@ -16,24 +16,24 @@ const admitted = (state: ClusterState, beginning: string, role: 'manager' | 'wor
     },
   })
 
-describe('the node that an operator means', () => {
+describe('findNode', () => {
   const state = admitted(admitted(admitted(emptyCluster, 'abcd1', 'worker'), 'abcd2', 'manager'), 'efgh', 'worker')
   const found = (given: string, role?: 'manager' | 'worker'): string =>
     findNode(state, given, role === undefined ? {} : { role }).nodeId
 
-  it('is named by its id, or by four characters and more with which no other id begins', () => {
+  it('finds a node by its id, or by a unique prefix of at least four characters', () => {
     expect(found(idOf('abcd1'))).toBe(idOf('abcd1'))
     expect(found('abcd1')).toBe(idOf('abcd1'))
     expect(found('efgh')).toBe(idOf('efgh'))
     for (const given of ['abcd', 'efg', 'zzzz', '', idOf('zzzz')]) expect(() => found(given)).toThrowCode('NOT_FOUND')
   })
 
-  it('has the role that is wanted, also where others begin alike', () => {
+  it('finds only nodes of the wanted role, even if the prefix also matches other nodes', () => {
     expect(found('abcd', 'worker')).toBe(idOf('abcd1'))
     expect(() => found(idOf('abcd2'), 'worker')).toThrowCode('NOT_FOUND')
   })
 
-  it('is not found by a host name, which a node chooses itself, but the refusal gives the id', () => {
+  it("does not find a node by its host name, but gives the node's id in the error", () => {
     const hosts: Readonly<Record<string, string>> = { [idOf('abcd1')]: 'db', [idOf('efgh')]: 'web' }
     const presence = { seen: (id: string) => ({ host: hosts[id] ?? null, heardAt: null }) }
     expect(() => findNode(state, 'db', { presence, role: 'worker' })).toThrow(`that of ${idOf('abcd1')}`)

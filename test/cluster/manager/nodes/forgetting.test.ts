@@ -20,8 +20,8 @@ const admitted = (number: number, now: number): readonly ClusterCommand[] => {
   ]
 }
 
-describe('evictions that have ended', () => {
-  it('are forgotten by time alone, and nothing is written when none has', async () => {
+describe('expired evictions', () => {
+  it('are removed as time passes, and nothing is written while none has expired', async () => {
     const clock = manualClock()
     const log = memoryLog()
     const store = await openStore(log)
@@ -81,7 +81,7 @@ describe('evictions that have ended', () => {
     expect(isSerialEvicted(store.state().evictions.set, '0a2f', right.now())).toBe(true)
   })
 
-  it('wait an hour when the log cannot be written now', async () => {
+  it('are removed an hour later if the log cannot be written now', async () => {
     const clock = manualClock()
     const told: string[] = []
     let tries = 0

@@ -83,7 +83,7 @@ async function renewal({ privateKey, certificateChain, trustBundle }: TlsIdentit
 }
 const stolen = async ({ data }: WorkerProcess): Promise<TlsIdentity> => (await credentialsIn(data)).identity
 
-describe('who has the key of the root, and signs himself the certificate of a node', () => {
+describe('an attacker with the root key who signs a certificate for a node', () => {
   it('is nobody: he renews nothing and gets nothing, and the node goes on', async () => {
     const worker = await sandbox.worker(manager, 'victim')
     const root = parseCertificate((await manager.call<CaAnswer>('ca/info')).certificate)
@@ -120,7 +120,7 @@ describe('who has the key of the root, and signs himself the certificate of a no
   })
 })
 
-describe('who has the key that a node had before its promotion', () => {
+describe('an attacker with the key that a node had before its promotion', () => {
   it('gets no certificate of a manager, and the node has one', async () => {
     const worker = await sandbox.worker(manager, 'promoted')
     const old = await stolen(worker)
@@ -135,7 +135,7 @@ describe('who has the key that a node had before its promotion', () => {
   })
 })
 
-describe('who renews without end', () => {
+describe('a node that renews without end', () => {
   it('is refused before he has more certificates than can be evicted, and then evicted with all of them', async () => {
     const worker = await sandbox.worker(manager, 'endless')
     await worker.process.kill('SIGTERM')
@@ -156,7 +156,7 @@ describe('who renews without end', () => {
   })
 })
 
-describe('who has read the key file of a manager before it was locked', () => {
+describe('an attacker who read the key file of a manager before it was locked', () => {
   it('is a manager no more, to nobody; and of two who lock it at once one gets the key, which opens it', async () => {
     const { identity, chain } = await credentialsIn(join(manager.data, 'state'))
     expect(await managerSays(manager.address, identity, 'Dispatcher/Heartbeat')).not.toBe('PEER_UNKNOWN')

@@ -164,7 +164,7 @@ describe('a node whose issuer was withdrawn', () => {
     standing.authorizeConnection(again)
   })
 
-  it('is nobody with an earlier certificate of its own, which must not ask for another one', async () => {
+  it('is anonymous with one of its earlier certificates, and so cannot request another one with it', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(...second.orders)
     evict()
@@ -172,7 +172,7 @@ describe('a node whose issuer was withdrawn', () => {
     expect((await enter(second.identity))?.nodeId).toBe(WORKER)
   })
 
-  it('is nobody while the answer to its renewal waits to be signed', async () => {
+  it('is anonymous while its renewal request waits to be signed', async () => {
     const { first, second, order, enter, evict } = await scene()
     order(second.orders[0]!)
     evict()

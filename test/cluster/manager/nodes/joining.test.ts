@@ -46,8 +46,8 @@ async function refusedJoin(
   return outcome
 }
 
-describe.concurrent('a worker joins', () => {
-  it('once with a token for one use; the next worker is refused', async () => {
+describe.concurrent('a joining worker', () => {
+  it('is admitted with a single-use token, and the next worker with that token is refused', async () => {
     const { token, id } = await tokenOf('create', 'worker', '--uses', '1')
     const worker = await sandbox.worker(manager, 'once', { token })
     expect((await nodes()).find((node) => node.id === worker.nodeId)).toMatchObject({ role: 'worker', state: 'ready' })
@@ -56,7 +56,7 @@ describe.concurrent('a worker joins', () => {
     expect(listed.find((one) => one.id === id)).toMatchObject({ state: 'exhausted', uses: 1, maxUses: 1 })
   })
 
-  it('not from the data directory of another that runs, whose files stay as they are', async () => {
+  it('refuses the data directory of a running worker, and leaves its files unchanged', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'taken', { token })
     const data = sandbox.path('taken')
@@ -69,29 +69,29 @@ describe.concurrent('a worker joins', () => {
     expect((await nodes()).find((node) => node.id === worker.nodeId)).toMatchObject({ state: 'ready' })
   })
 
-  it('not with a token that was revoked', async () => {
+  it('is refused with a revoked token', async () => {
     const { token, id } = await tokenOf('create', 'worker')
     answerOf(await manager.operate(['token', 'revoke', id]))
     expect(refusalCode(await refusedJoin('revoked', token))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('not with a token whose time is over', async () => {
+  it('is refused with an expired token', async () => {
     const { token, expiresAt } = await tokenOf('create', 'worker', '--ttl', '1s')
     await pause(Math.max(0, (expiresAt ?? 0) - Date.now()))
     expect(refusalCode(await refusedJoin('expired', token))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('not with a secret that was never given out', async () => {
+  it('is refused with a token whose secret was never issued', async () => {
     const wrong = manager.workerToken.replace(/[0-9a-z]{25}$/, 'a'.repeat(25))
     expect(refusalCode(await refusedJoin('wrong', wrong))).toBe('JOIN_TOKEN_REJECTED')
   })
 
-  it('not with the token of another cluster: nothing is sent to this one', async () => {
+  it('does not send the token of another cluster to this cluster', async () => {
     const other = manager.workerToken.replace(/^SWMTKN-1-[0-9a-z]{50}/, `SWMTKN-1-${'1'.repeat(50)}`)
     expect(refusalCode(await refusedJoin('foreign', other))).toBe('CA_DIGEST_MISMATCH')
   })
 
-  it('not where nothing that speaks the protocol listens', async () => {
+  it('keeps retrying an address without a manager, and stops at once on SIGTERM', async () => {
     await using quiet = new Sandbox()
     const started = quiet.start([
       'worker',
@@ -110,7 +110,7 @@ describe.concurrent('a worker joins', () => {
     expect(readdirSync(quiet.directory)).toEqual([])
   })
 
-  it('not with a place for secrets that is no memory, and keeps its token for a better one', async () => {
+  it('refuses a secrets directory that is not in memory, and does not spend its token', async () => {
     const { token, id } = await tokenOf('create', 'worker', '--uses', '1')
     const onDisk = sandbox.path('on-disk')
     const outcome = await refusedJoin('no-memory', token, manager.address, '--secrets', onDisk)
@@ -121,7 +121,7 @@ describe.concurrent('a worker joins', () => {
     expect(refusalCode(link)).toMatch(/^MOUNT_(FAILED|UNSAFE)$/)
   })
 
-  it('with a place of its own choice on tmpfs, which is gone when it ends', async () => {
+  it('uses the given secrets directory on tmpfs, and removes it when it stops', async () => {
     const place = `/dev/shm/leastwise-chosen-${process.pid}`
     const data = sandbox.path('chooser')
     const started = sandbox.start([
@@ -143,7 +143,7 @@ describe.concurrent('a worker joins', () => {
 })
 
 describe('the tokens of a role', () => {
-  it('live on for the overlap when they are rotated, and no longer', async () => {
+  it('stay valid for the overlap after a rotation, and no longer', async () => {
     const old = await tokenOf('create', 'worker')
     const fresh = await tokenOf('rotate', 'worker', '--overlap', '1h')
     const states = async (): Promise<ReadonlyMap<string, string>> =>
@@ -194,7 +194,7 @@ describe('a worker that has joined', () => {
     expect(readdirSync(root!)).toEqual([])
   })
 
-  it('is thrown out: it ends, wipes everything and needs a new token', async () => {
+  it('stops after an eviction, wipes everything and needs a new token', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'evicted', { token })
     await manager.call('secret/create', new TextEncoder().encode('taken back'), { name: 'taken-back' })
@@ -214,7 +214,7 @@ describe('a worker that has joined', () => {
     expect(refusalCode(back)).toBe('TOKEN_NEEDED')
   })
 
-  it('is shown as gone after it was stopped', async () => {
+  it('is no longer listed as ready after it was stopped', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'stopped', { token })
     await worker.process.kill('SIGTERM')

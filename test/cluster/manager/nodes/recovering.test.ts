@@ -71,7 +71,7 @@ async function scene(sinceMs: number) {
 }
 
 describe('a node that comes back with an expired certificate', () => {
-  it('has a new one when the call is over, recorded in the log', async () => {
+  it('gets a new certificate, which is recorded in the log when the call returns', async () => {
     const { now, log, store, nodeId, node, request, recover } = await scene(DAY_MS)
     expect(await recover(await request())).toEqual({ nodeId })
     const record = nodeOf(store.state().membership, nodeId)
@@ -81,7 +81,7 @@ describe('a node that comes back with an expired certificate', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('too late is remembered as waiting, also after a restart, until it is approved or thrown out', async () => {
+  it('waits for approval if it is too late, also after a restart, until it is approved or evicted', async () => {
     const { now, log, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     const asked = await request()
     await expect(recover(asked)).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
@@ -95,14 +95,14 @@ describe('a node that comes back with an expired certificate', () => {
     await expect(recover(await request())).rejects.toThrowCode('NODE_EVICTED')
   })
 
-  it('is forgotten as waiting when it is thrown out', async () => {
+  it('no longer waits for approval after it is evicted', async () => {
     const { now, store, nodeId, request, recover } = await scene(8 * DAY_MS)
     await expect(recover(await request())).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
     await store.commit((state) => evictionOrders(state, nodeId, 'over', now))
     expect(recoveryClaimOf(store.state().recoveries, nodeId)).toBe(null)
   })
 
-  it('with a key of its own making changes nothing in the log', async () => {
+  it('is refused with a key that was never certified, and the log does not change', async () => {
     const { store, request, recover } = await scene(DAY_MS)
     const before = store.state()
     const { node: stranger } = await scene(DAY_MS)
@@ -111,7 +111,7 @@ describe('a node that comes back with an expired certificate', () => {
   })
 })
 
-describe('the key that a worker comes back with', () => {
+describe("a worker's recovery key", () => {
   it('is kept in a file of its own until it is certified', async () => {
     const path = join(tempDir(), 'recovery.key')
     expect(await loadRecoveryKey(await openKeyFile(path))).toBe(null)

@@ -95,7 +95,7 @@ describe('a change of role', () => {
     expect((await evictions()).certificates).toMatchObject([{ serial: before, reason: 'affiliation-changed' }])
   })
 
-  it('lets a promoted agent go on with what it does, and places nothing new on it', async () => {
+  it('assigns no new task to a promoted node', async () => {
     const task = ['task', 'run', '--node', worker.nodeId, '--', 'true']
     expect(refusalCode(await manager.operate(task))).toBe('NOT_FOUND')
   })
@@ -109,13 +109,13 @@ describe('a change of role', () => {
     expect((await evictions()).certificates.map(({ serial }) => serial)).toContain(before)
   })
 
-  it('is nothing when the node has the role already', async () => {
+  it('changes nothing when the node has the role already', async () => {
     const { certificates } = await evictions()
     answerOf(await manager.operate(['node', 'demote', worker.nodeId]))
     expect((await evictions()).certificates).toEqual(certificates)
   })
 
-  it('is refused for the last manager, for oneself and for nobody', async () => {
+  it('is refused for the last manager, for the answering manager itself and for an unknown node', async () => {
     expect(refusalCode(await manager.operate(['node', 'demote', manager.nodeId]))).toBe('LAST_MANAGER')
     expect(refusalCode(await manager.operate(['node', 'promote', 'nobody']))).toBe('NOT_FOUND')
     const other = await sandbox.worker(manager, 'other')
@@ -127,7 +127,7 @@ describe('a change of role', () => {
   })
 })
 
-describe('the list of certificates that are refused', () => {
+describe('the certificate revocation list', () => {
   it('holds what the evictions say, has a number of its own, and outlives a restart', async () => {
     const { certificates } = await evictions()
     const crl = await manager.call<CrlAnswer>('cluster/crl')
@@ -166,7 +166,7 @@ describe('the list of certificates that are refused', () => {
 })
 
 describe('a node whose role was changed while it was away', () => {
-  it('learns it when it comes back, and has tasks again', async () => {
+  it('learns its role when it reconnects, and runs tasks again', async () => {
     await worker.process.kill('SIGTERM')
     worker = await sandbox.worker(manager, 'worker', { token: null })
     await isBack('worker')

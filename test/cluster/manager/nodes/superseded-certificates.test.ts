@@ -66,7 +66,7 @@ async function start() {
 }
 
 describe('a connection whose node uses a newer certificate', () => {
-  it('has its own half minute, whatever other nodes do meanwhile', async () => {
+  it('has its own grace period of 30 seconds, whatever other nodes do meanwhile', async () => {
     const { clock, now, open, commit, join, renew } = await start()
     const [early, late, evicted] = [await join(), await join(), await join()]
     await renew(early)
@@ -96,7 +96,7 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
-  it('has the half minute, too, when it was opened to renew after a change of role', async () => {
+  it('also has the grace period if it was opened to renew after a change of role', async () => {
     const { clock, now, standing, open, commit, join, renew } = await start()
     const renewing = { ...(await join()) }
     await commit({ type: 'set-role', nodeId: renewing.nodeId, role: 'manager', now })
@@ -112,7 +112,7 @@ describe('a connection whose node uses a newer certificate', () => {
     expect([...open]).toEqual([])
   })
 
-  it('drains at a service only if it began before that certificate was used', async () => {
+  it('drains at a service only if it opened before the newer certificate was used', async () => {
     const { members, standing, join, renew } = await start()
     const former = await join()
     const before = members()

@@ -9,7 +9,7 @@ import { newCluster } from '../../../../packages/cluster/src/manager/startup/gen
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId } from '../../support/cluster-support.ts'
 
-it('a manager looks at its connections again when a member was removed, and ends when it was removed itself', async () => {
+it('a manager checks its connections again when a member is removed, and stops when it is removed itself', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db')])

@@ -13,7 +13,7 @@ const interfaces: Interfaces = {
   eth0: [at('fe80::1'), at('fd00::5'), at('10.0.0.5')],
 }
 
-it('a manager that listens on one address is advertised with it and the port that it got', () => {
+it('a manager that listens on one address advertises that address and its actual port', () => {
   const address = { here: '10.0.0.5:4242', elsewhere: '10.0.0.5:4242' }
   expect(advertisedAt({ host: '10.0.0.5', port: 0 }, 4242, interfaces)).toEqual(address)
   expect(advertisedAt({ host: '10.0.0.5', port: 4242 }, 1, interfaces)).toEqual(address)
@@ -25,7 +25,7 @@ it.each([
   ['::', { eth0: [at('fe80::1'), at('fd00::5')] }, '[fd00::5]:4242'],
   ['0.0.0.0', { lo: [at('127.0.0.1', true)] }, '127.0.0.1:4242'],
 ] as const)(
-  'one that listens on all addresses (%s) is told of to others by an address that they can dial',
+  'a manager that listens on all addresses (%s) advertises an address that other machines can dial',
   (host, known, expected) => {
     expect(advertisedAt({ host, port: 0 }, 4242, known as unknown as Interfaces).elsewhere).toBe(expected)
   },

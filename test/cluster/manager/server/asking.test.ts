@@ -11,7 +11,7 @@ const judge = ({ secrets }: ClusterState): void => {
   if (listSecrets(secrets).length > 0) throw new Error('removed')
 }
 
-describe('whoever asks from afar', () => {
+describe('a remote operator', () => {
   it('is judged by what a commit changes, not by what a manager knew when he asked', async () => {
     const store = await openStore(memoryLog())
     const before = store.state()
@@ -43,7 +43,7 @@ describe('whoever asks from afar', () => {
     await expect(askedBy(judge, upToDate)).rejects.toThrow('removed')
   })
 
-  it('is nobody to the work that the manager does by itself', async () => {
+  it("is not required for the manager's own commits", async () => {
     const store = await openStore(memoryLog())
     const { commit, upToDate } = judging(store)
     await commit(() => [createSecret('one')])

@@ -32,7 +32,7 @@ describe('a node with two thousand tasks', () => {
     full = after(full, runTask('elsewhere', 's1', nodeId(2)))
   })
 
-  it('is thrown out by one small entry of the log, and its tasks hold no secret any more', () => {
+  it('is evicted by one small log entry, after which its tasks hold no secret', () => {
     const events = decide(full, evictionOrders(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlain(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolve, full)

@@ -99,13 +99,13 @@ afterAll(async () => {
   await sandbox[Symbol.asyncDispose]()
 })
 
-describe('an operator from afar', () => {
+describe('a remote operator', () => {
   let alice: string
   beforeAll(async () => {
     alice = await operatorByHand('alice')
   })
 
-  it('makes a key that nobody else can read, and never over another one', async () => {
+  it('creates a key file that only its owner can read, and never overwrites one', async () => {
     expect(statSync(alice).mode & 0o777).toBe(0o600)
     const before = readFileSync(alice, 'utf8')
     const again = await operate(['operator', 'request', '--identity', alice, '--json'])
@@ -113,7 +113,7 @@ describe('an operator from afar', () => {
     expect(readFileSync(alice, 'utf8')).toBe(before)
   })
 
-  it('does what the operator on the machine does', async () => {
+  it('can run the same commands as a local operator', async () => {
     const nodes = answerOf<readonly NodeAnswer[]>(await afar(alice, ['node', 'ls']))
     expect(nodes.map(({ id }) => id).sort()).toEqual([manager.nodeId, worker.nodeId].sort())
     const secret = answerOf<SecretAnswer>(await afar(alice, ['secret', 'create', 'from-afar'], 'value'))
@@ -131,7 +131,7 @@ describe('an operator from afar', () => {
     expect(existsSync(file)).toBe(false)
   })
 
-  it('asks only managers for whom the operators have signed, once that was said', async () => {
+  it('connects only to managers that the operators have signed, once a trust root was given', async () => {
     const publisher = await createPublisher({ directory: sandbox.path('trust'), wrapper: clearWrapper })
     const sign = async (key: string): Promise<void> => {
       await publisher.setPolicy({ ...(await publisher.policy()), managers: [key] })
@@ -164,7 +164,7 @@ describe('an operator from afar', () => {
     expect(refused['code']).toBe('PEER_PROFILE_INVALID')
   })
 
-  it('gets one more certificate under a known name', async () => {
+  it('gets a further certificate under an existing name', async () => {
     const { csr } = await request('alice-again')
     const issued = await manager.call<OperatorIdentityAnswer>('operator/issue', { name: 'alice', csr })
     const operators = await manager.call<readonly OperatorAnswer[]>('operator/ls')
@@ -206,7 +206,7 @@ describe('an operator from afar', () => {
     expect(refusalCode(await afar(hal, ['node', 'ls']))).toBe('OPERATOR_IDENTITY_UNFIT')
   })
 
-  it('reads the events of the manager as they come, and none after he was removed', async () => {
+  it("receives the manager's events live, and none after its removal", async () => {
     const identity = readIdentityFile(await operator('ivy'), Date.now())
     const target = { address: parseAddress(endpoint), identity }
     const events = followManager<Announced>(target, { path: 'events', query: { follow: '' } })
@@ -225,7 +225,7 @@ describe('an operator from afar', () => {
     expect(seen).not.toContain('operator-call secret/ls')
   })
 
-  it('finishes nothing that he began before he was removed', async () => {
+  it('cannot finish a request that it began before its removal', async () => {
     const gus = readIdentityFile(await operator('gus'), Date.now())
     const body = JSON.stringify({ name: 'another-name', csr: (await request('another')).csr })
     const asked = requestOverTls({
@@ -274,8 +274,8 @@ describe('an operator from afar', () => {
   })
 })
 
-describe('an address that takes connections and says nothing', () => {
-  it('is given up, since no manager proves itself there', { timeout: 30_000 }, async () => {
+describe('an address that accepts connections and never answers', () => {
+  it('makes callManager time out with MANAGER_NOT_RUNNING', { timeout: 30_000 }, async () => {
     const silent = createServer(() => undefined).listen(0, '127.0.0.1')
     await once(silent, 'listening')
     const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
@@ -286,7 +286,7 @@ describe('an address that takes connections and says nothing', () => {
 })
 
 describe('an identity file', () => {
-  it('is refused when it is not what it should be, without a word of its content', async () => {
+  it('is refused if it is invalid, and the error does not quote its content', async () => {
     const good = await operator('erin')
     const text = readFileSync(good, 'utf8')
     const key = text.slice(0, text.indexOf('-----BEGIN CERTIFICATE-----'))
@@ -314,7 +314,7 @@ describe('an identity file', () => {
     expect(readIdentityFile(good, Date.now()).trustBundle).toContain('BEGIN CERTIFICATE')
   })
 
-  it('is read as editors, systems and links leave it', async () => {
+  it('is read with CRLF, comments or UTF-16, and through a symbolic link', async () => {
     const good = await operator('fritz')
     const text = readFileSync(good, 'utf8')
     const identity = readIdentityFile(good, Date.now())
@@ -335,7 +335,7 @@ describe('an identity file', () => {
 })
 
 describe('the endpoint for operators', () => {
-  it('is not there unless it was asked for, and not where everybody can reach it', async () => {
+  it('is off by default, and refuses to listen on a public address', async () => {
     const words = ['manager', '--data', sandbox.path('exposed'), '--listen', '127.0.0.1:0', '--json']
     expect(refusalCode(await run([...words, '--operator-listen', '0.0.0.0:0']))).toBe('ADDRESS_REFUSED')
     expect(existsSync(sandbox.path('exposed'))).toBe(false)
@@ -345,11 +345,11 @@ describe('the endpoint for operators', () => {
     ['a manager without an identity', { manager: '127.0.0.1:1' }],
     ['an identity without a manager', { identity: 'file' }],
     ['two managers', { manager: '127.0.0.1:1', identity: 'file', data: 'x' }],
-  ])('is asked by nobody who names %s', async (_name, options) => {
+  ])('is not contacted by a command that names %s', async (_name, options) => {
     await expect(targetOf({ options, positionals: [], rest: [] })).rejects.toThrowCode('USAGE')
   })
 
-  it('gives no identity for longer than a day, without a name, or for no request', async () => {
+  it('issues no identity for longer than a day, without a name, or for an invalid request', async () => {
     const { csr } = await request('frank')
     const body = { name: 'frank', csr, lifetimeMs: null }
     const issue = async (change: object): Promise<unknown> =>

@@ -39,7 +39,7 @@ describe('callManager', () => {
     expect([manager.tokens.list(), manager.secrets.list()]).toEqual([[], []])
   })
 
-  it('keeps the limits that are given by their own names', async () => {
+  it('applies limits that are given under their correct field names', async () => {
     const { call } = await open()
     const token = await call({ path: 'token/create', body: { role: 'worker', ttlMs: 60_000, maxUses: 1 } })
     expect(token).toMatchObject({ maxUses: 1 })

@@ -12,7 +12,7 @@ import { openStore } from '../../../../packages/cluster/src/manager/state/store.
 import { DESCRIPTION } from '../../../support/swarm-probe.ts'
 import { mintToken } from '../../support/cluster-support.ts'
 
-it('a session hears of a manager that comes, and of nothing that is about others', async () => {
+it('a session is told of a new manager, and not of changes that concern other nodes', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders, nodeId } = await newCluster(now)

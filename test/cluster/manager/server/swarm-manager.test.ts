@@ -71,7 +71,7 @@ describe('a manager that is asked for a first certificate', () => {
     expect(uses()).toBe(1)
   })
 
-  it('gives a node that was removed nothing for the request that it joined with', async () => {
+  it('refuses a removed node that repeats its join request', async () => {
     const { manager, request, store, now } = await scene()
     const mine = await request()
     const { nodeId } = await manager.enroll(mine, call())
@@ -93,7 +93,7 @@ describe('a worker that reports on a task', () => {
     pid: 0,
   })
 
-  it('ends only its own, and takes the secrets of no other node', async () => {
+  it('can end only its own tasks, and cannot release the secrets of another node', async () => {
     const { manager, request, store } = await scene()
     const { nodeId } = await manager.enroll(await request(), call())
     await store.commit(() => [createSecretWithId('secret', 'db'), ...runTask('task', 'secret', nodeId)])

@@ -10,7 +10,7 @@ import { run, Sandbox } from '../../support/cluster-processes.ts'
 import { operate } from '../../support/operator-command.ts'
 
 describe('a backup of a manager', () => {
-  it('makes the same manager on another machine, under the same unlock key', { timeout: 60_000 }, async () => {
+  it('restores the same manager on another machine, under the same unlock key', { timeout: 60_000 }, async () => {
     await using sandbox = new Sandbox()
     const first = await sandbox.manager()
     const worker = await sandbox.worker(first, 'w1')
@@ -82,7 +82,7 @@ describe('a backup of a manager', () => {
     expect(later['evictions']).toBe(heard['evictions'])
   })
 
-  it('that is damaged or is none makes nothing', async () => {
+  it('restores nothing if the file is damaged or is not a backup', async () => {
     await using sandbox = new Sandbox()
     const file = sandbox.path('file')
     writeFileSync(file, 'no backup')

@@ -96,7 +96,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(await namesOf(data)).toEqual(['db'])
   })
 
-  it('is locked with the key that the command has made, which is shown also when the answer is lost', async () => {
+  it('is locked with the key that the command created, which is shown even if the answer is lost', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -131,7 +131,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(await namesOf(data)).toEqual(['db'])
   })
 
-  it('takes a new key after rotate, and none after off, over restarts', async () => {
+  it('needs the new key after autolock rotate, and no key after autolock off, also after restarts', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -167,7 +167,7 @@ describe.concurrent('a manager under autolock', () => {
     expect(open.nodeId).toBe(manager.nodeId)
   })
 
-  it('is switched on while others write: nothing acknowledged is lost, nothing old opens', async () => {
+  it('loses no acknowledged write when autolock is turned on under load, and the old keys open nothing', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager
@@ -223,7 +223,7 @@ describe.concurrent('a manager that is killed', () => {
     await create(data, 'works')
   })
 
-  it('while idle leaves a socket that nobody answers, and the next one takes its place', async () => {
+  it('while idle leaves a dead socket, which the next manager replaces', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await create(manager.data, 'kept')
@@ -263,7 +263,7 @@ describe.concurrent('a manager that is killed', () => {
 })
 
 describe('a state directory that was tampered with', () => {
-  it('is refused with a code, whatever was done to it', async () => {
+  it('is refused with a code, for each kind of tampering', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await manager.process.kill('SIGTERM')

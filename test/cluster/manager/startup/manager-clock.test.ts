@@ -27,12 +27,12 @@ function scene(said: number) {
 }
 
 describe('the clock of a manager', () => {
-  it('is that of the machine, also when its certificate has ended', () => {
+  it("is the machine's clock, also after the manager's certificate has expired", () => {
     for (const said of [ISSUED_AT, ISSUED_AT + DAY_MS, ISSUED_AT + 1000 * DAY_MS])
       expect(scene(said).clock.now()).toBe(said)
   })
 
-  it('goes on from its certificate while a machine that was just started says 2000, and until that is corrected', () => {
+  it("runs on from the certificate's time while the machine's clock says 2000, until that clock is corrected", () => {
     const { clock, world, told, pass } = scene(Date.UTC(2000, 0, 1))
     const { saidAt } = issuerClock(issued(ISSUED_AT))
     expect(clock.now()).toBe(Math.round(saidAt))
@@ -43,20 +43,20 @@ describe('the clock of a manager', () => {
     expect(told).toEqual(['clock-doubted', 'clock-believed'])
   })
 
-  it('never believes a time before the program was made', () => {
+  it('never trusts a time from before this program was written', () => {
     const { clock, pass } = scene(Date.UTC(2000, 0, 1))
     pass(1000 * CORRECTION_MS)
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
-  it('believes the machine after a minute, when it is the cluster that is from the future', () => {
+  it("trusts the machine after a minute if the cluster's own timestamps are in the future", () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
     pass(CORRECTION_MS + 1)
     expect(clock.now()).toBe(world.said)
   })
 
-  it('believes the machine at once when it is told to, but no time before the program was made', () => {
+  it('trusts the machine at once after believe(), except for a time from before this program was written', () => {
     const { clock, world } = scene(Date.UTC(2000, 0, 1))
     clock.believe()
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
@@ -64,7 +64,7 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBe(world.said)
   })
 
-  it('believes at once a machine that is behind a certificate from a moment in which its clock was ahead', () => {
+  it("trusts a machine at once whose clock is only behind the manager's certificate", () => {
     const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
     expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)
     expect(told).toEqual([])

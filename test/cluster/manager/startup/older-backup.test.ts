@@ -31,7 +31,7 @@ describe('a restore that is given the digest of the backup', () => {
 
   const given = (options: Readonly<Record<string, string>>) => digestIn({ positionals: [], rest: [], options })
 
-  it('takes the digest as people paste it', () => {
+  it('accepts the digest in upper case, and with colons, spaces, quotes or 0x', () => {
     const hex = '0123456789abcdef'.repeat(4)
     const expected = Uint8Array.from(Buffer.from(hex, 'hex'))
     const colons = hex.match(/../g)?.join(':') ?? ''

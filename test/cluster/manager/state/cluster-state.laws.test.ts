@@ -168,7 +168,7 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('is the same from a snapshot as it was, and decides the same from there on', () => {
+  it('is the same after a restore from a snapshot, and decides later commands the same way', () => {
     fc.assert(
       fc.property(history, history, (batches, more) => {
         const { state } = live(batches)
@@ -189,7 +189,7 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('is not touched by later events: an old state stays what it was', () => {
+  it('is immutable: later events do not change an earlier state', () => {
     fc.assert(
       fc.property(history, (batches) => {
         let state = emptyCluster
@@ -219,14 +219,14 @@ describe('the state of a cluster', () => {
     )
   })
 
-  it('changes by all of a batch or by nothing', () => {
+  it('applies all commands of a batch or none', () => {
     expect(() => decide(emptyCluster, [createSecretWithId('s1', 'a'), createSecretWithId('s2', 'a')])).toThrowCode(
       'SECRET_EXISTS',
     )
     expect(listSecrets(emptyCluster.secrets)).toEqual([])
   })
 
-  it('says where its own secrets go: the root key is in the journal, so the journal must be sealed', () => {
+  it('writes the root key into the journal, so the journal must be sealed', () => {
     const entry = Buffer.from(encodePlain(decide(emptyCluster, [found]))).toString()
     expect(entry).toContain(Buffer.from(cluster.rootKey).toString('base64'))
   })

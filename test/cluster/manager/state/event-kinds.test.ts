@@ -23,7 +23,7 @@ describe('events of a log', () => {
     expect(eventsIn(encodePlain([known, more]))).toEqual([known, more])
   })
 
-  it.each(unknown)('are refused whole when one is %s that this release does not know', async (_, event) => {
+  it.each(unknown)('are all refused when one is %s that this release does not know', async (_, event) => {
     const entry = encodePlain([known, event])
     expect(() => eventsIn(entry)).toThrowCode('JOURNAL_UNREADABLE')
 
@@ -43,7 +43,7 @@ describe('events of a log', () => {
     expect([log.lastIndex, shared.lastIndex]).toEqual([1n, 1n])
   })
 
-  it('end a manager that is running when a later release writes beside it', async () => {
+  it('stop a running manager if a later release writes an unknown one to the shared log', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     const failures: unknown[] = []

@@ -24,7 +24,7 @@ async function storeWith(tasks: number): Promise<Store> {
 }
 
 describe('with many tasks', () => {
-  it('the end of one wakes those who wait for it, and nobody else', async () => {
+  it('the end of a task wakes only the callers that wait for it', async () => {
     const count = 100
     const store = await storeWith(count)
     let looks = 0
@@ -56,7 +56,7 @@ describe('with many tasks', () => {
     expect(looks).toBeLessThanOrEqual(3 * count)
   })
 
-  it('whoever follows the rotation of their secret does not look at all of them for each report', async () => {
+  it("following a secret's rotation does not scan all tasks for each report", async () => {
     const count = 300
     const store = await storeWith(count)
     const next: ClusterCommand = {
@@ -84,7 +84,7 @@ describe('with many tasks', () => {
   })
 })
 
-it('values that are erased at the same time cost one new data key, and each is gone for good', async () => {
+it('concurrent erasures share one new data key, and each value is erased permanently', async () => {
   const log = memoryLog()
   const began: number[] = []
   let asked = 0

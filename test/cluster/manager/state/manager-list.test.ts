@@ -6,7 +6,7 @@ import {
 } from '../../../../packages/cluster/src/manager/state/parts/manager-list.ts'
 
 describe('the list of managers', () => {
-  it('takes 64 and refuses one more, who may come when another has gone', () => {
+  it('accepts 64 managers and refuses the next, until one has left', () => {
     const announce = (number: number) =>
       ({ type: 'announce', nodeId: `m${number}`, address: `10.0.0.${number}:4242` }) as const
     let managers = managerList.initial
@@ -18,7 +18,7 @@ describe('the list of managers', () => {
     expect(managerList.decide(fewer, announce(65))).toHaveLength(1)
   })
 
-  it('says of each what it reads, also when a snapshot of release 0.1 left that out', () => {
+  it("records each manager's event generation, also when a snapshot of release 0.1 omitted it", () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managerList.decide(managerList.initial, told).reduce(managerList.evolve, managerList.initial)
     expect([...managerEvents(first)]).toEqual(managerList.decide(managerList.initial, told))

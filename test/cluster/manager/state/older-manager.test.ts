@@ -33,7 +33,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     older,
   )
 
-  it('no value is changed and no version asked for, and the refusal names that manager', () => {
+  it('updating a secret and pinning a version are refused, and the error names that manager', () => {
     for (const orders of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
       expect(() => decide(mixed, orders)).toThrowCode('MANAGER_TOO_OLD')
       expect(() => decide(mixed, orders)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
@@ -46,7 +46,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     ['service', { service: 'shop' }],
     ['spec', { command: [], spec: '{}' }],
     ['templates', { templates: { 'a.ini': ['b'] } }],
-  ])('no task is made that it would start without its %s', (_, more) => {
+  ])('a task is refused that this manager would start without its %s', (_, more) => {
     const command = {
       type: 'run',
       id: 't1',
@@ -59,7 +59,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     expect(() => decide(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
   })
 
-  it('no secret is made that it would give to any task', () => {
+  it('a secret with zones or services is refused, since that manager would give it to any task', () => {
     for (const reach of [{ zones: ['north'] }, { services: ['shop'] }]) {
       const command = { type: 'create', id: 's2', name: 'x', value: new Uint8Array([7]), labels: {}, now: 1 } as const
       const create = { part: 'secrets', command: { ...command, ...reach } } as const
@@ -67,18 +67,18 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     }
   })
 
-  it('everything that it knows goes on', () => {
+  it('commands that release 0.1 knows still work', () => {
     expect(after(mixed, createSecretWithId('s2', 'other'), ...runTask('t1', 's1')).secrets).not.toBe(mixed.secrets)
   })
 
-  it('ends when it was updated, or removed', () => {
+  it('the refusals end when that manager is updated or removed', () => {
     const gone: ClusterCommand = { part: 'managers', command: { type: 'withdraw', nodeId: nodeId(2) } }
     for (const order of [announced(nodeId(2), '10.0.0.2:4242'), gone])
       expect(decide(after(mixed, order), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
   })
 })
 
-it('a manager says again what it reads when another one says it for the first time', async () => {
+it('a manager announces its event generation again when another manager first announces its own', async () => {
   const store = await openStore(memoryLog())
   const own = { type: 'announce', nodeId: nodeId(1), address: 'a:1' } as const
   await store.commit(() => [{ part: 'managers', command: own }])

@@ -9,7 +9,7 @@ import { newCluster } from '../../../../packages/cluster/src/manager/startup/gen
 import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 
-it('what is known of a node that was thrown out is forgotten, whether it was connected or not', async () => {
+it('the presence of an evicted node is forgotten, whether it was connected or not', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
   const { orders } = await newCluster(now)
@@ -42,7 +42,7 @@ it('what is known of a node that was thrown out is forgotten, whether it was con
   expect(presence.get(here)).toBeUndefined()
 })
 
-it('a node that is gone was last heard when its connection ended, or before its heartbeats were missed', () => {
+it('a disconnected node was last heard when its connection ended, or before its missed heartbeats', () => {
   let now = 1_000_000
   const presence = createPresenceBoard(() => now)
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
@@ -60,7 +60,7 @@ it('a node that is gone was last heard when its connection ended, or before its 
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
 })
 
-it('the name that a node says of its machine is cut to what a name can have', () => {
+it('the host name that a node reports is cut to 253 characters', () => {
   const presence = createPresenceBoard()
   presence.named('w1', 'x'.repeat(4096))
   expect(presence.seen('w1').host).toHaveLength(253)

@@ -54,7 +54,7 @@ const settle = async (): Promise<void> => {
 }
 
 describe('the store', () => {
-  it('gives what was committed back after it is opened anew', async () => {
+  it('has the committed state after it is reopened', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a'), mintToken()])
@@ -100,7 +100,7 @@ describe('the store', () => {
     expect(names(store.state())).toEqual(['a'])
   })
 
-  it('decides commits that come together one after the other, each on what the ones before it made', async () => {
+  it('decides concurrent commits in order, each on the state that the previous ones produced', async () => {
     const { log, hold, appends } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -136,7 +136,7 @@ describe('the store', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it('lets a commit that changes nothing wait for what it saw', async () => {
+  it('makes a commit without events wait until the state that it saw is durable', async () => {
     const { log, hold } = faultyLog()
     const store = await openStore(log)
     const open = hold()
@@ -158,7 +158,7 @@ describe('the store', () => {
 })
 
 describe('a store whose log fails', () => {
-  it('stays at what is durable and refuses every commit from then on', async () => {
+  it('keeps its durable state and refuses every later commit', async () => {
     const { log, breakDown } = faultyLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a')])
@@ -170,7 +170,7 @@ describe('a store whose log fails', () => {
     expect(names(store.state())).toEqual(['a'])
   })
 
-  it('refuses nothing for what never became durable: the failure comes first', async () => {
+  it('reports the write failure, not a refusal that is based on a change that was lost', async () => {
     const { log, breakDown, hold } = faultyLog()
     const store = await openStore(log)
     await store.commit(() => [createSecret('a')])
@@ -184,7 +184,7 @@ describe('a store whose log fails', () => {
       expect(commit).toMatchObject({ status: 'rejected', reason: { code: 'DISK_FULL' } })
   })
 
-  it('says so once, and what an operator does about it', async () => {
+  it('reports the failure once, with what the operator should do', async () => {
     const { log, breakDown } = faultyLog()
     const heard: Error[] = []
     const store = await openStore(log, (error) => void heard.push(error))
@@ -196,7 +196,7 @@ describe('a store whose log fails', () => {
     ])
   })
 
-  it('refuses all commits that were on their way, and leaves no rejection without a listener', async () => {
+  it('rejects all pending commits, and causes no unhandled rejection', async () => {
     const { log, breakDown, hold } = faultyLog()
     const store = await openStore(log)
     const unheard: unknown[] = []
@@ -234,7 +234,7 @@ describe('the snapshots of a store', () => {
     expect(log.snapshotAt?.index).toBe(1_000n)
   })
 
-  it('come earlier after few large entries, so that these fill no disk', async () => {
+  it('come earlier after a few large entries, so that the disk does not fill up', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const large = new Uint8Array(400_000)
@@ -260,7 +260,7 @@ describe('the snapshots of a store', () => {
     expect(names(store.state())).toEqual(['small'])
   })
 
-  it('reach as far as they are asked to, also while commits are on their way', async () => {
+  it('include the requested index, also while commits are pending', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const commits = ['a', 'b', 'c'].map(async (name) => await store.commit(() => [createSecret(name)]))
@@ -271,7 +271,7 @@ describe('the snapshots of a store', () => {
     expect(names((await openStore(log)).state())).toEqual(['a', 'b', 'c'])
   })
 
-  it('stop the store when they cannot be kept: a log without an end helps nobody', async () => {
+  it('stop the store when they cannot be saved, since the log would grow without limit', async () => {
     const inner = memoryLog()
     const log = Object.create(inner, {
       saveSnapshot: { value: async () => await Promise.reject(new RaftLogError('DISK_FULL', 'the disk is full')) },
@@ -285,7 +285,7 @@ describe('the snapshots of a store', () => {
     expect((await openStore(inner)).state()).toEqual(store.state())
   })
 
-  it('and records that nobody can read are refused at the door', async () => {
+  it('are not opened if the log has an unreadable record', async () => {
     const log = memoryLog()
     await log.append([new TextEncoder().encode('{"no":"journal')])
     await expect(openStore(log)).rejects.toThrowCode('JOURNAL_UNREADABLE')
@@ -293,7 +293,7 @@ describe('the snapshots of a store', () => {
 })
 
 describe('watching a store', () => {
-  it('gives the state now, then after changes, and skips what was passed over', async () => {
+  it('yields the current state, then the state after changes, and skips short-lived states', async () => {
     const store = await openStore(memoryLog())
     const stop = new AbortController()
     const watch = store.watch({ signal: stop.signal })

@@ -20,8 +20,8 @@ const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string,
 })
 const remove = (id: string): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })
 
-describe('what secrets and tasks take in a snapshot', () => {
-  it('is never more than is counted, and nothing when they have gone', () => {
+describe('the size of secrets and tasks in a snapshot', () => {
+  it('never exceeds the counted size, and is zero after they are removed', () => {
     const word = fc.string({ unit: 'binary', maxLength: 60 }).map((text) => text.replaceAll('\0', '') || 'x')
     const label = fc.string({ maxLength: 60 }).map((text) => text.replaceAll(/\p{Cc}/gu, ''))
     const long = fc.tuple(word, fc.integer({ min: 1, max: 12 })).map(([text, times]) => text.repeat(times))
@@ -100,7 +100,7 @@ describe('what secrets and tasks take in a snapshot', () => {
     expect(after(changed, remove('s1')).storedBytes).toBe(0)
   })
 
-  it('is refused above the limit, and taken again when something was removed', () => {
+  it('is limited: additions are refused above the limit, and accepted again after a removal', () => {
     const one = after(emptyCluster, createSecretWithId('s1', 'one'))
     const size = one.storedBytes
     const full = { ...one, storedBytes: MAX_STORED_BYTES - size }

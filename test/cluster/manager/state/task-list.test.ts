@@ -43,7 +43,7 @@ const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' 
 })
 
 describe('the task list', () => {
-  it('keeps a task as it was asked for, assigned at first', () => {
+  it('stores a task as requested, in the state assigned', () => {
     const tasks = after(taskList.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
     expect(listTasks(tasks)).toEqual([
       {
@@ -69,7 +69,7 @@ describe('the task list', () => {
     expect(() => taskList.decide(taskList.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
   })
 
-  it('takes a command of exactly 64 KiB, and empty words after the first', () => {
+  it('accepts a command of exactly 64 KiB, and empty arguments', () => {
     expect(after(taskList.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
     expect(after(taskList.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
   })
@@ -81,7 +81,7 @@ describe('the task list', () => {
     expect(() => taskList.decide(after(taskList.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
   })
 
-  it('takes 50,000 tasks of one node and no more, and others go on', () => {
+  it('accepts at most 50,000 tasks of one node, without limiting other nodes', () => {
     let tasks = taskList.initial
     const task = { ...findTask(after(tasks, runOf('t')), 't')! }
     for (let at = 1; at < 50_000; at += 1)
@@ -92,11 +92,11 @@ describe('the task list', () => {
     expect(taskList.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
   })
 
-  it('refuses to remove what is not there', () => {
+  it('refuses to remove an unknown task', () => {
     expect(() => taskList.decide(taskList.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
-  it('says when a task has begun and ended, also after a snapshot, and counts what lives on each node', () => {
+  it("records when a task started and ended, also after a snapshot, and counts each node's living tasks", () => {
     const tasks = after(
       taskList.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
@@ -121,7 +121,7 @@ describe('the task list', () => {
   })
 
   it.each(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'] as const)(
-    'never wakes a task that is %s',
+    'never revives a task that is %s',
     (state) => {
       const ended = after(taskList.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
       expect(hasEnded(findTask(ended, 't1')!)).toBe(true)
@@ -129,13 +129,13 @@ describe('the task list', () => {
     },
   )
 
-  it('writes nothing down for news that are none', () => {
+  it('writes no event for a report that changes nothing', () => {
     const tasks = after(taskList.initial, runOf('t1'), report('t1'))
     expect(taskList.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
     expect(taskList.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
   })
 
-  it('writes down each step of a task once, however often its node goes back and forth', () => {
+  it('records each state of a task once, however often its node repeats earlier states', () => {
     const [start, run] = [report('t1', { state: 'starting' }), report('t1')]
     const tasks = after(taskList.initial, runOf('t1'), start, run)
     expect(taskList.decide(tasks, start)).toEqual([])
@@ -144,12 +144,12 @@ describe('the task list', () => {
     expect(findTask(after(tasks, report('t1', { state: 'failed' })), 't1')?.state).toBe('failed')
   })
 
-  it('cuts what a node says to 512 characters', () => {
+  it("cuts a node's message to 512 characters", () => {
     const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
 
-  describe('of a node that is removed', () => {
+  describe('when a node is removed', () => {
     const before = after(
       taskList.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
@@ -180,7 +180,7 @@ describe('the task list', () => {
     expect(taskList.decide(tasks, stops)).toEqual([])
   })
 
-  it('remembers the tasks that ended last, as many as the operator says', () => {
+  it('remembers the tasks that ended last, up to the history limit', () => {
     const ids = Array.from({ length: 6 }, (_, at) => `t${at}`)
     const ends = (id: string): TaskCommand => report(id, { state: 'complete' })
     const all = after(taskList.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
@@ -191,7 +191,7 @@ describe('the task list', () => {
     expect(listTasks(left).map(({ id }) => id)).toEqual(['t2', 't3', 't4'])
   })
 
-  it('takes a history of 1 to 100,000 tasks, and lets those beyond a lower number go a hundred at a time', () => {
+  it('accepts a history limit of 1 to 100,000, and drops tasks beyond a lowered limit a hundred at a time', () => {
     for (const limit of [0, 100_001, 1.5])
       expect(() => taskList.decide(taskList.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
     expect(after(taskList.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)

@@ -44,7 +44,7 @@ const open = async (
 ): Promise<Store> =>
   await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
 
-describe('whoever can write to the log', () => {
+describe('an attacker who can write to the log', () => {
   it('brings in no root that the one in force has not signed, and all go on', async () => {
     const twin = await crossed(next, ours, now)
     const strange: readonly ClusterEvent[] = [
@@ -69,7 +69,7 @@ describe('whoever can write to the log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem + next.certificate.pem)
   })
 
-  it('makes no root of the intermediate that a cluster issues from, whose key is in the log', async () => {
+  it("cannot make a root from the cluster's imported intermediate, whose key is in the log", async () => {
     const twin = (await crossed(next, ours, now)).pem
     const log = await testCluster().create()
     const brought = authority(ours).map((event) =>

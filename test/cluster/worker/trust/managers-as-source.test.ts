@@ -65,12 +65,12 @@ describe.skipIf(missing !== null)(
       rmSync(directory, { recursive: true, force: true })
     })
 
-    it('runs what is signed, and nothing else', async () => {
+    it('a node that reads signed metadata from its managers runs signed commands and no others', async () => {
       expect(await outcome(HELLO)).toBe('complete: complete')
       expect(await outcome(['/bin/echo', 'bye'])).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
     })
 
-    it('goes on after a restart, by the SHA-256 of the root, too', async () => {
+    it('a node with managers as its source works after a restart, and with the SHA-256 of the root', async () => {
       await node.close()
       const { trust, ...options } = optionsFor('node')
       const { root } = await publisher.status()
@@ -105,7 +105,7 @@ describe.skipIf(missing !== null)(
       await manager.tasks.remove(id)
     })
 
-    it('does not begin without anything signed, and begins with the same identity later', async () => {
+    it('a node does not start without signed metadata, and starts later with the same identity', async () => {
       rmSync(place('given'), { recursive: true })
       const { token, id } = await manager.tokens.create({ role: 'worker' })
       await expect(openNode({ ...optionsFor('early'), token })).rejects.toMatchObject({
@@ -117,7 +117,7 @@ describe.skipIf(missing !== null)(
       expect(manager.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 1 })
     })
 
-    it('does not begin with a manager for whom nobody has signed, although it brings the metadata', async () => {
+    it('a node does not start with an unsigned manager, even if that manager serves the metadata', async () => {
       const other = await openManager({ directory: place('other'), listen: '127.0.0.1:0', trustPublic: place('given') })
       const { token } = await other.tokens.create({ role: 'worker' })
       const refusals: string[] = []
@@ -137,7 +137,7 @@ describe.skipIf(missing !== null)(
   },
 )
 
-it('goes the same way in a testbed, and begins once a manager has all of it', async () => {
+it('in a testbed, a node starts as soon as a manager has all the signed metadata', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lw-'))
   const publisher = await createPublisher({ directory: join(home, 'trust'), wrapper: clearWrapper })
   const old = join(home, 'old')
@@ -171,7 +171,7 @@ it('goes the same way in a testbed, and begins once a manager has all of it', as
   rmSync(home, { recursive: true })
 })
 
-it('is begun past a manager who keeps back what another one brings', async () => {
+it('a node starts although one manager withholds the metadata that another serves', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lw-'))
   const publisher = await createPublisher({ directory: join(home, 'trust'), wrapper: clearWrapper })
   await publisher.sign({ greet: { command: HELLO } })
@@ -203,8 +203,8 @@ it('is begun past a manager who keeps back what another one brings', async () =>
   rmSync(home, { recursive: true })
 })
 
-describe('the directory from which a manager reads it', () => {
-  it('gives its JSON files, and nothing beside or outside', async () => {
+describe('the directory from which a manager serves signed metadata', () => {
+  it('serves its JSON files, and no other file inside or outside it', async () => {
     const home = mkdtempSync(join(tmpdir(), 'lw-'))
     const given = join(home, 'public')
     mkdirSync(join(given, 'directory.json'), { recursive: true })

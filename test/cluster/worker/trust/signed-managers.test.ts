@@ -86,7 +86,7 @@ describe.skipIf(missing !== null)(
       await (await openNode({ ...trusting, token })).close()
     })
 
-    it('joins with the right root after a wrong one, which it could verify nothing with', async () => {
+    it('a node joins with the right trust root after a wrong one with which it verified nothing', async () => {
       await createPublisher({ directory: place('others'), wrapper: clearWrapper })
       const { token } = await manager.tokens.create({ role: 'worker' })
       const right = { ...optionsFor('corrected', [manager.address]), token }
@@ -122,7 +122,7 @@ describe.skipIf(missing !== null)(
       expect(ends.filter((code) => code !== 'MANAGER_UNSIGNED').length).toBeLessThanOrEqual(1)
     })
 
-    it('knows a manager again that has renewed by itself, and not one that was given another key', async () => {
+    it('a node accepts a signed manager that renewed with its pinned key, but not one that got another key', async () => {
       const serial = (): string | null | undefined => manager.nodes.list().find(({ id }) => id === manager.id)?.serial
       const [key, before] = [await manager.pinKey(), serial()]
       const shorter = { certLifetimeMs: 30 * DAY_MS, recoveryGraceMs: null, taskHistory: null }
@@ -135,7 +135,7 @@ describe.skipIf(missing !== null)(
       await sign([next])
     })
 
-    it('believes nobody once the policy has expired, also while the source does not answer', async () => {
+    it('a node trusts no manager after the policy has expired, also while the source does not answer', async () => {
       // The node looks for news before it answers, and so knows the last list.
       await manager.tasks.ended(await look())
       isSourceStuck = true

@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(
       return `${state}: ${message}`
     }
 
-    it('refuses all that a manager tries on its own, before any secret is in a file', async () => {
+    it('a node refuses all unsigned work from a manager before any secret is written to a file', async () => {
       const script = ['/bin/sh', '-c', 'cat "$LEASTWISE_SECRETS_DIR/db-password"']
       await publisher.sign({
         greet: { command: ['/bin/echo', 'hello'] },
@@ -103,13 +103,13 @@ describe.skipIf(missing !== null)(
       }
     })
 
-    it('refuses a task for its handler, which nobody can sign', async () => {
+    it('a node that requires signatures refuses a task for its handler, since a spec cannot be signed', async () => {
       node.run(() => undefined)
       const { id } = await manager.tasks.create({ nodeId: node.id, spec: { any: 'JSON' } })
       expect(await manager.tasks.ended(id)).toMatchObject({ state: 'rejected' })
     })
 
-    it('runs a program only with the files that were signed with it', async () => {
+    it('a node runs a signed program only if its files match the signed digests', async () => {
       const script = place('script')
       writeFileSync(script, 'exit 0')
       const sha256 = createHash('sha256').update('exit 0').digest('hex')
@@ -122,13 +122,13 @@ describe.skipIf(missing !== null)(
       expect(await outcome(command)).toContain('FILE_UNKNOWN')
     })
 
-    it('goes by what it verified last while the source does not answer', async () => {
+    it('a node uses the metadata that it verified last while the source does not answer', async () => {
       source = { fetch: async () => await new Promise<never>(() => undefined) }
       const all = await Promise.all([outcome(['/bin/echo', 'hello']), outcome(['/bin/echo', 'never signed'])])
       expect(all).toEqual(['complete: complete', expect.stringContaining('NOT_SIGNED')])
     })
 
-    it('goes on only with what it has seen, and from the first root again only once its mark is removed', async () => {
+    it('a node that lost its verified metadata refuses to start until its trust mark is removed, too', async () => {
       await node.close()
       source = directorySource(place('trust/public'))
       const seen = readFileSync(place('seen'))
@@ -142,7 +142,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(['/bin/echo', 'hello'])).toBe('complete: complete')
     })
 
-    it('lets a task go on whose signature has expired, and starts no new one', async () => {
+    it('a node keeps running a task whose signature has expired, and starts no new one', async () => {
       const command = ['/bin/sleep', '1000']
       await publisher.sign({ long: { command } })
       const id = await start(command)
