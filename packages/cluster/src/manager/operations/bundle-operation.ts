@@ -5,10 +5,10 @@ import { ClusterError } from '../../errors.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** What the SPIFFE standard takes where nothing is said. */
+/** The default of the SPIFFE standard. */
 const REFRESH_HINT_MS = 300_000
 
-/** The trust bundle, for those who are to believe the cluster's workloads. */
+/** Serves the trust bundle, for peers that should trust the cluster's workloads. */
 export function bundleOperations({ store }: OperationContext): Record<string, Operation> {
   return {
     'ca/bundle': (): BundleAnswer => {
@@ -20,7 +20,8 @@ export function bundleOperations({ store }: OperationContext): Record<string, Op
         )
       const authority = foundedCluster(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
-      // Within one aim of a rotation the roots are two and then one, and each aim is a higher number: no number stands for two contents.
+      // Within one aim of a rotation there are two roots and then one, and each aim has a higher number. So no sequence
+      // number stands for two different bundles.
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1)
       const bundle = formatSpiffeBundle({ sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots })
       return { trustDomain: spiffe, sequence, bundle }

@@ -7,14 +7,14 @@ import { issuerInForce } from '../ca/root/root-at-hand.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** A day: whoever goes by the list fetches a new one every few hours. */
+/** One day. Users of the list fetch a new one every few hours. */
 const CRL_LIFE_MS = 86_400_000
-/** A list that is older than that protects nobody, and the calendar of certificates ends with the year 9999. */
+/** An older list gives no protection, and the dates in certificates end with the year 9999. */
 const MAX_CRL_LIFE_MS = 3_650 * CRL_LIFE_MS
-/** Readers whose clocks are a little behind must not find the list to be of tomorrow. */
+/** A reader whose clock is a little behind must not see a list from the future. */
 const BACKDATE_MS = 300_000
 
-/** What is refused from now on, for operators and for software that knows no other form than a CRL. */
+/** Lists the evictions: for operators, and as a CRL for software that reads no other format. */
 export function evictionOperations({ store, now, rootSigner }: OperationContext): Record<string, Operation> {
   let lastNumber = 0
   return {

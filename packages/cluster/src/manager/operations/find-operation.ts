@@ -19,15 +19,15 @@ import { rotationOperations } from './rotation-operations.ts'
 import { secretOperations } from './secret-operations.ts'
 import { taskOperations } from './task-operations.ts'
 
-/** What an unlocked manager does for operators. */
+/** The operations of an unlocked manager. */
 export interface Operations {
-  /** By path, on the newest state of all managers. */
+  /** Finds an operation by path. It runs on the newest state of all managers. */
   readonly find: (path: string) => Operation | undefined
-  /** By path, on what this manager has seen. */
+  /** The operations by path. They run on the state that this manager has seen. */
   readonly here: Readonly<Record<string, Operation>>
 }
 
-/** The signal ends what such an operation has begun. */
+/** The signal stops work that an operation has started. */
 export function operationsOf(context: Needs<'sleep'> & OperationContext, signal: AbortSignal): Operations {
   const { store, conditions } = context
   const cluster = clusterOperations(context)
@@ -49,11 +49,11 @@ export function operationsOf(context: Needs<'sleep'> & OperationContext, signal:
     ...operatorOperations(context),
     ...backupOperations(context),
   }
-  /** Whichever manager is asked, an operator sees what any of them has acknowledged. */
+  /** Catches up first, so that an operator sees every change that any manager has acknowledged. */
   const fresh =
     (path: string, operation: Operation): Operation =>
     async (request) => {
-      // Metrics have to say that the log cannot be reached.
+      // Metrics must answer without the log, to report that it is unreachable.
       if (path !== 'metrics' || (await conditions.checkLog())) await store.upToDate()
       return await operation(request)
     }

@@ -3,12 +3,12 @@ import { text, texts } from '../../contract/fields.ts'
 import type { OperatorRequest } from '../../contract/operator-request.ts'
 import { ClusterError } from '../../errors.ts'
 
-/** So much text is in a page, and one item more. */
+/** A page has this many characters, plus at most one item. */
 const PAGE_CHARS = 4 * 1024 * 1024
-/** Of the latest instant that JavaScript knows. */
+/** The digits of the latest timestamp that JavaScript supports. */
 const INSTANT_DIGITS = 16
 
-/** A filter that knows all its values. */
+/** A filter with a fixed set of values. */
 interface Choice<Item> {
   readonly values: readonly string[]
   readonly of: (item: Item) => string
@@ -17,17 +17,17 @@ interface Choice<Item> {
 /** A list that operators ask for. */
 export interface Listing<Item, Answer> {
   readonly items: Iterable<Item>
-  /** By what the list is sorted; no two items have the same. */
+  /** The sort key, which is unique for each item. */
   readonly keyOf: (item: Item) => string
   readonly answerOf: (item: Item) => Answer
-  /** By the name of a filter, whether an item is meant by its value. */
+  /** The filters by name. Each decides whether an item matches a value. */
   readonly filters: Readonly<Record<string, Choice<Item> | ((item: Item, value: string) => boolean)>>
 }
 
-/** A key for what is listed by its age, and by its id when two are of one instant. */
+/** A key that sorts items by time, and by id if their times are equal. */
 export const placeInTime = (at: number, id: string): string => `${String(at).padStart(INSTANT_DIGITS, '0')} ${id}`
 
-/** As Docker's filters: several values of one name mean any of them, several names all of them. */
+/** As in Docker's filters, an item must match any value of one name, and all names. */
 function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readonly string[]): (item: Item) => boolean {
   const wanted = new Map<string, string[]>()
   for (const filter of given) {
@@ -51,8 +51,9 @@ function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readon
 }
 
 /**
- * The whole list for who does not ask for pages, as operators of release 0.1; otherwise what comes after the key in `after`, which is empty at first. Only what is left is
- * sorted: to find one thing takes a look at the others and no more.
+ * Returns the whole list if the request asks for no pages, as commands of release 0.1 do. Otherwise it returns the page
+ * after the key in `after`, which is empty for the first page. Only the remaining items are sorted, so finding one item
+ * costs a single scan.
  */
 export function answerList<Item, Answer>(
   request: OperatorRequest,

@@ -9,8 +9,8 @@ import { unpins } from '../ca/issuing/pinned-key.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
- * Commands make the key and have it before the manager does; who asks without one gets it with the answer alone. Its bytes are
- * wiped before anything else runs, so that no copy of them is made.
+ * The command line creates the key, so it has the key before the manager does. A caller that sends no key gets one only
+ * in the answer. The key's bytes are wiped before any other code runs, so that no copy is made.
  */
 function newLock(given: unknown): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
   using key = typeof given === 'string' ? parseUnlockKey(given) : createUnlockKey(systemRandom)
@@ -20,8 +20,8 @@ function newLock(given: unknown): { readonly wrapper: KeyWrapper; readonly unloc
 }
 
 /**
- * Autolock. Whatever lay open before, or under a key that is to be worth nothing, is replaced and ends: the node's key and certificate, the data key of the
- * log, and the key that this manager issues with.
+ * The autolock operations. Each key that was stored unprotected, or under a retired unlock key, is replaced and
+ * invalidated: the node's key and certificate, the log's data key, and this manager's issuing key.
  */
 export function lockOperations({
   engine,
@@ -34,7 +34,7 @@ export function lockOperations({
   const lock = async (given: unknown, check: () => void): Promise<AutolockAnswer> => {
     const { wrapper, unlockKey } = newLock(given)
     return await identity.change(async ({ renew, endFormer }) => {
-      // Whoever was first has changed it meanwhile.
+      // An earlier call in the queue may have changed the lock meanwhile.
       check()
       const unpinned = unpins(keys)
       await own?.expose()
@@ -42,10 +42,10 @@ export function lockOperations({
       await renew(async (next) => {
         oldKeyStays = await engine.lock(wrapper, { identity: next, snapshot: store.snapshot })
       })
-      // Nobody would be told of the key if anything failed from here on.
+      // If anything threw from here on, the caller would never get the key.
       oldKeyStays = (await endFormer()) ?? oldKeyStays
       recheck()
-      // As it is typed at the next start.
+      // Checks the key in the form in which it is typed at the next start.
       const typed = wrapperOf(new TextEncoder().encode(unlockKey))
       await keys.checkOpens(typed).finally(typed.forget)
       return { autolock: true, unlockKey, ...unpinned, ...(oldKeyStays === null ? {} : { oldKeyStays }) }
@@ -61,7 +61,7 @@ export function lockOperations({
       const before = keys.wrapper()
       return await lock(request.body()['unlockKey'], () => {
         if (!keys.locked()) throw new ClusterError('NOT_LOCKED', 'autolock is off; switch it on first')
-        // Two at once would both be told a key, of which one opens nothing.
+        // Two concurrent callers would each get a key, and one of the keys would open nothing.
         if (keys.wrapper() !== before)
           throw new ClusterError('ALREADY_LOCKED', 'somebody else has changed the unlock key in this moment')
       })

@@ -11,7 +11,7 @@ export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clust
   /** Null when the log has the key of the root. */
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen'>
-  /** Where values of secrets come from that are kept elsewhere. */
+  /** The sources of secret values that are stored outside the cluster. */
   readonly outside: Outside
   /** Reads what tasks print. */
   readonly logs: Pick<LogBroker, 'read'>

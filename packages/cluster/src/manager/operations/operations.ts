@@ -143,7 +143,7 @@ function nodeOperations(context: OperationContext): Record<string, Operation> {
         ...rootExposedBy(state, id, engine, now()),
         ...evictionOrders(state, id, 'removed by the operator', now()),
       ])
-      // Whoever watches the membership may have been faster.
+      // The membership watcher may have closed the connections already.
       const cutSessions = Math.max(open, recheck())
       await engine.expel(id, { snapshot: store.snapshot })
       return { id, cutSessions }

@@ -59,7 +59,7 @@ async function issue(
   return await issueOperatorCertificate(authority, csr, grant, { now, ...system })
 }
 
-/** Identities for people and tools that talk to managers from afar. */
+/** Identities for people and tools that connect to managers remotely. */
 export function operatorOperations({ store, now, rootSigner }: OperationContext): Record<string, Operation> {
   return {
     'operator/issue': async (request): Promise<OperatorIdentityAnswer> => {
@@ -73,7 +73,7 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
       const csr = parseCsr(text(body, 'csr'))
       const state = store.state()
       const clusterId = parseClusterId(foundedCluster(state).clusterId)
-      // A name that is there already gets one more certificate.
+      // An existing name gets a further certificate.
       const known = listOperators(state.operators).find((each) => each.eviction === null && each.name === name)
       const operatorId = known?.operatorId ?? parseNodeId(createId(systemRandom))
       const grant = { operatorId, clusterId, lifetimeMs }

@@ -10,15 +10,15 @@ import { stepsAfterTheft } from './reach/blast-radius.ts'
 import { readersOf } from './reach/explain-secret.ts'
 import { findSecret } from './secret-operations.ts'
 
-/** The changes after a theft that need nobody's decision, with the member of the request that names what is changed. */
+/** The steps after a theft that need no human decision: the operation, and the request field that names its target. */
 const CHANGES = { identity: ['node/rm', 'node'], token: ['token/revoke', 'token'] } as const
 
-/** Who can get at what. */
+/** The operations that show which nodes, tasks and operators can access which secrets. */
 export function reachOperations(
   { store, keys, now, outside }: Pick<OperationContext, 'keys' | 'now' | 'outside' | 'store'>,
   cluster: Readonly<Record<string, Operation>>,
 ): Record<string, Operation> {
-  /** Also one that was thrown out, for as long as the receipts name it. */
+  /** Finds a node. An evicted node is also found, as long as the receipts name it. */
   const known = (given: string): string => {
     const state = store.state()
     if (nodeOf(state.membership, given) === null)

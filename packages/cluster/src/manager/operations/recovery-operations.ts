@@ -45,7 +45,7 @@ export function recoveryOperations({ store, now, presence }: OperationContext): 
     'node/approve': async (request): Promise<ApprovedAnswer> => {
       const { nodeId } = findNode(store.state(), text(request.body(), 'node'), { presence })
       const state = await store.commit((latest) => [
-        // Of two holders one is gone, says the operator; the other one has a good certificate.
+        // By approving, the operator confirms that one of the two holders is gone. The other has a valid certificate.
         hasTwoHolders(latest, nodeId)
           ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
           : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },

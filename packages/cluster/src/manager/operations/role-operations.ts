@@ -10,8 +10,8 @@ import { warnNodesBelow, withdrawIntermediates } from '../state/withdraw-interme
 import type { OperationContext } from './operation-context.ts'
 
 /**
- * Promotion and demotion. From the entry in the log on, every certificate of the node from before is refused; it is told to renew, and
- * may do nothing else until it has.
+ * Promotion and demotion. Once the log has the entry, all earlier certificates of the node are refused. The node is
+ * told to renew, and may do nothing else until it has.
  */
 export function roleOperations({
   nodeId: self,
@@ -30,9 +30,9 @@ export function roleOperations({
       ...orders(state, { nodeId, role, self, now: now() }),
       ...(role === 'worker' ? rootExposedBy(state, nodeId, engine, now()) : []),
     ])
-    // Whoever watches the membership may have been faster.
+    // The membership watcher may have closed the connections already.
     const cutSessions = Math.max(open, recheck())
-    // What it could read the log with goes with the right to.
+    // A demoted manager also loses its key to the log.
     if (role === 'worker') await engine.expel(nodeId, { snapshot: store.snapshot })
     return { id: nodeId, role, cutSessions }
   }
@@ -49,13 +49,13 @@ interface Change {
   readonly now: number
 }
 
-/** Decided on the newest state: of two managers that demote each other at once, one is left. */
+/** This runs on the newest state. So if two managers demote each other at once, one stays a manager. */
 function orders(state: ClusterState, { nodeId, role, self, now }: Change): readonly ClusterCommand[] {
   const node = findNode(state, nodeId)
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')
   if (!managers.some((each) => each.nodeId === self))
     throw new ClusterError('NODE_DEMOTED', 'this manager was made a worker meanwhile; ask another manager')
-  // The last one is for the membership to refuse.
+  // The membership decider refuses the demotion of the last manager.
   if (nodeId === self && role === 'worker' && managers.length > 1)
     throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot demote itself; ask another manager')
   return [

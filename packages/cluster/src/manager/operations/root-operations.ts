@@ -8,7 +8,7 @@ import { startRotation } from '../ca/root/start-rotation.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** The CA that came with the request; null when the cluster is to make one. */
+/** Returns the CA that came with the request; null if the cluster should create one. */
 function ownCaIn(body: Readonly<Record<string, unknown>>): OwnCa | null {
   if ((body['certificates'] ?? null) === null) return null
   return {
@@ -18,7 +18,7 @@ function ownCaIn(body: Readonly<Record<string, unknown>>): OwnCa | null {
   }
 }
 
-/** How far the change of the root is. */
+/** Returns the progress of the root rotation. */
 export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }: OperationContext): RootAnswer {
   const state = store.state()
   const members = rotationMembers(state, nodeId, presence)
@@ -29,7 +29,7 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
   return { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, blockers, abort }
 }
 
-/** What an operator does about the root. The manager's driver goes on from there by itself. */
+/** The operator's commands for the root. The manager's rotation driver does the remaining work. */
 export function rootOperations(context: OperationContext, signal: AbortSignal): Record<string, Operation> {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => rootStatus(context)

@@ -12,7 +12,10 @@ import { findSecret } from './secret-operations.ts'
 
 type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
-/** Each report of a task is a change, and each look at a rotation is one at all tasks of the secret: ten times as long as it takes. */
+/**
+ * Each report of a task is a change, and each check of a rotation scans all tasks of the secret. The pause is ten times
+ * as long as that scan takes.
+ */
 const PAUSE_PER_TASK_MS = 0.05
 
 /** A task that has pinned the present value would stop the rotation at its last step, after the source has changed. */
@@ -32,7 +35,7 @@ function checkNotPinned(state: ClusterState, id: string): void {
   )
 }
 
-/** What `rotateSecret` asks for. */
+/** The operations that `rotateSecret` calls. */
 export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' | 'store'>): Record<string, Operation> {
   const change = async (given: string, plan: (id: string, state: ClusterState) => readonly Catalogue[]) => {
     await store.commit((state) =>

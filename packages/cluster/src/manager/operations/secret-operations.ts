@@ -48,7 +48,7 @@ function parseLabels(json: string | null): Record<string, string> {
       return labels as Record<string, string>
     }
   } catch {
-    // The refusal below says it.
+    // Falls through to the refusal below.
   }
   throw new ClusterError('USAGE', 'labels are texts by name')
 }
@@ -68,7 +68,7 @@ export function secretOperations({
   now,
   outside,
 }: OperationContext): Record<string, Operation> {
-  /** The answer is the secret as it is then. */
+  /** Applies a command, and returns the secret as it is afterwards. */
   const change = async (given: string, commandFor: (id: string) => ValueCommand): Promise<SecretAnswer> => {
     let id = ''
     const state = await store.commit((current) => {
@@ -124,7 +124,7 @@ export function secretOperations({
           ...(keep === null ? {} : { keep }),
           ...(expiresInMs === null ? {} : { expiresAt: now() + expiresInMs }),
         }))
-        // Other updates push out an old value in passing, and do not wait until it has left the log.
+        // Other updates also drop an old value, but do not wait until it is erased from the log.
         if (keep !== null) await eraser.eraseSoon()
         return secret
       } finally {

@@ -40,7 +40,7 @@ export const taskAnswer = (task: TaskRecord): TaskAnswer => ({
   ...(task.env === undefined ? {} : { env: Object.keys(task.env) }),
 })
 
-/** Where a task is to run: on the node that is named, on one of a zone, or on any that is ready. */
+/** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
 function placeOf(body: Readonly<Record<string, unknown>>, presence: OperationContext['presence']) {
   if (body['node'] !== undefined && body['zone'] !== undefined)
     throw new ClusterError('USAGE', 'name the node of the task or its zone, not both')
@@ -56,7 +56,7 @@ export function taskOperations(context: OperationContext): Record<string, Operat
   const { store, now, presence, logs, outside } = context
   const awaited = (task: TaskRecord): AwaitedTask => {
     const nodeState = nodeStateOf(context, task.nodeId)
-    // A manager that does not hear the other managers cannot tell whether the node is with one of them.
+    // Without the reports of the other managers, the node may be connected to one of them.
     const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
     return { ...taskAnswer(task), ...(isAway && !hasEnded(task) ? { nodeState } : {}) }
   }

@@ -12,12 +12,15 @@ export interface ConditionParts
   readonly outside: Pick<Outside, 'stale'>
 }
 
-/** An operator waits no longer for a log that is silent. The background has more time, so that load raises no alarm. */
+/**
+ * How long an operator waits for a log that does not answer. The background check waits longer, so that high load
+ * raises no alarm.
+ */
 const OPERATOR_PATIENCE_MS = 2_000
 const BACKGROUND_PATIENCE_MS = 5_000
-/** The pause between a change and the next look. */
+/** The pause between a change and the next check. */
 const PAUSE_MS = 1_000
-/** A look passes over all nodes and secrets. In a large cluster the pause is so many times as long as a look takes. */
+/** A check scans all nodes and secrets. In a large cluster the pause is this many times as long as a check takes. */
 const PAUSE_PER_LOOK = 50
 const LONGEST_PAUSE_MS = 15_000
 /** A later expiry is waited for in steps, because timers have a limit. */
@@ -25,7 +28,7 @@ const LONGEST_SLEEP_MS = 86_400_000
 
 const keyOf = (condition: Condition): string => JSON.stringify(subjectOf(condition))
 
-/** Only these kinds begin by time. The instant of another kind may come from a manager whose clock is ahead. */
+/** Only these kinds begin at a set time. The timestamp of another kind may come from a manager whose clock is ahead. */
 const hasBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
 
@@ -58,7 +61,7 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
       const key = keyOf(condition)
-      // A worker that joins a zone ends its condition when it is ready, and not before.
+      // A worker that joins a zone ends the zone's condition only when it is ready.
       const since = condition.kind === 'zone-not-ready' ? (before.get(key)?.since ?? condition.since) : condition.since
       if (hasBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
       else nextAt = Math.min(nextAt, since)
@@ -118,7 +121,10 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
         look()
       }
     }
-    /** An outage of a shared log makes no change that could be watched, and the workers of other managers make none. */
+    /**
+     * A shared log is polled. Neither its outage nor the workers of other managers cause a change that could be
+     * watched.
+     */
     async function* checks(): AsyncGenerator<boolean, void, void> {
       for (;;) yield await checkLog(BACKGROUND_PATIENCE_MS)
     }

@@ -8,7 +8,7 @@ import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
-/** A worker has so long to connect after it has joined, or after this manager has started. */
+/** How long a worker may take to connect after it has joined, or after this manager has started. */
 const CONNECT_MS = 10_000
 
 const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
@@ -66,7 +66,7 @@ export const expiringSecrets = (
     return [{ kind: 'secret-expired', ...named(state, secretId), version, since }]
   })
 
-/** The living tasks whose node has refused a version that they are to have now. */
+/** The living tasks whose node has refused a version that they should have now. */
 export const heldBackTasks = (state: ClusterState): readonly Condition[] =>
   [...valuesOf(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []

@@ -29,7 +29,7 @@ function metric(type: 'counter' | 'gauge', name: string, help: string, samples: 
   return `# HELP ${full} ${help}\n# TYPE ${full} ${type}\n${all.map((sample) => sampleText(full, sample)).join('')}`
 }
 
-/** All of them, so that a state without members is 0 and not unknown. */
+/** Lists all states, so that a state without nodes is reported as 0 and is not missing. */
 const nodesByState = (): Record<NodeAnswer['state'], number> => ({
   ready: 0,
   disconnected: 0,
@@ -63,7 +63,7 @@ function conditionMetrics(conditions: readonly Condition[]): string {
   ].join('')
 }
 
-/** What a scraper reads of the cluster, as this manager knows it, and of the manager itself. */
+/** Returns the metrics of the cluster, as this manager knows it, and of the manager itself. */
 export function metricsOf(context: OperationContext): string {
   const { store, keys, engine, events, isReadOnly } = context
   const [state, now] = [store.state(), context.now()]

@@ -9,19 +9,19 @@ import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
 
-/** Nodes renew before four fifths of a certificate's life are over. */
+/** Nodes renew before four fifths of a certificate's lifetime have passed. */
 const RENEWED_BY = 0.2
-/** A root that ends sooner than this many lives of a certificate shortens the next ones. */
+/** A root that expires within this many certificate lifetimes shortens the next certificates. */
 const ROOT_LIVES = 2
 const SOME = 3
 
-/** What is wrong with these, or null if there are none. */
+/** Returns one warning about these items, or none if there are no items. */
 function warning(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
   if (all.length === 0) return []
   return [{ kind, count: all.length, some: all.slice(0, SOME), ...(at === undefined ? {} : { at }) }]
 }
 
-/** By the tasks that are remembered, the ended ones too: a secret of a nightly job is in use. */
+/** Ended tasks that are still remembered count as users, so the secret of a nightly job is in use. */
 function unusedSecrets({ secrets, tasks }: ClusterState): readonly string[] {
   const used = new Set<string>()
   for (const task of valuesOf(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
@@ -70,7 +70,7 @@ async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>):
   )
 }
 
-/** The overview of now, with whether anything can be changed and certificates be had. */
+/** The current overview, with warnings if the log is unreachable or certificates cannot be signed. */
 export async function currentOverview(context: OperationContext): Promise<OverviewAnswer> {
   const log = await logWarning(context)
   const { requests: count, code } = context.issuing.putOff()
@@ -80,7 +80,7 @@ export async function currentOverview(context: OperationContext): Promise<Overvi
   return { ...overview, warnings: [...log, ...signing, ...overview.warnings] }
 }
 
-/** The whole cluster at one look, as this manager knows it. */
+/** An overview of the whole cluster, as this manager knows it. */
 export function overviewOf(context: OperationContext): OverviewAnswer {
   const state = context.store.state()
   const now = context.now()
@@ -89,7 +89,7 @@ export function overviewOf(context: OperationContext): OverviewAnswer {
   for (const { nodeId, role, zone = null } of nodes) {
     if (role !== 'worker') continue
     const at = { zone, state: nodeStateOf(context, nodeId) }
-    // Those of no zone come last.
+    // Workers without a zone sort last.
     const key = `${zone ?? '~'} ${at.state}`
     workers.set(key, { ...at, count: (workers.get(key)?.count ?? 0) + 1 })
   }

@@ -11,7 +11,7 @@ import { hasEnded, tasksOn } from '../../state/parts/task-list.ts'
 
 interface ValidValues {
   readonly has: (version: number) => boolean
-  /** When the first of them became one. */
+  /** When the oldest of the valid values was created. */
   readonly since: number
 }
 
@@ -27,7 +27,7 @@ function validValues({ secrets }: ClusterState, id: string): ValidValues {
   return { has: (version) => valid.has(originOf(versions, version)), since: Math.min(...[...valid].map(createdAt)) }
 }
 
-/** Secrets whose present value came to a node, by id, with what brought it there. */
+/** Returns the ids of the secrets whose current value reached a node, each with the reason. */
 function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
   const reached = new Map<string, string>()
   const noted = new Set<string>()
@@ -41,24 +41,24 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
     if (receipt.nodeId !== nodeId) continue
     // A node has received a value that it refuses, but the refusal does not say which value the task has.
     if (receipt.state !== 'refused') noted.add(`${taskId} ${secretId}`)
-    // A value that was changed since is of no use.
+    // A value that has been replaced is useless to a thief.
     if (validOf(secretId).has(version)) reached.set(secretId, `task ${taskId} had it`)
   }
   for (const task of valuesOf(tasksOn(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
-      // Until its end it was sent each new value, whatever its node has said of that.
+      // Until its end the task was sent each new value, whatever its node has reported.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
       if (!hasEnded(task)) reached.set(secretId, `task ${task.id} has it`)
-      // Of tasks that are older than the receipts nobody knows which value they had.
+      // For a task that is older than the receipts, the value that it had is unknown.
       else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
     }
   return reached
 }
 
 /**
- * What has to be changed if whoever stole a node has all that was ever on it, the most urgent first.
+ * Lists what must be changed if a thief has all data that was ever on a node, the most urgent step first.
  *
- * @param node - The node as a member; null when it was thrown out before.
+ * @param node - The node's membership record; null if it was evicted before.
  */
 export function stepsAfterTheft(
   state: ClusterState,

@@ -6,7 +6,11 @@ import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 
-/** The tasks that have a secret. @param what - The secret in words. */
+/**
+ * Lists the tasks that have a secret.
+ *
+ * @param what - The secret's description, for messages.
+ */
 function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): readonly SecretReader[] {
   return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
     const { files, templates, variables } = usesOf(findTask(tasks, taskId), id)
@@ -34,7 +38,8 @@ function workersFor(state: ClusterState, { zones, services }: SecretSummary, wha
 }
 
 /**
- * Who can read a secret, and why: managers, tasks that have it, and workers and operators that could get it by a task.
+ * Lists the readers of a secret, each with the reason: managers, tasks that have it, and workers and operators that
+ * could get it through a task.
  *
  * @param copies - The other secrets that follow the same value of a source.
  */
