@@ -15,7 +15,7 @@ async function changeKeys({ store, now }: Needs<'now' | 'store'>): Promise<void>
 }
 
 /**
- * Changes the network keys for as long as the manager runs, if the cluster has any; with `isAsked` it gets them.
+ * Rotates the network keys while the manager runs, if the cluster has any. With `isAsked` it creates the first keys.
  *
  * @throws the reason of `signal`.
  */

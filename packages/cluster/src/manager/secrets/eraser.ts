@@ -4,7 +4,7 @@ import type { Needs } from '../ports/parts.ts'
 
 /** Values that are dropped within this time share one erasure, unless a caller waits for it. */
 export const ERASE_AFTER_MS = 30_000
-/** Erasures may take so long in a row. After that they may take this share of the time. */
+/** Consecutive erasures may take this long in total. After that they may take `SHARE` of the time. */
 const BUDGET_MS = 2_000
 const SHARE = 0.1
 /** An erasure counts as no longer than this, since the clock may have jumped meanwhile. */
@@ -64,7 +64,7 @@ export function createEraser({
       else isOwed = true
     },
     close: async () => {
-      // Other managers erase in a shared log, which may be out of reach now.
+      // In a shared log the other managers do the erasure, and that log may be unreachable now.
       if (isOwed && engine.kind === 'file') await flush()
     },
     run: async (signal) => {

@@ -23,15 +23,15 @@ export interface ReceiptsSeal {
   readonly last: number
   /** The hash of the chain up to it, in hexadecimal. */
   readonly hash: string
-  /** Of the manager's node key, in Base64. */
+  /** The signature by the manager's node key, in Base64. */
   readonly signature: string
   /** The manager's certificates, PEM. */
   readonly certificates: string
 }
 
-/** What a good file of receipts says of itself. */
+/** The verified facts of a valid file of receipts. */
 export interface ReceiptsCheck extends ReceiptsHead, Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'> {
-  /** Who signed it. */
+  /** The manager that signed the file. */
   readonly managerId: string
 }
 
@@ -66,14 +66,16 @@ export function* signedReceipts(
 const altered = (what: string): ClusterError =>
   new ClusterError('RECEIPTS_ALTERED', `${what}; this is not the file that a manager has written`)
 
-/** A line as it was written; whatever else says the same was written by somebody else. */
+/**
+ * Parses a line that is exactly as a manager wrote it. Any other spelling of the same data means that it was edited.
+ */
 function lineIn(text: string, number: number): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
     const isAsWritten = JSON.stringify(value) === text || json(value) === text
     if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
   } catch {
-    // The refusal below says it.
+    // Falls through to the refusal below.
   }
   throw altered(`line ${number} is damaged or was written anew`)
 }
@@ -93,13 +95,15 @@ function clusterIn(head: Readonly<Record<string, unknown>>): ClusterId {
 }
 
 /**
- * Checks a file of receipts: every line, their chain, and the signature by a manager of the cluster whose root is in `trustBundle`.
+ * Verifies a file of receipts: every line, their hash chain, and the signature by a manager of the cluster whose root
+ * is in `trustBundle`.
  *
- * @param known - The hash of an earlier file, to which this one has to lead: a manager could sign another history.
+ * @param known - The hash from an earlier file. This file's chain must contain it, since a manager could sign another
+ * history.
  * @throws ClusterError `RECEIPTS_ALTERED`
  */
 export async function checkReceipts(text: string, trustBundle: string, known?: string): Promise<ReceiptsCheck> {
-  // Editors and Windows put marks and ends of lines of their own into files.
+  // Editors and Windows may add a byte order mark and change the line endings.
   const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
   while (lines.at(-1) === '') lines.pop()
   if (lines.length < 2) throw altered('there are no signed receipts in the file')

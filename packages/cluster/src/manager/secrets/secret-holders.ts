@@ -11,7 +11,7 @@ import { usesOf } from './secret-uses.ts'
 interface User {
   readonly taskId: string
   readonly nodeId: string
-  /** The versions that it asked for by their numbers. */
+  /** The versions that the task has pinned. */
   readonly pins: readonly number[]
   readonly follows: boolean
   readonly has: (version: number) => 'held' | 'taken' | null
@@ -39,7 +39,7 @@ function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User
 
 const VALID: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
 
-/** The versions of a secret, the newest first, with who is to have each, who has it, and who has taken it up. */
+/** The versions of a secret, the newest first. Each lists the tasks that should have it, have it, and use it. */
 export function versionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
   const users = usersOf(state, id)
   return secretVersions(state.secrets, id).map((version) => {
@@ -56,8 +56,8 @@ export function versionHolders(state: ClusterState, id: string): readonly Versio
 }
 
 /**
- * Where the rotation of a secret stands; null if it is not being rotated. This follows from the versions and from the
- * reports of nodes, so any manager can continue a rotation.
+ * Returns the progress of a secret's rotation; null if it is not being rotated. It is derived from the versions and
+ * from the reports of nodes, so any manager can continue a rotation.
  */
 export function rotationOf(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)

@@ -6,7 +6,7 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { keyOf, type Reported } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 
-/** What the id of a secret in an assignment says; null for none of this task. */
+/** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */
 function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 'secretId'> | null {
   const [secretId = '', own, ...more] = assigned.split('.')
   return more.length > 0 || (own ?? taskId) !== taskId ? null : { secretId, pinned: own !== undefined }
@@ -22,7 +22,7 @@ function nameOf(state: ClusterState, taskId: string, secretId: string, nodeId: s
     : null
 }
 
-/** The reports, with one for each version that a task holds in the place of a report on all its secrets. */
+/** Replaces each report about all secrets of a task by one report for each version that the task holds. */
 export const singleReports = ({ receipts }: ClusterState, reports: readonly SecretReport[]): readonly SecretReport[] =>
   reports.flatMap((report) => {
     if (report.secretId !== ALL_SECRETS || report.state !== 'wiped') return [report]
@@ -33,7 +33,7 @@ export const singleReports = ({ receipts }: ClusterState, reports: readonly Secr
     })
   })
 
-/** What a node says of its own tasks, and of versions that there are. Everything else it says is passed over. */
+/** Returns the commands for a node's reports about its own tasks and existing versions. Other reports are ignored. */
 export function reportOrders(
   state: ClusterState,
   nodeId: string,

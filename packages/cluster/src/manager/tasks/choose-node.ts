@@ -6,7 +6,8 @@ import { livingOn } from '../state/parts/task-list.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 
 /**
- * The ready worker that has the fewest tasks and can run programs, of one zone or of all (null). Its zone is what its record says, not what the node says.
+ * Returns the ready worker that can run programs and has the fewest tasks: in one zone, or in any if `zone` is null. A
+ * node's zone comes from its record, not from the node.
  *
  * @throws ClusterError `NO_NODE_READY`
  */

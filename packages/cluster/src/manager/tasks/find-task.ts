@@ -4,7 +4,7 @@ import { MIN_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
 
 /**
- * The task that an operator means by an id or by the beginning of one.
+ * Finds a task by its id or by a prefix of its id.
  *
  * @throws ClusterError `NOT_FOUND`
  */

@@ -16,10 +16,10 @@ interface LostNodeOptions {
 }
 
 /**
- * Waits until the node of a task has been away for so long. A worker that stops gets the task's grace period in addition.
- * A manager that cannot reach its log knows nothing about the node, and waits on.
+ * Waits until the node of a task has been disconnected for `lostAfterMs`. A worker that is stopping also gets the
+ * task's grace period. A manager that cannot reach its log knows nothing about the node, and keeps waiting.
  *
- * @throws ClusterError `NODE_LOST` then.
+ * @throws ClusterError `NODE_LOST` when the wait ends.
  */
 export async function untilLost(
   { store, clock, inspect }: LostNodeOptions,

@@ -11,9 +11,9 @@ export interface TaskLine {
   readonly stream: 'stderr' | 'stdout'
   /** Epoch milliseconds. */
   readonly at: number
-  /** With its line feed; one of more than 16 KiB comes in parts. */
+  /** The line with its line feed. A line of more than 16 KiB comes in parts. */
   readonly text: string
-  /** What the task has printed before it is not kept any more. */
+  /** Output before this line is no longer stored. */
   readonly missed?: true
 }
 
@@ -25,7 +25,7 @@ export interface TaskLinesOptions {
 
 const unknown = (): ClusterError => new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
 
-/** The task once it has begun, or as it is for whoever does not wait. */
+/** Returns the task once it has begun, or at once if `wait` is false. */
 async function begunTask(store: TaskLinesOptions['store'], id: string, wait: boolean, signal: AbortSignal) {
   let task: TaskRecord | null = findTask(store.state().tasks, id)
   if (task === null) throw unknown()
@@ -36,7 +36,7 @@ async function begunTask(store: TaskLinesOptions['store'], id: string, wait: boo
   return task
 }
 
-/** A part of what a task has printed, line by line. */
+/** Splits a chunk of a task's output into lines. */
 export function* linesOf({ stream, at, data, missed }: TaskOutput): Generator<TaskLine, void, void> {
   let isFirst = true
   for (const text of Buffer.from(data)
@@ -47,11 +47,12 @@ export function* linesOf({ stream, at, data, missed }: TaskOutput): Generator<Ta
   }
 }
 
-/** So long after the end of a task more of its output may come. */
+/** More output may arrive for this time after a task has ended. */
 const QUIET_MS = 2_000
 
 /**
- * What a task prints until it has ended. Stock engines do not end what is followed: there it ends when the task has, and has printed nothing for a while.
+ * Yields a task's output until the task has ended. Stock Docker engines never end a followed stream. For them the
+ * iteration ends when the task has ended and has printed nothing for a while.
  *
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
@@ -73,7 +74,7 @@ export async function* outputToItsEnd(
   try {
     quietSince = performance.now()
     for await (const output of logs.read({ nodeId, taskId: id }, { follow: true, since, signal: until })) {
-      // However long its reader takes.
+      // The time that the reader takes does not count as silence.
       quietSince = Number.POSITIVE_INFINITY
       yield output
       quietSince = performance.now()
@@ -98,7 +99,7 @@ export async function* taskLines(
   { follow, signal }: { readonly follow: boolean; readonly signal: AbortSignal },
 ): AsyncGenerator<TaskLine, void, void> {
   const task = await begunTask(store, id, follow, signal)
-  // Whatever was refused has printed nothing.
+  // A task that has not begun, or was rejected, has no output.
   if (!hasBegun(task) || task.state === 'rejected') return
   if (task.state === 'orphaned' || isEvicted(store.state().membership, task.nodeId))
     throw new SwarmError(

@@ -5,11 +5,11 @@ import { hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts
 import { linesOf, outputToItsEnd, type TaskLine, type TaskLinesOptions } from './task-lines.ts'
 import { watchTask } from './watch-task.ts'
 
-/** Between two tries to read from a node that refuses at once. */
+/** The pause between two attempts to read from a node that refuses at once. */
 const AGAIN_MS = 1_000
-/** How often the node of a task is looked at. */
+/** How often the state of a task's node is checked. */
 const LOOK_MS = 1_000
-/** Between the instants of two outputs of a task, in milliseconds. */
+/** The smallest difference between the timestamps of two outputs of a task, in milliseconds. */
 const TICK_MS = 0.001
 
 /** Options of {@link taskToItsEnd}. */
@@ -19,9 +19,10 @@ export interface TaskToItsEndOptions extends TaskLinesOptions {
 }
 
 /**
- * What a task prints, as it comes, and the task itself: at first, whenever its node goes away or comes back, and at last as it has ended. A node that is away is waited for.
+ * Yields a task's output as it arrives. It also yields the task itself: at the start, whenever its node disconnects or
+ * reconnects, and at the end. It waits for a disconnected node.
  *
- * @throws ClusterError `NOT_FOUND` if the task or its node is removed before its end.
+ * @throws ClusterError `NOT_FOUND` if the task or its node is removed before the task ends.
  */
 export async function* taskToItsEnd(
   { store, logs, answerOf, now: clock }: TaskToItsEndOptions,
@@ -42,7 +43,7 @@ export async function* taskToItsEnd(
   const first = answerOf(await now())
   let isAway = first.nodeState !== undefined
   let look: Promise<null> | null = null
-  /** Gives what is waited for, and tells meanwhile of the node. */
+  /** Returns the result of `waiting`, and meanwhile yields the changes of the node's state. */
   const telling = async function* <T extends object>(waiting: Promise<T>): AsyncGenerator<TaskProgress, T, void> {
     for (;;) {
       look ??= pause(LOOK_MS, null, { signal })
@@ -57,7 +58,7 @@ export async function* taskToItsEnd(
     }
   }
 
-  // The end is told once, behind everything that the task has printed.
+  // The end is reported once, after all output of the task.
   if (!hasEnded(await now())) yield { task: first, hasEnded: false }
   const { nodeId, state } = yield* telling(taskOnce(hasBegun))
   let [since, isRead] = [0, state === 'rejected']
@@ -69,7 +70,7 @@ export async function* taskToItsEnd(
         if (done === true) break
         since = output.at + TICK_MS
         for (const { missed, ...line } of linesOf(output)) {
-          // Not among what somebody may be writing to a file.
+          // The gap is marked on stderr, since the caller may be writing stdout to a file.
           if (missed === true) yield gap()
           yield line
         }
@@ -77,7 +78,7 @@ export async function* taskToItsEnd(
       isRead = true
     } catch (error) {
       signal.throwIfAborted()
-      // A worker that was started anew has forgotten it, and says how the task has ended.
+      // A restarted worker has lost the output, and reports how the task has ended.
       if (codeOf(error) === 'OUTPUT_FORGOTTEN' || hasEnded(await now())) {
         yield gap()
         isRead = true

@@ -7,7 +7,10 @@ import type { Store } from '../state/store.ts'
 const concerned = ({ tasks: before }: ClusterState, { tasks: after }: ClusterState): readonly string[] =>
   [...differencesOf(before.byId, after.byId)].map(({ key }) => key)
 
-/** A task now and again after its changes, until the signal fires; null when there is none. However many are waited for, a change wakes only those who wait for its task. */
+/**
+ * Yields a task at once and after each change, until the signal fires; null if there is no such task. A change wakes
+ * only the watchers of its task, however many tasks are watched.
+ */
 export async function* watchTask(
   store: Pick<Store, 'follow'>,
   id: string,

@@ -29,8 +29,8 @@ interface Change {
 }
 
 /**
- * Each manager may have its own copy of a source, and the kubelet updates a volume up to 90 seconds late. So long a
- * manager does not bring back a value that another manager has replaced.
+ * Each manager may have its own copy of a source, and the kubelet updates a volume up to 90 seconds late. For this time
+ * a manager does not restore a value that another manager has replaced.
  */
 const LAG_MS = 120_000
 
@@ -84,12 +84,12 @@ function overtakenIn(state: ClusterState, changes: readonly Change[]): ReadonlyS
   return new Set(changes.filter(isOvertaken).map(({ group }) => group))
 }
 
-/** Commits the changed values of readings in one step, and gives the groups to read again. It never rejects. */
+/** Commits the changed values of readings in one step, and returns the groups to read again. It never rejects. */
 export type ReadingsCommit = (groups: readonly GroupReading[]) => Promise<ReadonlySet<GroupReading>>
 
 export function createReadingsCommit(options: CommitOptions): ReadingsCommit {
   const { store, now, limits, staleness } = options
-  /** By the id of a secret, the last reading of this manager that the secret had as its value. */
+  /** For each secret id, this manager's last reading that matched the secret's value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
   const digests = new WeakMap<Secret, string>()
   const again = new WeakSet<GroupReading>()
@@ -101,7 +101,7 @@ export function createReadingsCommit(options: CommitOptions): ReadingsCommit {
   }
 
   const agree = ({ secret: { id }, value }: Change): Outcome => {
-    // The oldest entry stays the first.
+    // Deleting first keeps the map ordered by age.
     agreed.delete(id)
     agreed.set(id, { digest: digestOf(value), at: now() })
     return { id, error: null }
@@ -109,7 +109,7 @@ export function createReadingsCommit(options: CommitOptions): ReadingsCommit {
 
   const isLagging = ({ secret, value }: Change): boolean => agreed.get(secret.id)?.digest === digestOf(value)
 
-  /** The commands for the changes that a state takes; `results` gets the outcome of each change that was decided. */
+  /** Returns the commands for the changes that the state accepts. `results` gets the outcome of each decided change. */
   const plan = (state: ClusterState, changes: readonly Change[], results: Map<Change, Error | null>) => {
     results.clear()
     const present = changes.filter(({ secret }) => sourcedById(state, secret.id) !== null)

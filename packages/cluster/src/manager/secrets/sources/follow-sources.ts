@@ -8,7 +8,7 @@ import type { StoredValues } from './stored-values.ts'
 
 // Limit (Secrets and tasks): time between two reads of a source of secrets | $ | a change waits for the next read
 const ROUND_MS = 30_000
-/** So many secrets of ended tasks are removed in one entry of the log. */
+/** At most this many secrets of ended tasks are removed in one log entry. */
 const REMOVALS_PER_COMMIT = 1_000
 
 export interface FollowingOptions extends LeaseOptions {
@@ -41,9 +41,9 @@ async function reportMissingSources({ store, index, clientOf, staleness }: Follo
 }
 
 /**
- * Keeps secrets as they are at their sources: a changed value becomes the next version, credentials and leases are
- * renewed, and what was made for one task is removed after its end. Each of these jobs has its own schedule, so none
- * waits for another. Several managers may do this at once.
+ * Keeps secrets in sync with their sources. A changed value becomes the next version, credentials and leases are
+ * renewed, and a secret made for one task is removed when that task ends. Each of these jobs has its own schedule, so
+ * none waits for another. Several managers may do this at once.
  *
  * @throws the reason of `signal`.
  */

@@ -15,7 +15,7 @@ export interface LeaseOptions extends Needs<'now' | 'sleep' | 'store'> {
 }
 
 const SHORTEST_PAUSE_MS = 100
-/** The clock is read again after this, since it may have been set. */
+/** The clock is read again after this time, since it may have been adjusted. */
 const LONGEST_PAUSE_MS = 30_000
 /** Sources round lifetimes to seconds. */
 const ROUNDING_MS = 1_000
@@ -51,7 +51,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
     })
   } finally {
     value[Symbol.dispose]()
-    // A commit that failed may be in the log all the same. An unused lease that is not revoked expires.
+    // A commit that failed may still be in the log. An unused lease that is not revoked expires.
     void store
       .upToDate()
       .then(async () => {
@@ -73,7 +73,7 @@ async function keepLease(
   rest: (ms: number) => Promise<void>,
 ): Promise<void> {
   const { store, now, staleness } = options
-  /** Ahead of the label while the log does not take a renewal. */
+  /** The current lease. It is newer than the label while a renewal cannot be written to the log. */
   let held = first
   let isWriting = false
   let hasFailed = false
@@ -147,7 +147,7 @@ async function keepLease(
  */
 export async function keepLeases(options: LeaseOptions, signal: AbortSignal): Promise<void> {
   const { store, sleep, clientOf } = options
-  /** By the id of a secret, what ends the wait of its keeper. */
+  /** For each secret id, the controller that wakes its `keepLease` loop. */
   const alarms = new Map<string, AbortController>()
   const start = async (client: LeasingClient, secret: SourcedSecret): Promise<void> => {
     const rest = async (ms: number): Promise<void> => {

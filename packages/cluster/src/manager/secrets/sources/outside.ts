@@ -13,15 +13,15 @@ import { createTaking, type Taking } from './take-values.ts'
 /** The sources of a manager, by the names that its host gave them. */
 export type Sources = Readonly<Record<string, SecretSource>>
 
-/** Where values of secrets come from that are kept elsewhere. A place is named `SOURCE:PATH`. */
+/** The sources of secret values that are stored outside the cluster. A location is named `SOURCE:PATH`. */
 export interface Outside extends Taking, Pick<SourceLimits, 'copiesOf'> {
   /** The secrets that do not follow their source now, sorted by name. */
   readonly stale: () => readonly StaleSecret[]
-  /** Keeps secrets as they are at their sources until the manager stops. */
+  /** Keeps secrets in sync with their sources until the manager stops. */
   readonly follow: () => Promise<void>
 }
 
-/** @throws TypeError for what is no source. */
+/** @throws TypeError for an invalid source or source name. */
 export function checkSources(sources: Sources): void {
   for (const [name, source] of Object.entries(sources)) {
     if (!/^[a-z][a-z0-9-]{0,31}$/i.test(name))
@@ -38,7 +38,7 @@ export function createOutside(
   parts: Needs<'announce' | 'now' | 'sleep' | 'store'>,
   stopped: AbortSignal,
 ): Outside {
-  // Each request that is under way listens to it.
+  // Each running request listens to this signal.
   const stop = new AbortController()
   const { signal } = stop
   setMaxListeners(0, signal)

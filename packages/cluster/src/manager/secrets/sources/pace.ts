@@ -14,29 +14,29 @@ export interface Request<Answer> {
 /** Decides when the requests to one source are sent. */
 export interface Pace {
   /**
-   * Sends a request in its turn, and again if the source is busy for a short time.
+   * Queues a request, and retries it if the source is busy for a short time.
    *
-   * @param key - Names what is asked for. The key with the oldest answer goes first, so a failing one goes last. Null
-   *   goes before all others, for a caller who waits.
+   * @param key - Names what is requested. The key with the oldest answer goes first, so a failing key goes last. Null
+   * is for a waiting caller, and goes before all keys.
    */
   readonly inTurn: <Answer>(key: string | null, request: Request<Answer>) => Promise<Answer>
-  /** Sends a request once, beside the queue. */
+  /** Sends a request once, bypassing the queue. */
   readonly atOnce: <Answer>(request: Request<Answer>) => Promise<Answer>
-  /** For so long the source has asked for no requests; 0 or less if it has not. */
+  /** The remaining pause that the source has asked for; 0 or less if there is none. */
   readonly pauseMs: () => number
 }
 
 // Limit (Secrets and tasks): answer of a source of secrets | $ | `SOURCE_FAILED`
 const ANSWER_MS = 10_000
-/** So long a request waits for a busy source before it fails. */
+/** How long a request waits for a busy source before it fails. */
 const PATIENCE_MS = 10_000
 // Limit (Secrets and tasks): pause that a source asks for by `Retry-After` | $ | the source is asked again
 const LONGEST_PAUSE_MS = 3_600_000
-/** The pauses for a busy source that names none. The last is shorter than the patience of the other requests. */
+/** The pauses for a busy source that does not say how long to wait. The last is shorter than `PATIENCE_MS`. */
 const OWN_PAUSES_MS = [1_000, 2_000, 4_000] as const
-/** A request that takes longer gives up its place, so requests that hang do not hold back the others. */
+/** A request that takes longer frees its slot, so that requests that hang do not block the others. */
 const PLACE_MS = 1_000
-/** The first request goes alone for so long, so a busy source gets one request and not a burst. */
+/** The first request runs alone for this time, so that a busy source gets one request and not a burst. */
 const FIRST_MS = 200
 const MAX_KEYS = 100_000
 
@@ -48,7 +48,7 @@ interface Turn {
   giveUpAt?: number
 }
 
-/** @param width - So many requests are under way at a time. */
+/** @param width - How many requests run at a time. */
 export function createPace(width: number, clock: Clock, signal: AbortSignal): Pace {
   /** Requests without a key, in the order of their arrival. */
   let urgent: Turn[] = []
@@ -98,7 +98,7 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
     )
   }
 
-  /** Fails the request if the pause outlasts its patience. */
+  /** Fails the request if the pause lasts longer than the request may wait. */
   const canWait = (turn: Turn): boolean => {
     if (pause === null || pauseMs() <= 0) return true
     turn.giveUpAt ??= clock.now() + PATIENCE_MS

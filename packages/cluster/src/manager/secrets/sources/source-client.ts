@@ -10,11 +10,11 @@ import { type HeldLease, heldLease } from './sourced-secrets.ts'
 /** The value or the error of each `SOURCE:PATH` that was read. The receiver wipes the values. */
 export type Readings = ReadonlyMap<string, Error | Secret>
 
-/** What a source gave. */
+/** A value from a source. */
 export interface OutsideValue {
   /** The receiver disposes it. */
   readonly value: Secret
-  /** Null for a value without an end. */
+  /** Null for a value that does not expire. */
   readonly lease: HeldLease | null
 }
 
@@ -72,7 +72,7 @@ const rethrow = (error: unknown): never => {
   throw coded(error)
 }
 
-/** A value that no secret can have becomes an error, and is wiped. */
+/** Wipes a value that is invalid for a secret, and returns an error instead. */
 function validated(result: Error | Secret | undefined): Error | Secret {
   if (result instanceof Error) return coded(result)
   if (typeof result?.expose !== 'function') return sourceFailed('the source gave no Secret; correct the source')
@@ -174,7 +174,7 @@ export function createSourceClient(
     const [shortestMs, longestMs] = ACCESS_PAUSES_MS
     const send = async (until: AbortSignal) => await source.renewAccess?.({ signal: until, now: clock.now })
     for (let failures = 0; source.renewAccess !== undefined; ) {
-      // A credential that is lost shows in the next read, with its cause.
+      // A lost credential makes the next read fail, and that error names the cause.
       const nextMs = pace.pauseMs() > 0 ? pace.pauseMs() : await pace.atOnce({ send }).catch(() => undefined)
       const hasFailed = nextMs === undefined || Number.isNaN(nextMs)
       const waitMs = hasFailed ? Math.min(shortestMs * 2 ** failures, longestMs) : Math.max(nextMs, shortestMs)

@@ -8,17 +8,17 @@ import type { SourceClient } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
 import type { SourcedSecret } from './sourced-secrets.ts'
 
-/** A task that is to get a value. */
+/** A task that should get a value. */
 export interface Receiver {
   readonly nodeId: string
   readonly service?: string | undefined
 }
 
-/** Holds a task that names `SOURCE:PATH` to the zones and services of the secrets that follow the same location. */
+/** Applies to a task that names `SOURCE:PATH` the zones and services of the secrets that follow the same location. */
 export interface SourceLimits {
-  /** Finds out where paths lead. `reachFor` needs those of the limited secrets, too. */
+  /** Resolves paths to their locations. `reachFor` also needs the locations of the limited secrets. */
   readonly locate: (froms: readonly string[], options: { readonly withLimited: boolean }) => Promise<void>
-  /** Finds out again where the paths of all secrets lead. Never rejects. */
+  /** Resolves the paths of all secrets again. Never rejects. */
   readonly locateAll: () => Promise<void>
   /**
    * The limits of the first secret at this location that admits the task; none if no secret there has limits.
@@ -26,7 +26,7 @@ export interface SourceLimits {
    * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no limited secret there admits it.
    */
   readonly reachFor: (state: ClusterState, from: string, receiver: Receiver) => Reach
-  /** Why a secret that was made for a task gets no new value: a limit that came later. Null if it may get one. */
+  /** Returns the error if a limit that was added later forbids a new value for a task's own secret; otherwise null. */
   readonly refusalOf: (state: ClusterState, secret: SourcedSecret) => Error | null
   /** The other secrets that follow the same stored value. */
   readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
@@ -37,7 +37,7 @@ export interface LimitsOptions extends Needs<'now' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
 }
 
-/** Many tasks may begin at once. */
+/** A location is cached for this time, since many tasks may start at once. */
 const LOCATION_MS = 1_000
 /** Longer than the creation of a secret waits for its source. */
 const UNUSED_MS = 60_000
@@ -96,7 +96,7 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     },
     locateAll: async () => {
       const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
-      // A recent location may be that of a secret which is on its way into the log.
+      // A recent location may belong to a secret that is about to be committed.
       for (const [from, { at }] of locations) if (!froms.has(from) && now() - at > UNUSED_MS) locations.delete(from)
       await Promise.allSettled([...froms].map(locateOne))
     },

@@ -5,13 +5,13 @@ import { type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 /** The secrets of a state that come from a source, by id. The maps change with the next call of the index. */
 export interface SourcedSecrets {
   readonly all: ReadonlyMap<string, SourcedSecret>
-  /** Those that were not made for one task. */
+  /** The secrets that were not made for a single task. */
   readonly named: ReadonlyMap<string, SourcedSecret>
-  /** The named ones that have zones or services. */
+  /** The secrets in `named` that have zones or services. */
   readonly limited: ReadonlyMap<string, SourcedSecret>
 }
 
-/** A call costs as much as has changed since the last one. */
+/** The cost of a call depends on the changes since the previous call. */
 export type SourcedIndex = (state: Pick<ClusterState, 'secrets'>) => SourcedSecrets
 
 export function createSourcedIndex(): SourcedIndex {

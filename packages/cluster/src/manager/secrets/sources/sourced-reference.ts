@@ -1,13 +1,13 @@
 import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets'
 import { ClusterError } from '../../../errors.ts'
 
-/** A reference whose value is at `SOURCE:PATH`, or, without it, in the secret that it names. */
+/** A reference to the value at `SOURCE:PATH`. If `from` is null, it refers to the secret that it names. */
 export interface SourcedReference extends Reference {
   readonly from: string | null
 }
 
 const FROM = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
-/** Stands for it while the rest is read. */
+/** A placeholder for `SOURCE:PATH` while the rest of the reference is parsed. */
 const NAME = parseSecretName('from-a-source')
 
 /** @throws SecretsError `REFERENCE_INVALID` and the like, ClusterError `USAGE`. */

@@ -5,16 +5,16 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 
 /** Where the value of a secret comes from, as `SOURCE:PATH`. */
 const FROM_LABEL = 'leastwise.from'
-/** A {@link HeldLease} as JSON; a value without one has no end at its source. */
+/** A {@link HeldLease} as JSON. A value without this label does not expire at its source. */
 const LEASE_LABEL = 'leastwise.lease'
-/** The one task that the secret was made for, and ends with. */
+/** The task that the secret was made for. The secret is removed when the task ends. */
 const TASK_LABEL = 'leastwise.task'
 /** A {@link Failure} as JSON. The secret has this label only while it does not follow its source. */
 const STALE_LABEL = 'leastwise.stale'
 
 type Labels = Readonly<Record<string, string>>
 
-/** How the source knows a value, and until when it is good there. */
+/** The source's id for a value, and until when the value is valid there. */
 export interface HeldLease {
   readonly id: string
   readonly renewAt: number
@@ -30,7 +30,7 @@ export interface Failure {
   readonly since: number
 }
 
-/** A secret whose value is kept elsewhere. */
+/** A secret whose value comes from a source. */
 export interface SourcedSecret extends SecretSummary {
   readonly from: string
   readonly lease: HeldLease | null
@@ -38,14 +38,14 @@ export interface SourcedSecret extends SecretSummary {
   readonly failure: Failure | null
 }
 
-/** Half of its time is left for an outage of the source. */
+/** The renewal is due at half the lifetime. The other half covers an outage of the source. */
 export const heldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
   id,
   renewAt: now + Math.round(lifetimeMs / 2),
   endsAt: now + lifetimeMs,
 })
 
-/** The labels of a secret whose value is from elsewhere. */
+/** Returns the labels of a secret whose value comes from a source. */
 export function labelsFrom(
   labels: Labels,
   facts: Pick<SourcedSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: Failure | null },
@@ -61,7 +61,7 @@ export function labelsFrom(
   }
 }
 
-/** An operator may have written the label, so any text gives fields. */
+/** An operator may have written the label, so any string is accepted. Invalid JSON gives no fields. */
 function fieldsIn(text = '{}'): Readonly<Record<string, unknown>> {
   try {
     return { ...(JSON.parse(text) as object) }
@@ -83,7 +83,7 @@ function failureIn(text: string | undefined): Failure | null {
   return typeof code === 'string' && typeof cause === 'string' && isInstant(since) ? { code, cause, since } : null
 }
 
-/** Null for a secret that has its value from an operator, and for no secret. */
+/** Returns null if the argument is null, or if an operator supplied the secret's value. */
 export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
   const from = secret?.labels[FROM_LABEL]
   if (secret === null || from === undefined) return null
@@ -111,7 +111,7 @@ export function relabel(
 }
 
 /**
- * Refuses to change a value that is kept elsewhere: the next look there would undo it.
+ * Refuses to change a value that comes from a source. The next read of the source would undo the change.
  *
  * @throws ClusterError `USAGE`
  */

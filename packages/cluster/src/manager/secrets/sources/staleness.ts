@@ -22,7 +22,7 @@ export interface Outcome {
  * fails beside one that succeeds does not fill the log.
  */
 export interface Staleness {
-  /** Never rejects: a failure that the log does not take stays in memory. */
+  /** Never rejects. A failure that cannot be written to the log stays in memory. */
   readonly record: (outcomes: readonly Outcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
   /** Frees the memory of secrets that are gone. */
@@ -37,7 +37,7 @@ interface OwnFailure extends Failure {
 }
 
 const MAX_CAUSE_LENGTH = 500
-/** So many labels change in one entry of the log. */
+/** At most this many labels change in one log entry. */
 const LABELS_PER_COMMIT = 100
 
 /** The message of a foreign error may repeat a value. */

@@ -14,7 +14,7 @@ import { isForNobody, type SourcedSecret, sourcedById } from './sourced-secrets.
 export interface TakenGroup {
   /** In the order of the paths. */
   readonly values: readonly OutsideValue[]
-  /** Whether the secrets that were read beside them still have the values of that instant. */
+  /** Whether the secrets that were read together with the values still have the values of that read. */
   readonly fits: (state: ClusterState) => boolean
 }
 
@@ -23,10 +23,10 @@ export interface StoredValues {
   /** Reads each followed path of a source once, and commits what has changed. Never rejects. */
   readonly follow: (client: ReadingClient) => Promise<void>
   /**
-   * Reads paths of one group at one instant. The secrets `beside` are read with them. If one of these is out of date,
-   * its group is updated first, so old and new values do not meet in a task.
+   * Reads paths of one group at one instant. The secrets in `beside` are read with them. If one of these is out of
+   * date, its group is updated first, so that a task never gets a mix of old and new values.
    *
-   * @param mayReuse - Whether a read of the last second will do.
+   * @param mayReuse - Whether a read from the last second may be reused.
    */
   readonly take: (
     client: ReadingClient,
@@ -40,11 +40,11 @@ export interface StoredValuesOptions extends CommitOptions, Needs<'sleep'> {
   readonly clientOf: (from: string) => SourceClient | null
 }
 
-/** So long a round gathers answers for one commit. A slower answer goes into a later commit. */
+/** How long a round collects answers for one commit. A slower answer goes into a later commit. */
 const GATHER_MS = 1_000
-/** Many tasks may begin at once. */
+/** A read is reused for this time, since many tasks may start at once. */
 const REUSE_MS = 1_000
-/** So often a round reads a group whose readings are overtaken by other changes. */
+/** The most reads of a group in one round, if other changes keep overtaking its readings. */
 const MAX_READS = 3
 
 const hasError = (readings: Readings): boolean => [...readings.values()].some((result) => result instanceof Error)

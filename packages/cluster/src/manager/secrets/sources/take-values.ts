@@ -14,7 +14,7 @@ import type { StoredValues, TakenGroup } from './stored-values.ts'
 
 type Labels = Readonly<Record<string, string>>
 
-/** What a secret is made of whose value is at a source. */
+/** The data for a secret whose value comes from a source. */
 export interface TakenValue {
   readonly from: string
   /** Wiped by `settle`. */
@@ -22,10 +22,10 @@ export interface TakenValue {
   readonly labels: Labels
 }
 
-/** Values that are on their way from their sources into the log. */
+/** Values that were read from their sources and are not committed yet. */
 export interface TakenValues {
   readonly values: readonly TakenValue[]
-  /** Waits for the commit that has them. If it fails their leases are revoked. */
+  /** Waits for the commit of the values. If it fails, their leases are revoked. */
   readonly settle: (committed: Promise<unknown>) => Promise<void>
 }
 
@@ -38,7 +38,7 @@ export interface TaskValues {
 }
 
 /**
- * Takes values at their sources; all of them, or none.
+ * Fetches values from their sources: all of them, or none.
  *
  * Both functions throw `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `SOURCE_FAILED` or `USAGE`.
  */
@@ -70,9 +70,9 @@ export interface TakingOptions extends Needs<'now' | 'store'> {
   readonly stored: StoredValues
 }
 
-/** A new secret is read together with so many secrets of its group, the newest ones. All of them would cost too much. */
+/** A new secret is read together with this many of the newest secrets of its group. Reading all would cost too much. */
 const MAX_BESIDE = 8
-/** So often the values of a task are read while its other secrets keep changing. */
+/** The most reads of a task's values while its other secrets keep changing. */
 const MAX_ATTEMPTS = 8
 
 export function createTaking({ store, now, clientOf, index, limits, stored }: TakingOptions): Taking {
@@ -92,7 +92,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
 
   const revokeUnused = async (taken: readonly (Pick<OutsideValue, 'lease'> & { readonly from: string })[]) => {
     if (taken.every(({ lease }) => lease === null)) return
-    // A commit that failed may be in the log all the same.
+    // A commit that failed may still be in the log.
     await store.upToDate()
     const used = new Set([...index(store.state()).all.values()].map(({ from, lease }) => `${from} ${lease?.id ?? ''}`))
     await Promise.allSettled(
