@@ -107,12 +107,64 @@ describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signal
       expect([143, 'SIGTERM']).toContain(await task.exited.then((exit) => exit.code ?? exit.signal))
     })
 
+    it('a program keeps the reader of its output until it has ended', async (context) => {
+      const task = await start(context, level, ['sh', '-c', 'perl -e "$SERVER" | tee /dev/null; echo later'])
+      await task.prints('up\n')
+      task.signal('SIGTERM')
+      await task.exited
+      await task.prints('up\nbye\n')
+    })
+
+    it.for(['x=$("$@")', 'x=$("$@"; :)'])('a program prints more than a pipe holds into %s', async (line, context) => {
+      const program = `open OUT, ">&=9"; select OUT; $| = 1;
+        $SIG{TERM} = sub { syswrite STDOUT, "y" x 1000 for 1 .. 200; print "bye\\n"; exit 7 };
+        print "up\\n"; sleep 1 while 1`
+      const task = await start(context, level, [
+        'sh',
+        '-c',
+        `exec 9>&1; ${line}; echo later`,
+        'sh',
+        'perl',
+        '-e',
+        program,
+      ])
+      await task.prints('up\n')
+      task.signal('SIGTERM')
+      await task.exited
+      await task.prints('up\nbye\n')
+    })
+
     it('a script with a trap on TERM stops with its own exit code', async (context) => {
       const task = await start(context, level, ['sh', '-c', 'trap "exit 5" TERM; echo up; while :; do sleep 0.1; done'])
       await task.prints('up\n')
       task.signal('SIGTERM')
       expect(await task.exited).toEqual({ code: 5, signal: null })
     })
+  })
+
+  it.for([
+    ['a reader that handles SIGTERM', `perl -e "$SERVER" | perl -pe 'BEGIN { $| = 1; $SIG{TERM} = sub { exit } }'`],
+    ['a source that never ends', 'sleep 1000 | perl -e "$SERVER"'],
+    ['a process that never ends', 'sleep 1000 & perl -e "$SERVER"; :'],
+  ] as const)('a program stops with its own exit code beside %s', async ([, script], context) => {
+    const task = await start(context, 'directory', ['sh', '-c', script])
+    await task.prints('up\n')
+    task.signal('SIGTERM')
+    expect(await task.exited).toEqual({ code: 7, signal: null })
+    await task.prints('up\nbye\n')
+  })
+
+  it.for([
+    ['stops its child itself', 'kill TERM => $child; wait;'],
+    ['leaves its child, which gets SIGTERM then', ''],
+  ] as const)('a master process gets SIGTERM alone, and %s', async ([, ending], context) => {
+    const master = `$| = 1; $SIG{TERM} = sub { select undef, undef, undef, 0.3; print "master\\n"; ${ending} exit };
+      $child = fork or eval $ENV{SERVER}; sleep 1 while 1`
+    const task = await start(context, 'directory', ['sh', '-c', '"$@"; :', 'sh', 'perl', '-e', master])
+    await task.prints('up\n')
+    task.signal('SIGTERM')
+    await task.exited
+    await task.prints('up\nmaster\nbye\n')
   })
 
   it('a program reloads, and stops with its own exit code, behind npm start', async (context) => {
