@@ -2,15 +2,13 @@ import { type Certificate, type FoundedAuthority, parseCertificate } from '@leas
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from './cluster-state.ts'
 
-export const founded = (state: ClusterState): FoundedAuthority => {
+export const foundedCluster = (state: ClusterState): FoundedAuthority => {
   if (state.authority.phase === 'unfounded')
     throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no cluster; restore the data directory from a backup')
   return state.authority
 }
 
-export const foundedCluster = founded
-
 /** Returns the root certificate that is in force in `state`. */
 export function rootOf(state: ClusterState): Certificate {
-  return parseCertificate(founded(state).roots[0].certificate)
+  return parseCertificate(foundedCluster(state).roots[0].certificate)
 }

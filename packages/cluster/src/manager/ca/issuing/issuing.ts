@@ -15,7 +15,7 @@ import { codeOf } from '../../../errors.ts'
 import type { Issuing, OwnIssuer } from '../../ports/issuing.ts'
 import type { Needs } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
-import { founded } from '../../state/founded-cluster.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
 import { revokedIssuers } from '../../state/revoked-issuers.ts'
 import { rootAtHand, system } from '../root/root-at-hand.ts'
@@ -61,9 +61,9 @@ export function createIssuing(options: IssuingOptions): Issuing {
     const state = store.state()
     const node = nodeOf(state.membership, nodeId)
     if (node === null || (node.status !== 'pending' && node.status !== 'renew')) return
-    const { clusterId, lifetimeMs } = founded(state)
+    const { clusterId, lifetimeMs } = foundedCluster(state)
     const began = performance.now()
-    const issuer = issuingPartsOf(founded(state), now())
+    const issuer = issuingPartsOf(foundedCluster(state), now())
     const { csr, role, roleEpoch, zone } = node
     // Only the root signs the certificates of managers.
     const authority = own !== null && role === 'worker' ? await own.authority(issuer) : await openOnce(issuer)
@@ -91,7 +91,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
       const current = nodeOf(latest.membership, nodeId)
       if (current?.csr !== csr || current.roleEpoch !== roleEpoch || current.certificate !== null) return []
       // A certificate of the previous root must not be handed out after another root has begun to issue.
-      if (issuingPartsOf(founded(latest), now()).issuerId !== issuer.issuerId) return []
+      if (issuingPartsOf(foundedCluster(latest), now()).issuerId !== issuer.issuerId) return []
       // Nor must a certificate be handed out whose intermediate was withdrawn in the meantime.
       if (authority.intermediates.some(revokedIssuers(() => latest, now))) return []
       const { serial, notAfter } = certificate
