@@ -14,7 +14,7 @@ import { nearest } from './help/nearest.ts'
 import { styleOf } from './output/style.ts'
 import { whenStopped } from './when-stopped.ts'
 
-/** What an operator's command reads and writes. Managers, workers and `restore` use those of their process. */
+/** The streams of an operator's command. Managers, workers and `restore` use the streams of their process. */
 export interface StandardStreams {
   readonly stdin: AsyncIterable<Uint8Array>
   readonly stdout: Writable
@@ -23,7 +23,7 @@ export interface StandardStreams {
 
 type Options = NonNullable<ParseArgsConfig['options']>
 
-/** @param name - Of the command whose options they are, as help knows it. */
+/** @param name - The name of the command that the options belong to, as help lists it. */
 function readOptions(
   command: CommandName,
   name: string,
@@ -37,7 +37,7 @@ function readOptions(
   const seen = new Set<string>()
   for (const token of tokens) {
     if (token.kind !== 'option' || options[token.name]?.multiple === true) continue
-    // Which of two values was meant is for nobody here to guess.
+    // An option that is given twice is refused, since either value could be the intended one.
     if (seen.has(token.name)) throw new ClusterError('USAGE', `the option --${token.name} is given twice; give it once`)
     seen.add(token.name)
   }
@@ -46,7 +46,7 @@ function readOptions(
   return { options: values as Given['options'], positionals, rest: end < 0 ? [] : args.slice(end + 1) }
 }
 
-/** The first release took key files of any mode, so its command only warns of one that every user can read. */
+/** The first release accepted key files of any mode, so its command only warns about a world-readable one. */
 function withWarnings(given: Given, command: CommandName, stderr: Writable): Given {
   if (command === 'leastwise') return given
   const warnOfOpenFile = (message: string): void => {
@@ -75,13 +75,13 @@ function parse(command: CommandName, name: string, args: readonly string[], opti
   }
 }
 
-/** What belongs to a task behind `--` is not for us. */
+/** Returns the arguments before `--`. The others belong to the task. */
 const ownWords = (args: readonly string[]): readonly string[] => {
   const end = args.indexOf('--')
   return end < 0 ? args : args.slice(0, end)
 }
 
-/** Options may stand before the command, too: they go behind its words, where the others are. */
+/** Options may also come before the command. This moves them after the command's words. */
 function commandFirst(args: readonly string[]): readonly string[] {
   const own = ownWords(args)
   let at = 0
@@ -90,7 +90,7 @@ function commandFirst(args: readonly string[]): readonly string[] {
   return at >= own.length ? args : [...own.slice(at), ...own.slice(0, at), ...args.slice(own.length)]
 }
 
-/** A manager takes so long to start at most; it says so meanwhile, and does nothing. */
+/** The longest wait for a manager to start. Meanwhile it answers `STARTING` and does nothing. */
 const START_MS = 10_000
 const AGAIN_MS = 100
 
@@ -156,14 +156,15 @@ async function runOperator(
     const unsure = 'list' in call || 'parts' in call ? null : (command.showUnsure?.(call, code, hasBegun) ?? null)
     if (unsure !== null) streams.stderr.write(`${unsure}\n`)
   }
-  // Before it ends, a command says what nobody else knows, such as an unlock key that the manager may have taken.
+  // A stopped command first prints what would otherwise be lost, such as an unlock key that the manager may have
+  // stored.
   using _stopped = whenStopped(() => {
     sayUnsure(null)
   })
   try {
     await (called === 'leastwise' ? onceStarted(ask) : ask())
   } catch (error) {
-    // Whoever reads with `head` has seen enough.
+    // A reader such as `head` has closed the pipe, which is not an error.
     if ('inParts' in call && error instanceof ClusterError && codeOf(error.cause) === 'EPIPE') return exitCode
     sayUnsure(codeOf(error))
     throw error
@@ -176,7 +177,7 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
   const words = ownWords(args)
   const isHelp = args[0] === 'help' || words.some((word) => word === '--help' || word === '-h')
   if (isHelp || (command === 'leastwise' && args.length === 0)) {
-    // Most commands need none of what follows.
+    // The modules below load lazily, since most commands need none of them.
     const { helpOn } = await import('./help/help-on.ts')
     await print(helpOn(command, words), streams.stdout)
     return 0
@@ -218,7 +219,10 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
   return await runOperator(command, found, args.slice(found.name.split(' ').length), streams)
 }
 
-/** What is said of an error. The library repeats no address that it was given; to whoever typed it, it is shown. */
+/**
+ * Returns the code and message to print for an error. The library never repeats an address in an error, so the command
+ * adds the address that the user typed.
+ */
 async function faceOf(error: unknown, command: CommandName, args: readonly string[]) {
   const face = error instanceof RefusedError ? { code: error.code, message: error.message } : publicFace(error)
   if (face.code !== 'ADDRESS_INVALID' || command !== 'leastwise') return face
@@ -228,10 +232,11 @@ async function faceOf(error: unknown, command: CommandName, args: readonly strin
 }
 
 /**
- * Carries out a command line.
+ * Runs a command line.
  *
- * @param command - The name that was called.
- * @returns the exit code: 0 done, 1 refused or failed, 2 the command line is wrong; that of a task that was waited for.
+ * @param command - The name under which the program was called.
+ * @returns the exit code: 0 for success, 1 for a refusal or failure, 2 for a wrong command line. A command that waits
+ * for a task returns the task's exit code.
  */
 export async function run(
   command: CommandName,

@@ -8,22 +8,23 @@ const PATIENCE_MS = 30_000
 const LOOK_MS = 50
 
 /**
- * Waits until no other command changes an operator's directory: of two that published at once, one would be undone.
+ * Waits until no other command changes an operator's directory. If two published at once, one change would be lost.
  *
- * @returns what lets the next one begin.
- * @throws ClusterError `ALREADY_RUNNING` if the other one does not end.
+ * @returns a function that releases the directory.
+ * @throws ClusterError `ALREADY_RUNNING` if the other command does not end.
  */
 export async function takeTurn(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
-  // Its path is short enough for a socket, however long that of the directory is.
+  // The path of the held directory is short enough for a socket, however long the real path is.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
   for (let waited = 0; waited < PATIENCE_MS; waited += LOOK_MS) {
-    // A directory that is not there is refused by whoever opens it, and some file systems have no sockets.
+    // The command continues without the lock: a missing directory is refused later, and some file systems have no
+    // sockets.
     const leave = await holdSocket(path).catch(() => () => undefined)
     if (leave !== null)
       return () => {
-        // The path ends with `held`.
+        // This reference keeps `held` alive, since the path is valid only as long as `held` is.
         if (held !== undefined) leave()
       }
     await pause(LOOK_MS)

@@ -1,6 +1,6 @@
 const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
 
-/** Says something before this process ends by a signal, as it would without. */
+/** Calls `say` before a signal ends this process. The process still ends by that signal. */
 export function whenStopped(say: () => void): Disposable {
   const release = (): void => {
     for (const signal of SIGNALS) process.off(signal, stop)

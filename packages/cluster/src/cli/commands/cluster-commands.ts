@@ -29,7 +29,7 @@ function keyPlaceOf({ externalCa, rootKey }: CaAnswer): string {
   return `outside, with ${addresses.join(', ')}${waiting}`
 }
 
-/** With these a manager has said that it left its keys as they are, or was never asked. */
+/** These error codes mean that the manager left its keys unchanged, or never got the request. */
 const NOT_LOCKED_ANEW: ReadonlySet<string> = new Set([
   'ALREADY_LOCKED',
   'DATA_DIRECTORY_FOREIGN',
@@ -42,11 +42,11 @@ const NOT_LOCKED_ANEW: ReadonlySet<string> = new Set([
   'USAGE',
 ])
 
-/** What `leastwise-orchestrator` calls `status`. */
+/** The `status` command of `leastwise-orchestrator`. */
 export const statusCommand = command<StatusAnswer & { readonly conditions?: readonly Condition[] }>({
   name: 'status',
   summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
-  // Before it is unlocked a manager does not know the rest.
+  // A locked manager knows only its state.
   show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
     if (clusterId === '') return state
     // Scripts read the first words, so conditions come behind them.
@@ -115,7 +115,8 @@ export const clusterCommands: readonly OperatorCommand[] = [
       if (mode !== 'on' && mode !== 'off' && mode !== 'rotate')
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
       if (mode === 'off') return { path: 'autolock/off' }
-      // Made here and not by the manager: if that dies before it answers, nobody would have the key that its disk is under.
+      // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
+      // would otherwise be lost.
       const [{ createUnlockKey, formatUnlockKey }, { systemRandom }] = await Promise.all([
         import('@leastwise/tokens'),
         import('@leastwise/tokens/node'),

@@ -15,7 +15,7 @@ import { secretCommands } from './secret-commands.ts'
 import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
-/** What an operator can ask a manager, in the order in which help lists it. */
+/** The commands that an operator can send to a manager, in the order in which help lists them. */
 export const operatorCommands = (command: CommandName): readonly OperatorCommand[] => [
   command === 'leastwise' ? overviewCommand : statusCommand,
   ...clusterCommands,

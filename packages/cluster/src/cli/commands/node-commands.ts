@@ -4,7 +4,7 @@ import { command, filterOption, listCall, type OperatorCommand } from '../flags/
 
 const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
 
-/** What an operator has to do about a manager whose pinned key is gone. */
+/** Tells the operator what to do after a manager's pinned key was replaced. */
 export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, called: CommandName): string | null =>
   unpinned === undefined
     ? null
@@ -46,7 +46,8 @@ export const nodeCommands: readonly OperatorCommand[] = [
     options: filterOption,
     summary: 'list the members of the cluster',
     ask: (given) => listCall('node/ls', given),
-    // New columns come last: scripts read the others by their place. With the serial number, a line has no room in a terminal.
+    // New columns come last, since scripts read the others by position. With the serial number a line would be too wide
+    // for a terminal.
     show: (nodes, { command: called, instant, list }) => {
       const serial = called === 'leastwise' ? (): readonly string[] => [] : (text: string) => [text]
       return list(

@@ -3,7 +3,7 @@ import { ClusterError } from '../../errors.ts'
 import { command, durationOf, type Given, type OperatorCommand } from '../flags/command.ts'
 
 async function csrOf(given: Given): Promise<string> {
-  // Reading certificates takes longer to load than most commands take.
+  // The certificate code loads lazily, since loading it takes longer than most commands do.
   const { namedPem } = await import('../flags/file-flags.ts')
   const csr = namedPem(given, 'csr', 'certificate request')
   if (csr === null) throw new ClusterError('USAGE', 'the request of the operator is missing; name its file with --csr')

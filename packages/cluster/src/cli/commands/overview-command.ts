@@ -12,7 +12,7 @@ import { conditionInWords, unreachableLogInWords } from '../output/condition-in-
 import { rootInWords } from '../output/root-in-words.ts'
 import { table } from '../output/table.ts'
 
-/** An earlier manager leaves the cluster out, and so does one that is locked. */
+/** `cluster` is absent for a manager of an earlier release, and for a locked manager. */
 interface Answer extends StatusAnswer {
   readonly cluster?: OverviewAnswer
   /** Managers before release 0.3 leave it out. */
@@ -80,7 +80,7 @@ function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Sty
   const warnings = [
     STATES[state],
     ...others.map((condition) => conditionInWords(condition, style)),
-    // What is left of a change that all have made needs nobody.
+    // A rotation that all nodes have completed needs no action.
     ...(cluster?.rotation && cluster.rotation.phase !== 'finishing' ? [progressOf(cluster.rotation, style)] : []),
     ...(cluster?.warnings ?? []).map((warning) => textOf(warning, cluster?.at ?? 0)),
   ].filter((text) => text !== '')
@@ -104,7 +104,7 @@ function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Sty
   return parts.filter((part) => part !== '').join('\n\n')
 }
 
-/** What `leastwise` calls `status`. */
+/** The `status` command of `leastwise`. */
 export const overviewCommand = command<Answer>({
   name: 'status',
   summary: 'show the cluster: what needs you first, then managers and workers',

@@ -7,7 +7,7 @@ import { command, type Given, type LocalCall, type OperatorCommand, type Style, 
 
 type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
 
-/** Every receipt that a manager keeps fits. */
+/** Large enough for all receipts that a manager keeps. */
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
 async function* checked(given: Given, file: string, target: Parameters<LocalCall['parts']>[0]) {

@@ -7,7 +7,7 @@ import { type Given, misfit, textOf } from '../flags/command.ts'
 
 export const requestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
 
-/** Makes the key of an operator on the operator's own machine, and prints what a manager has to sign. */
+/** Creates an operator's key on the operator's own machine, and prints the request for a manager to sign. */
 export async function requestIdentity(given: Given, command: CommandName, stdout: Writable): Promise<number> {
   const path = textOf(given, 'identity')
   if (path === undefined || given.positionals.length > 0 || given.rest.length > 0)

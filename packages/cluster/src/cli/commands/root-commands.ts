@@ -4,7 +4,7 @@ import { command, durationOf, type OperatorCommand, type Style } from '../flags/
 import { rootInWords } from '../output/root-in-words.ts'
 import { table } from '../output/table.ts'
 
-/** As scripts of the first release read it. */
+/** The format that scripts of the first release read. */
 const inCodes = (root: RootAnswer): readonly string[] => [
   `phase      ${root.phase}`,
   `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,

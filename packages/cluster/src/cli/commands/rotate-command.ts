@@ -6,7 +6,7 @@ import { command, type Given, type LocalCall, type OperatorCommand, textOf } fro
 
 /** One byte over the largest secret, so that the manager is the one to refuse it. */
 const MAX_INPUT_BYTES = 512_000
-/** As a file, for the command that changes the value at its source. */
+/** The name of the file that holds the new value for the `--with` command. */
 const NEXT = 'next'
 
 interface Done extends RotationEnd {

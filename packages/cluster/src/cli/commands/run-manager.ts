@@ -56,7 +56,7 @@ export const managerOptions = {
 const exposed = (address: Address, expose: boolean): Address =>
   expose ? { ...address, [dangerouslyExposeManagerToTheInternet]: true } : address
 
-/** Where the command line says that the key of the root is; null for the log of the managers. */
+/** Returns where the command line puts the root key; null for the managers' log. */
 function rootPlaceIn(given: Given): RootPlace | null {
   const externalCa = externalCaSettings(given)
   const hsm = hsmSettings(given)
@@ -101,7 +101,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
     maxConnectionsPerAddress: countOf(given, 'max-connections-per-address') ?? undefined,
   })
   const join = textOf(given, 'join')
-  // It would found a cluster of its own.
+  // Without `--join` the manager would ignore the token and found its own cluster.
   if (
     join === undefined &&
     !isFounded(directory) &&

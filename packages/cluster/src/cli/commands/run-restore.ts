@@ -17,7 +17,7 @@ export const restoreOptions = {
   json: { type: 'boolean' },
 } as const
 
-/** Makes a manager out of a backup, whose unlock key comes on the standard input. */
+/** Restores a manager from a backup. The unlock key is read from standard input. */
 export async function runRestore(given: Given, command: CommandName): Promise<number> {
   const [file, ...more] = given.positionals
   const data = textOf(given, 'data')
@@ -37,8 +37,8 @@ export async function runRestore(given: Given, command: CommandName): Promise<nu
 }
 
 /**
- * What `backup` printed, as it is given to `restore`: in capitals or small letters, in groups with blanks, colons or hyphens
- * between them, in quotes.
+ * Parses the digest that `backup` printed. It may be in upper or lower case, in quotes, and in groups with spaces,
+ * colons or hyphens between them.
  */
 export function digestIn(given: Given): Uint8Array | null {
   const text = textOf(given, 'digest')

@@ -24,7 +24,7 @@ export const workerOptions = {
   json: { type: 'boolean' },
 } as const
 
-/** Runs a worker until it is told to stop or is thrown out. */
+/** Runs a worker until it is told to stop or is evicted. */
 export async function runWorker(given: Given, command: CommandName): Promise<number> {
   const data = textOf(given, 'data')
   const address = textOf(given, 'join')
@@ -44,7 +44,8 @@ export async function runWorker(given: Given, command: CommandName): Promise<num
   const halt = (): void => {
     stop.abort(new ClusterError('INTERNAL', 'stopping'))
   }
-  // Any number of times: whoever stops a group of processes may well stop each of them, too, and what was delivered has to go first.
+  // The handlers stay for repeated signals. A supervisor may signal both the process group and each process, and the
+  // delivered secrets must be wiped before the worker exits.
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
   const end = await runNode({

@@ -20,7 +20,7 @@ function parseLabels(labels: readonly string[]): Record<string, string> {
   return Object.fromEntries(pairs)
 }
 
-/** Which tasks may get it. */
+/** Describes which tasks may get a secret. */
 const inWords = ({ zones, services }: Reach): string =>
   [zones && `zone ${zones.join(', ')}`, services && `service ${services.join(', ')}`].filter(Boolean).join('; ') || '-'
 
@@ -33,7 +33,7 @@ const showVersion = ({ id, name, valueVersion }: SecretAnswer): string => `${id}
 
 const SOME = 3
 
-/** Earlier managers do not say it. */
+/** Managers of earlier releases do not report the holders. */
 const holdersTable = (versions: readonly VersionHolders[]): string =>
   table(
     ['VERSION', 'STATE', 'TASKS', 'HAVE IT', 'TOOK IT UP', 'HELD BY'],

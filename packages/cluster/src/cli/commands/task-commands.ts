@@ -21,7 +21,7 @@ const variableOf = (given: string): readonly [string, string] => {
   return [given.slice(0, at), given.slice(at + 1)]
 }
 
-/** Reads the file of a template, whose name alone is enough where the task's file is to have the same. */
+/** Reads a template's file. The path alone is enough if the task's file should have the same name. */
 async function templateOf(given: string): Promise<readonly [string, object]> {
   const parts = (/[=,]/.test(given) ? given : `source=${given}`).split(',').map(variableOf)
   const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
@@ -40,20 +40,20 @@ function graceOf(given: string | undefined): number | undefined {
   return /^0[smhd]?$/.test(given) ? 0 : parseDuration(given, '--stop-grace')
 }
 
-/** Of two with one name, one would be lost. */
+/** Refuses duplicate names, since one of the two entries would be lost. */
 function byNames<Value>(kind: string, entries: readonly (readonly [string, Value])[]): Readonly<Record<string, Value>> {
   const names = new Set(entries.map(([name]) => name))
   if (names.size < entries.length) throw new ClusterError('USAGE', `each ${kind} needs a name of its own`)
   return Object.fromEntries(entries)
 }
 
-/** What whoever asked for a task has to know of its node, and the way out. */
+/** Tells the user that a task waits for its node, and how to cancel the task. */
 function newsOf(task: AwaitedTask, called: CommandName): string | null {
   const wait = waitsFor(task)
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
 
-/** Where it has an exit code, that and what it has printed say why, unless its worker was stopped. */
+/** Explains how a task ended. An exit code and the output need no explanation, unless the worker was stopped. */
 const endOf = (task: AwaitedTask): string | null =>
   task.exitCode === null || task.message.includes(WHEN_STOPPED)
     ? `the task ${task.id} ended as ${task.state}: ${reasonFor(task)}`
@@ -136,7 +136,7 @@ export const taskCommands: readonly OperatorCommand[] = [
       hasBegun && code !== 'NOT_FOUND'
         ? 'The task goes on without this command: task ls shows how it ends, and task rm stops it.'
         : null,
-    // Whoever waits is told of success by the last part alone.
+    // With `--wait`, only the last part of the answer can report success.
     exitCode: (answer) => ('id' in answer ? 0 : 'task' in answer && answer.hasEnded ? (answer.task.exitCode ?? 1) : 1),
   }),
   command<readonly TaskAnswer[]>({

@@ -11,7 +11,7 @@ function roleOf(given: Given): 'manager' | 'worker' {
 
 const HOUR_MS = 3_600_000
 
-/** How long a new token is good for: unlike its predecessor, `leastwise` makes none without an end unless told to. */
+/** The limits of a new token. Unlike `leastwise-orchestrator`, `leastwise` defaults to one hour and one use. */
 const limitsOf = (given: Given, command: CommandName) =>
   command === 'leastwise'
     ? { ttlMs: durationOf(given, 'ttl') ?? HOUR_MS, maxUses: countOf(given, 'uses') ?? 1 }
@@ -56,7 +56,7 @@ export const tokenCommands: readonly OperatorCommand[] = [
   command<readonly TokenAnswer[]>({
     name: 'token ls',
     summary: 'list join tokens by id; the tokens themselves are not kept',
-    // New columns come last: scripts read the others by their place.
+    // New columns come last, since scripts read the others by position.
     show: (tokens, { instant, list }) =>
       list(
         ['ID', 'ROLE', 'STATE', 'USES', 'CREATED', 'EXPIRES', 'ZONE'],

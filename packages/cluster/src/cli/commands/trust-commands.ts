@@ -25,7 +25,7 @@ import { styleOf } from '../output/style.ts'
 import { table } from '../output/table.ts'
 import { takeTurn } from '../take-turn.ts'
 
-/** What waits for other operators' signatures; null when everything is published. */
+/** The draft that waits for other operators' signatures; null when everything is published. */
 type Waiting = DraftFacts | null
 
 interface TrustCommand {
@@ -38,7 +38,7 @@ interface TrustCommand {
 
 const roleOption = { role: { type: 'string' } } as const
 
-/** The names of all members, of inner objects, too. */
+/** Returns the names of all fields in a JSON string, including those of nested objects. */
 const membersOf = (text: string): readonly string[] =>
   [...text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?/g)].flatMap(([, name = '', colon]) =>
     colon === undefined ? [] : [JSON.parse(name) as string],
@@ -54,7 +54,7 @@ function policyIn(path: string): Policy {
     const place = / at position \d+/.exec(asError(error).message)?.[0] ?? ''
     throw new ClusterError('USAGE', `the file of the policy is not JSON${place}; correct it`)
   }
-  // Only the last of them would count.
+  // Duplicate fields are refused, since only the last one would count.
   const kept = [...membersOf(JSON.stringify(policy))]
   for (const name of membersOf(text)) {
     const at = kept.indexOf(name)
@@ -128,9 +128,9 @@ function optionsOf(directory: string, given: Given): PublisherOptions {
 }
 
 /**
- * Carries out a command that signs work.
+ * Runs a `trust` command.
  *
- * @param read - Reads what follows the name of the command.
+ * @param read - Parses the arguments after the command's name.
  */
 export async function runTrust(
   name: string | undefined,

@@ -7,7 +7,7 @@ import { type Given, textOf } from './command.ts'
 export const anchorOptions = ['anchor', 'accept-rolled-back-log'] as const
 
 /**
- * The epoch that begins with a log which was refused, and which the operator vouches for; null for none.
+ * Returns the new epoch for which the operator accepts a refused log, or null.
  *
  * @throws {@link ClusterError} `USAGE`
  */
@@ -19,7 +19,7 @@ export function acceptedEpoch(given: Given): number | null {
 }
 
 /**
- * What remembers how far the log had come; null when the command line names nothing.
+ * Returns the anchor that records the log's position; null if the command line names none.
  *
  * @throws {@link ClusterError} `USAGE`
  */
@@ -27,7 +27,7 @@ export function anchorSettings(given: Given): Anchoring | null {
   const path = textOf(given, 'anchor')
   const accepted = acceptedEpoch(given)
   if (path === undefined) {
-    // With etcd it goes with the settings for that.
+    // With etcd, the accepted epoch is part of the etcd settings.
     if (accepted === null || textOf(given, 'engine') === 'etcd') return null
     throw new ClusterError('USAGE', '--accept-rolled-back-log goes with --anchor FILE')
   }

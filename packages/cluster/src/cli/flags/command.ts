@@ -9,13 +9,13 @@ import { parseDuration } from '../../system/duration.ts'
 export interface Style {
   readonly command: CommandName
   readonly instant: (at: number | null) => string
-  /** A table, or in its place the words for one without rows. */
+  /** Formats a table, or returns the message `none` if there are no rows. */
   readonly list: (headings: readonly string[], rows: readonly (readonly string[])[], none: string) => string
-  /** Makes a text stand out where the reader's terminal can. */
+  /** Highlights a string if the terminal supports it. */
   readonly emphasis: (kind: 'heading' | 'warning', text: string) => string
 }
 
-/** What a command line said, after parsing. */
+/** A parsed command line. */
 export interface Given {
   readonly options: Readonly<Record<string, string | readonly string[] | boolean | undefined>>
   readonly positionals: readonly string[]
@@ -25,9 +25,9 @@ export interface Given {
   readonly warnOfOpenFile?: (message: string) => void
 }
 
-/** A command whose answer this process puts together, part by part, perhaps out of what the manager says. */
+/** A command whose answer this process builds, part by part. It may use answers of the manager. */
 export interface LocalCall {
-  /** @param target - Says which manager is meant; refuses when the command line does not. */
+  /** @param target - Returns the manager that the command line names. Rejects if it names none. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
@@ -40,26 +40,32 @@ export interface OperatorCommand {
   /** How many words may follow the name, exactly. */
   readonly positionals: number
   readonly takesRest?: boolean
-  /** It may do without a manager: then none has to be named. */
+  /** The command can run without a manager, so none has to be named. */
   readonly isLocal?: true
   readonly ask: (
     given: Given,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
     command: CommandName,
   ) => ListCall | LocalCall | OperatorCall | PartsCall | Promise<OperatorCall>
-  /** The answer, or each part of it, laid out for people, whose texts come on one line each; or `json`, indented and exact. */
+  /**
+   * Formats the answer, or each part of it, for people. Each string in the answer is escaped to one line first. `json`
+   * prints the exact answer, indented.
+   */
   readonly show: ((answer: never, style: Style) => string) | 'json'
-  /** What `leastwise` prints for people where its predecessor prints JSON. */
+  /** What `leastwise` prints for people where `leastwise-orchestrator` prints JSON. */
   readonly inWords?: (answer: never, style: Style) => string
-  /** The members of the answer that are PEM, or like it keep their lines. */
+  /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
-  /** For what tasks print: the stream that it goes to, exactly as `show` gives it. */
+  /** For the output of tasks: the stream that gets the result of `show`, with no line break added. */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
-  /** What people have to know beside the answer, for standard error; null if there is nothing. */
+  /** A note for the user that goes to standard error; null if there is none. */
   readonly notice?: (answer: never, command: CommandName) => string | null
-  /** How the command ends after this answer, or this part of it; with 0 unless given. */
+  /** The exit code after this answer, or this part of it. The default is 0. */
   readonly exitCode?: (answer: never) => number
-  /** What has to be known although the call failed with `code`, perhaps after the answer had begun, since it may have been done; null if there is nothing. */
+  /**
+   * A message for a call that failed with `code` but may still have taken effect; null if there is none. `hasBegun` is
+   * true if a part of the answer had arrived.
+   */
   readonly showUnsure?: (call: OperatorCall, code: string | null, hasBegun: boolean) => string | null
 }
 
@@ -69,7 +75,7 @@ type Derived = 'ask' | 'positionals' | 'usage'
 export interface CommandOf<Answer>
   extends Omit<OperatorCommand, Derived | 'exitCode' | 'inWords' | 'notice' | 'pem' | 'show' | 'to'>,
     Partial<Pick<OperatorCommand, Derived>> {
-  /** What the operation calls the one word that follows the name of the command. */
+  /** The request field for the one argument that follows the command's name. */
   readonly argument?: string
   readonly show: ((answer: Answer, style: Style) => string) | 'json'
   readonly inWords?: (answer: Answer, style: Style) => string
@@ -79,7 +85,10 @@ export interface CommandOf<Answer>
   readonly exitCode?: (answer: Answer) => number
 }
 
-/** An {@link OperatorCommand} that was written against the type of its answer. Unless it says otherwise, `node rm` asks for the operation `node/rm`. */
+/**
+ * Defines an {@link OperatorCommand} with a typed answer. By default the name gives the operation: `node rm` calls
+ * `node/rm`.
+ */
 export const command = <Answer>({ argument, ...spec }: CommandOf<Answer>): OperatorCommand => ({
   usage: argument === undefined ? spec.name : `${spec.name} ${argument.toUpperCase()}`,
   positionals: argument === undefined ? 0 : 1,
@@ -95,13 +104,13 @@ export const textOf = (given: Given, option: string): string | undefined => {
   return typeof value === 'string' ? value : undefined
 }
 
-/** Null when it was not given. */
+/** Parses an option as a duration; null if it was not given. */
 export const durationOf = (given: Given, option: string): number | null => {
   const text = textOf(given, option)
   return text === undefined ? null : parseDuration(text, `--${option}`)
 }
 
-/** Null when it was not given. */
+/** Parses an option as a positive whole number; null if it was not given. */
 export function countOf(given: Given, option: string): number | null {
   const text = textOf(given, option)
   if (text === undefined) return null
@@ -109,7 +118,11 @@ export function countOf(given: Given, option: string): number | null {
   return Number(text)
 }
 
-/** Says why a command line does not fit, in front of its usage. @param words - How many follow the name of the command. */
+/**
+ * Says what is wrong with a command line, as a prefix for the usage.
+ *
+ * @param words - How many arguments follow the command's name.
+ */
 export const misfit = (given: Given, needed: readonly string[], words = 0): string => {
   const option = needed.find((name) => textOf(given, name) === undefined)
   if (option !== undefined) return `--${option} is missing; `
@@ -121,7 +134,7 @@ export const listOf = (given: Given, option: string): readonly string[] => {
   return value === undefined || typeof value === 'boolean' ? [] : typeof value === 'string' ? [value] : value
 }
 
-/** Of the commands that list something. */
+/** The `--filter` option of the commands that print lists. */
 export const filterOption = { filter: { type: 'string', multiple: true } } as const
 
 export const listCall = (list: string, given: Given): ListCall => ({ list, filters: listOf(given, 'filter') })

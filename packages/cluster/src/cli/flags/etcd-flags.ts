@@ -11,7 +11,7 @@ import { namedPem, namedPrivateKey } from './file-flags.ts'
 export const etcdOptions = ['engine', 'etcd', 'etcd-ca', 'etcd-cert', 'etcd-key', 'etcd-name'] as const
 
 /**
- * Reads them; null for the embedded default.
+ * Parses the etcd options; null for the default engine.
  *
  * @throws {@link ClusterError} `USAGE`
  */

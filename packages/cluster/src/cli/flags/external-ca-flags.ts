@@ -15,12 +15,12 @@ export const externalCaOptions = [
   'external-ca-auth-key-file',
 ] as const
 
-/** A flag: these addresses sign under the root that comes next. */
+/** A flag that says that the external CA signs under the next root. */
 export const FOR_NEXT_ROOT = 'external-ca-for-next-root'
 
 const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)
 
-/** An address without a path is a cfssl server's; where requests carry a token it wants them at an endpoint of their own. */
+/** An address without a path gets cfssl's default path. For requests with a token, cfssl has a separate endpoint. */
 function urlOf(text: string, withToken: boolean): CfsslUrl {
   const bare = /^https:\/\/[^/]+\/?$/.test(text)
   const endpoint = withToken ? 'authsign' : 'sign'
@@ -50,9 +50,9 @@ function clientOf(given: Given): ClientIdentity | undefined {
 }
 
 /**
- * Reads them; null when the cluster is to hold its own key.
+ * Parses the options for an external CA; null if the cluster holds its own key.
  *
- * @throws ClusterError `USAGE`, and the `EXTERNAL_CA_URL_INVALID` of an address.
+ * @throws ClusterError `USAGE`; also `EXTERNAL_CA_URL_INVALID` for an address.
  */
 export function externalCaSettings(given: Given): ExternalCaSettings | null {
   const text = textOf(given, 'external-ca')

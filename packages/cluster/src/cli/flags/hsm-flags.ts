@@ -7,7 +7,7 @@ import { namedSecretLine } from './file-flags.ts'
 export const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
 
 /**
- * Reads them; null when none is given.
+ * Parses the HSM options; null when none is given.
  *
  * @throws ClusterError `USAGE`.
  */

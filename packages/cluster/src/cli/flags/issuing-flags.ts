@@ -3,7 +3,7 @@ import type { IssueFrom } from '../../contract/issue-from.ts'
 import { ClusterError } from '../../errors.ts'
 import { type Given, textOf } from './command.ts'
 
-/** The option of `manager` that says so. */
+/** The option of `manager` that chooses the issuer of workers' certificates. */
 export const ISSUE_FROM = 'issue-from'
 
 /** @throws ClusterError `USAGE` */
@@ -13,14 +13,14 @@ export function issueFromIn(given: Given): IssueFrom {
   throw new ClusterError('USAGE', `--${ISSUE_FROM} takes root or intermediate`)
 }
 
-/** The option of `manager` that makes workloads of nodes. */
+/** The option of `manager` that gives nodes SPIFFE IDs. */
 export const TRUST_DOMAIN = 'spiffe-trust-domain'
 
-// What a constraint on hosts in an intermediate can say; the standard also lets underscores stand in a trust domain.
+// The host names that a name constraint in an intermediate can express. The SPIFFE standard also allows underscores.
 const HOST = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
 
 /**
- * Reads it; null when it is not given.
+ * Parses the trust domain; null when it is not given.
  *
  * @throws ClusterError `USAGE`, IdentityError `SPIFFE_ID_MALFORMED`
  */

@@ -3,7 +3,7 @@ import type { OwnCa } from '../../manager/ca/root/new-root.ts'
 import type { Given } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
 
-/** The options that name one, as `docker swarm ca` has them. */
+/** The options that name a CA to import, as in `docker swarm ca`. */
 export const ownCaOptions = ['ca-cert', 'ca-key'] as const
 
 /**

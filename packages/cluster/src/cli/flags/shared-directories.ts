@@ -13,8 +13,8 @@ function sharedDirectory(path: string): string {
 }
 
 /**
- * What the operator lets tasks use although it belongs to the worker's user.
+ * Returns the directories that the operator lets tasks use although they belong to the worker's user.
  *
- * @throws ClusterError `USAGE` for a directory that does not exist, and for the whole machine.
+ * @throws ClusterError `USAGE` for a directory that does not exist, and for `/`.
  */
 export const sharedDirectories = (given: Given): readonly string[] => listOf(given, 'share').map(sharedDirectory)

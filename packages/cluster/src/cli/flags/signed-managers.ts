@@ -7,10 +7,10 @@ import type { Given } from './command.ts'
 import { trustGiven } from './trust-flags.ts'
 
 /**
- * The identity of an operator who believes only managers that are signed for, if the command line says so; what was seen of the signatures is kept beside the file of
- * the identity.
+ * Restricts an operator's identity to signed managers, if the command line asks for that. The verified metadata is
+ * stored beside the identity file.
  *
- * @throws ClusterError `USAGE` if it said so before and does not now.
+ * @throws ClusterError `USAGE` if an earlier command asked for it and this one does not.
  */
 export async function withSignedManagers(
   identity: OperatorTlsIdentity,
@@ -23,7 +23,7 @@ export async function withSignedManagers(
   if (trust === null && !existsSync(home)) return identity
   mkdirSync(home, { recursive: true, mode: 0o700 })
   const policy = await beginTrust(trust?.(home), trustMarkIn(home), over.signal)
-  // The command is shorter than anything that could be news.
+  // A command is too short to need a refresh of the metadata.
   over.abort()
   return policy === null
     ? identity

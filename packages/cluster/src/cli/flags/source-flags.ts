@@ -16,7 +16,7 @@ type Parts = Readonly<Partial<Record<string, string>>>
 
 const usage = (message: string): ClusterError => new ClusterError('USAGE', message)
 
-/** Each kind with what it needs and what it may have, beside its name. */
+/** Each kind of source, with its required and optional parts besides `name`. */
 const KINDS: readonly {
   readonly needs: readonly string[]
   readonly takes: readonly string[]
@@ -78,7 +78,7 @@ export function sourcesIn(given: Given): Sources {
     checkSources(byName)
     return byName
   } catch (error) {
-    // For a program, which is told of the function that it called.
+    // A `TypeError` is worded for programs and starts with a function's name, which is removed here.
     if (error instanceof TypeError) throw usage(`--${SECRET_SOURCE}: ${error.message.replace(/^\w+: /, '')}`)
     throw error
   }

@@ -1,9 +1,13 @@
 import { ClusterError } from '../../errors.ts'
 
-/** A pipe that has not ended after so long may never end, as one that a parent process has left open. */
+/** A pipe that is still open after this time may never end, for example if a parent process left it open. */
 const SILENCE_MS = 2_000
 
-/** Tells the user what the command waits for. @returns the timer of a message that is not written yet. */
+/**
+ * Tells the user what the command waits for.
+ *
+ * @returns the timer of a message that is not written yet.
+ */
 function sayWaiting(): NodeJS.Timeout | undefined {
   if (!process.stdin.isTTY)
     return setTimeout(() => {

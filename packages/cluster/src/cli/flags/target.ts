@@ -25,7 +25,7 @@ export async function targetOf(given: Given): Promise<string | RemoteManager> {
     if (textOf(given, 'data') !== undefined)
       throw new ClusterError('USAGE', 'a manager is named by --data or by --manager, not by both')
     const address = parseAddress(manager)
-    // For local commands, which are most of them, the time of loading it would be longer than the command.
+    // These modules load lazily. Most commands are local, and loading would take longer than such a command.
     const [{ readIdentityFile }, { withSignedManagers }] = await Promise.all([
       import('../../operator/identity-file.ts'),
       import('./signed-managers.ts'),

@@ -4,7 +4,7 @@ import { unreadable } from '../../system/read-file.ts'
 import { decodeText, typedCredential } from '../../system/typed-text.ts'
 import { type Given, textOf } from './command.ts'
 
-/** A token takes 86 letters; there may be words around it. */
+/** A token has 86 characters. The file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
 /**

@@ -18,10 +18,10 @@ const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
 }
 
 /**
- * Whose signatures a worker was told to ask for; null for nobody's.
+ * Returns the operators whose signatures the command line requires; null if it requires none.
  *
- * @param hasManagers - Whether its managers can be the source.
- * @throws ClusterError `USAGE` if only a part of that was said.
+ * @param hasManagers - Whether the managers can be the source of the metadata.
+ * @throws ClusterError `USAGE` if the options are incomplete.
  */
 export function trustGiven(
   given: Given,
@@ -32,7 +32,7 @@ export function trustGiven(
   const root = isFingerprint(named) ? named : namedBytes(given, 'trust-root')
   const zone = textOf(given, 'trust-zone')
   if (root === null && place === undefined && zone === undefined) return null
-  // An empty text is a variable that was not set.
+  // An empty string usually comes from a shell variable that is not set.
   if (root === null || (place === undefined && !hasManagers) || place === '' || zone === '')
     throw new ClusterError('USAGE', 'give --trust-root FILE and --trust-source PLACE together')
   const from = place === undefined ? {} : { source: sourceAt(place, signal) }

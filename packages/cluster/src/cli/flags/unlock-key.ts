@@ -1,9 +1,9 @@
 import { decodeText, typedCredential } from '../../system/typed-text.ts'
 
-/** A key takes 52 letters; there may be the words of the command that showed it around it. */
+/** A key has 52 characters. The input may also have the other output of the command that showed it. */
 const MAX_INPUT_BYTES = 4096
 
-/** The unlock key on standard input, as the manager wants it. */
+/** Reads the unlock key from standard input, in the form that the manager expects. */
 export async function typedUnlockKey(readInput: (maxBytes: number) => Promise<Uint8Array>): Promise<Uint8Array> {
   const input = await readInput(MAX_INPUT_BYTES)
   const key = typedCredential('unlock key', decodeText(input))

@@ -33,7 +33,7 @@ const ABOUT_MANAGERS = [
   ['--json', 'print exact values, for programs'],
 ] as const
 
-/** What a usage and the options do not say. */
+/** Explanations that the usage and the options do not give. */
 const MORE: Readonly<Record<string, string>> = {
   'secret retire': 'Nothing that is written from now on has it. Backups from before still do.',
   'secret rotate': 'Without a value on standard input, a random one is made.',
@@ -104,7 +104,7 @@ const WIDTH = 100
 const linesOf = (text: string, width: number): readonly string[] =>
   (text.match(new RegExp(`.{1,${width}}(?= |$)`, 'g')) ?? []).map((line) => line.trim())
 
-/** Two columns, of which the second one has several lines where its text is long. */
+/** Formats two columns. Long text in the second column is wrapped. */
 function columns(rows: readonly (readonly [string, string])[]): string {
   const first = Math.max(...rows.map(([name]) => name.length)) + 4
   return rows
@@ -129,7 +129,7 @@ const explained = (command: CommandName, { name, usage, summary, options = [] }:
 
 type Explained = Omit<ProcessHelp, 'options'> & Partial<Pick<ProcessHelp, 'options'>>
 
-/** Commands that begin with the same word side by side. */
+/** Groups the commands by their first word. */
 function grouped(commands: readonly OperatorCommand[]): readonly OperatorCommand[] {
   const groups = new Map<string, OperatorCommand[]>(EVERYDAY.map((word) => [word, []]))
   for (const command of commands) {

@@ -1,4 +1,4 @@
-/** How many letters have to be put in, left out or replaced to make one word of another. */
+/** The edit distance: how many letters must be inserted, deleted or replaced to turn one word into another. */
 function distance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at)
   for (let line = 0; line < from.length; line += 1) {
@@ -10,13 +10,13 @@ function distance(from: string, to: string): number {
   return row.at(-1) ?? 0
 }
 
-/** More wrong letters than that make another word. */
+/** A word with more wrong letters counts as a different word. */
 const MAX_WRONG = 2
 
 /**
- * The name that was meant by a mistyped one.
+ * Returns the name that is closest to a mistyped one, or null.
  *
- * @param given - What was typed where this name could stand.
+ * @param given - Returns the typed words to compare with this name.
  */
 export function nearest(names: readonly string[], given: (name: string) => string): string | null {
   const near = names

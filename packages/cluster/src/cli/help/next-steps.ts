@@ -1,10 +1,10 @@
 import { onOneLine } from '../../system/print.ts'
 
-/** A path as a shell takes it. */
+/** Quotes a path for a shell. */
 const word = (path: string): string =>
   /^[\w@%+=:,./-]+$/.test(path) ? path : `'${onOneLine(path).replaceAll("'", String.raw`'\''`)}'`
 
-/** What to do once a cluster is there. */
+/** The next steps after a cluster was founded. */
 export const afterFounding = (data: string): string => `
 The cluster is new. In another terminal:
   export LEASTWISE_DATA=${word(data)}
@@ -18,7 +18,7 @@ The manager waits for its unlock key:
   leastwise unlock --data ${word(data)} < FILE-WITH-THE-KEY
 `
 
-/** What to do with a manager that came out of a backup. */
+/** The next steps after a manager was restored from a backup. */
 export const afterRestoring = (data: string): string => `
 Start it with the options that it had, and unlock it with the same key:
   leastwise manager --data ${word(data)} --listen HOST:PORT

@@ -1,4 +1,4 @@
-/** A command that the manager of this machine is not asked for: it runs by itself. */
+/** The help for a command that runs by itself and sends no request to a manager. */
 export interface ProcessHelp {
   readonly name: string
   readonly usage: string

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 
-/** The release that this file came with: what the manifest above it says. */
+/** Returns the version in the nearest `package.json` above this file. */
 export function versionHere(): string {
   let manifest = new URL('package.json', import.meta.url)
   while (!existsSync(manifest) && manifest.pathname !== '/package.json') manifest = new URL('../package.json', manifest)

@@ -2,10 +2,10 @@ import { codeOf } from '../../errors.ts'
 import { parseAddress } from '../../system/address.ts'
 
 const ADDRESS_OPTIONS = /^--(?:advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
-/** A token in the place of an address is not repeated. */
+/** A longer value may be a token in place of an address, so it is not repeated. */
 const MAX_SHOWN_CHARS = 60
 
-/** The value of an option that is no address, as it may be repeated; null if there is none. */
+/** Returns the option value that is an invalid address; null if there is none or it is not safe to repeat. */
 export function wrongAddressIn(words: readonly string[]): string | null {
   for (const [at, word] of words.entries()) {
     const option = ADDRESS_OPTIONS.exec(word)

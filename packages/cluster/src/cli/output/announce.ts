@@ -8,7 +8,7 @@ const shown = (value: unknown): string => {
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
-/** An instant or a duration, which its name tells, as a person would write it; other facts as they are. */
+/** Formats a timestamp or a duration for people; the field's name tells which it is. Other fields are unchanged. */
 function forPeople(name: string, value: unknown): readonly [string, unknown] {
   if (typeof value !== 'number') return [name, value]
   if (/(^when|At|After|Before|Until)$/.test(name))
@@ -27,7 +27,10 @@ export function lineOf(
   return onOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
 }
 
-/** When a thousand nodes come at once, to write each line by itself takes longer than to take them in. */
+/**
+ * Lines within this time are written together. When a thousand nodes join at once, one write per line takes longer than
+ * admitting them.
+ */
 const TOGETHER_MS = 20
 
 /** Writes a line at once, and those that follow soon after it together. */
@@ -50,7 +53,7 @@ function lineWriter(write: (text: string) => void): (line: string) => void {
   }
 }
 
-/** Prints what a process tells about itself: a line for people, or the same facts as one JSON object a line. */
+/** Prints the events of a process, one per line: for people, or as JSON objects. */
 export function announcer(json: boolean, command: CommandName): (announcement: Announcement) => void {
   const write = lineWriter((text) => process.stdout.write(text))
   return (announcement) => {

@@ -43,7 +43,7 @@ export function rootInWords(root: RootAnswer, { instant }: Pick<Style, 'instant'
       ? []
       : [`${converged} of ${affected} nodes have renewed${remaining === 0 ? '' : rest}.`, ABORTS[abort]]),
     ...blockers.map(({ code, fatal, nodes, until }) => {
-      // The same nodes have a line of their own.
+      // The blocker `too-many-stragglers` lists the same nodes.
       if (code === 'dead-nodes' && areTooMany) return ''
       const which = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`
       const end = code === 'dead-nodes' ? '. They are removed at' : ', until'

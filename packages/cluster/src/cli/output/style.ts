@@ -5,7 +5,7 @@ import type { CommandName } from '../../contract/command-name.ts'
 import type { Style } from '../flags/command.ts'
 import { instant, table } from './table.ts'
 
-/** By the clock on the wall, to the minute; a dash for an instant that nobody noted. */
+/** Formats a timestamp in local time, to the minute. A missing timestamp is a dash. */
 function localInstant(at: number | null): string {
   if (at === null || at === 0) return '-'
   const offsetMs = new Date(at).getTimezoneOffset() * 60_000
@@ -13,9 +13,9 @@ function localInstant(at: number | null): string {
 }
 
 /**
- * How a command writes to `to`.
+ * Returns the style in which a command writes to `to`.
  *
- * @param isFiltered - Somebody asked for a part of a list.
+ * @param isFiltered - Whether the user has filtered the list.
  */
 export function styleOf(command: CommandName, to: Writable, isFiltered = false): Style {
   const hasColors = (to as Partial<WriteStream>).hasColors?.() === true

@@ -11,7 +11,7 @@ export function table(headings: readonly string[], rows: readonly (readonly stri
   return [line(headings), ...rows.map(line)].join('\n')
 }
 
-/** One thing, a line for each fact. */
+/** Formats one item, with one line for each field. */
 export const facts = (rows: readonly (readonly [name: string, value: string])[]): string =>
   rows.map(([name, value]) => `${name.padEnd(9)}${value}`).join('\n')
 

@@ -2,7 +2,7 @@ import { constants } from 'node:os'
 import type { AwaitedTask } from '../../contract/answers.ts'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
 
-/** What a shell and the launcher of tasks give in place of the command's own exit code. */
+/** The exit codes that a shell and the launcher of tasks use in place of the command's own. */
 const NO_COMMAND = 127
 const NO_PROGRAM = 126
 const SIGNALLED = 128
@@ -32,7 +32,7 @@ const IN_WORDS: Readonly<Record<AwaitedTask['state'], string>> = {
   orphaned: 'has lost its node',
 }
 
-/** What the task waits for while its node is away; null while that is there. */
+/** Says what the task waits for while its node is disconnected; null while the node is connected. */
 export function waitsFor({ nodeState, state, message }: AwaitedTask): string | null {
   if (nodeState === undefined) return null
   if (nodeState === 'duplicated')
