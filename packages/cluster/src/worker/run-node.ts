@@ -34,9 +34,9 @@ const description = (name = hostname()): NodeDescription => ({
 })
 
 /**
- * Joins if it has no identity yet, and works until the signal fires or the node is thrown out.
+ * Runs a node until the signal fires or the node is evicted. A node without an identity joins first.
  *
- * @returns how it ended.
+ * @returns how the node ended.
  */
 export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
   const { directory, serveAt, share, handler, echo = null, announce, joined } = settings

@@ -285,7 +285,7 @@ describe('the snapshots of a store', () => {
     expect((await openStore(inner)).state()).toEqual(store.state())
   })
 
-  it('are not opened if the log has an unreadable record', async () => {
+  it('a log with an unreadable record is refused when the store opens', async () => {
     const log = memoryLog()
     await log.append([new TextEncoder().encode('{"no":"journal')])
     await expect(openStore(log)).rejects.toThrowCode('JOURNAL_UNREADABLE')

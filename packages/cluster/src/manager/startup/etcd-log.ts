@@ -9,28 +9,28 @@ import type { SharedLog } from './shared-log.ts'
 
 /** How a manager reaches etcd. */
 export interface EtcdLogOptions extends EtcdClientOptions {
-  /** The epoch that the refusal of a log named, when its operator vouches for what etcd holds. */
+  /** Accepts the log in etcd as it is. The value is the epoch that the error for the refused log named. */
   readonly [acceptRolledBackLog]?: number
 }
 
 /**
  * The managers' log in etcd, for several managers of one cluster.
  *
- * @throws TypeError if an address is none, or is not protected by TLS with a client certificate.
+ * @throws TypeError if an address is invalid, or is not protected by TLS with a client certificate.
  */
 export function etcdLog(options: EtcdLogOptions): SharedLog {
   knownOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of texts', tls: 'an object?' })
   if (options.tls !== undefined)
     for (const name of ['trustBundle', 'certificateChain', 'privateKey'] as const)
       checkArgument('etcdLog', `tls.${name}`, options.tls[name], 'a text or bytes')
-  // Now, and not when the manager's keys are open.
+  // Validates the options now, before the manager's keys are opened.
   etcdClient(options)
     .close()
     .catch(() => undefined)
   return logThrough(() => etcdClient(options), options[acceptRolledBackLog] ?? null)
 }
 
-/** The managers' log in the etcd that `connect` reaches. Each client that it gives is closed after its use. */
+/** The managers' log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use. */
 export function logThrough(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {
     found: async (directory, founding) => {
