@@ -50,7 +50,10 @@ function isOpenToOthers(path: string): boolean {
   }
 }
 
-/** As {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless `warn` is given. */
+/**
+ * Like {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless
+ * `warn` is given.
+ */
 export function secretBytesAt(path: string, name: string, warn?: (message: string) => void): Uint8Array {
   const content = bytesAt(path, name)
   if (!isOpenToOthers(path)) return content

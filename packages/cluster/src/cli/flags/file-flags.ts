@@ -21,7 +21,8 @@ function secretBytesOf(given: Given, option: string): Uint8Array | null {
 }
 
 /**
- * The one line of text in the file that an option names, for a PIN or a key in digits; null when the option was not given.
+ * Reads the one line of the file that an option names, such as a PIN or a key in hex. Returns null when the option was
+ * not given.
  *
  * @throws ClusterError `USAGE` if it cannot be read, is too large, or every user of the machine can read it.
  */

@@ -37,8 +37,8 @@ export interface Standing {
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
-   * `authorizeConnection` spares superseded peers. This starts the grace period of those that it has spared since the last
-   * call, and returns a function that ends the period.
+   * `authorizeConnection` spares superseded peers. This starts the grace period of the peers that it has spared since
+   * the last call, and returns a function that ends the period.
    */
   readonly beginGrace: () => () => void
 }

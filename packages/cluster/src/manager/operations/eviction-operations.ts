@@ -41,7 +41,8 @@ export function evictionOperations({ store, now, rootSigner }: OperationContext)
         ', which makes its lists itself; node evictions says what belongs on them',
       )
       const [thisUpdate, nextUpdate] = [now() - BACKDATE_MS, now() + lifeMs]
-      // Each list has a number of its own (RFC 5280 section 5.2.3), also within a millisecond and when nothing was evicted in between.
+      // Each list has its own number (RFC 5280 section 5.2.3), even within one millisecond and when nothing was evicted
+      // in between.
       const number = Math.max(thisUpdate, lastNumber + 1)
       lastNumber = number
       const crl = await createCrl(authority, evictionsIn(state.evictions), { number, thisUpdate, nextUpdate })

@@ -5,7 +5,11 @@
 export interface Eraser {
   /** Erases now, whatever the budget says. @throws ClusterError `ERASING_DELAYED` */
   readonly erase: () => Promise<void>
-  /** Erases now if a value waits and the budget allows it; otherwise `run` does. @throws ClusterError `ERASING_DELAYED` */
+  /**
+   * Erases now if a value waits and the budget allows it. Otherwise `run` erases it later.
+   *
+   * @throws ClusterError `ERASING_DELAYED`
+   */
   readonly eraseSoon: () => Promise<void>
   /** Erases now if a value waits. A failure is announced. */
   readonly flush: () => Promise<void>

@@ -48,7 +48,8 @@ export interface Taking {
   /**
    * Asks no source for a task that has no node, or that a limit refuses.
    *
-   * @param commit - Commits the task. It is called again if a secret of the task has changed since the values were read.
+   * @param commit - Commits the task. It is called again if a secret of the task has changed since the values were
+   * read.
    */
   readonly takeForTask: (
     references: readonly SourcedReference[],
