@@ -54,7 +54,7 @@ const READERS: readonly (readonly [name: string, words: readonly string[]])[] = 
 ]
 
 describe('the command line', () => {
-  it.each(COMMANDS)('understands "%s" and then misses the manager', async (name, words) => {
+  it.each(COMMANDS)('parses "%s" and then reports that no manager runs', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, '--data', tempDir(), '--json')
     expect(refusalCode(outcome)).toBe('MANAGER_NOT_RUNNING')
   })
@@ -65,7 +65,7 @@ describe('the command line', () => {
     )
   })
 
-  it.each([...COMMANDS, ...READERS])('refuses one word more for "%s"', async (name, words) => {
+  it.each([...COMMANDS, ...READERS])('refuses an extra argument for "%s"', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, MARK, '--data', tempDir(), '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
     expect(outcome.stderr).toContain(`usage: leastwise-orchestrator ${name}`)
@@ -73,7 +73,7 @@ describe('the command line', () => {
   })
 
   it.each([...COMMANDS, ...READERS].filter(([, words]) => words.length > 0))(
-    'refuses one word less for "%s"',
+    'refuses a missing argument for "%s"',
     async (name, words) => {
       const outcome = await ask(...name.split(' '), ...words.slice(1), '--data', tempDir(), '--json')
       expect(refusalCode(outcome)).toBe('USAGE')
@@ -87,13 +87,13 @@ describe('the command line', () => {
     expect(stdout + stderr).not.toContain(MARK)
   })
 
-  it.each([...COMMANDS, ...READERS])('wants to know the directory for "%s"', async (name, words) => {
+  it.each([...COMMANDS, ...READERS])('requires the data directory for "%s"', async (name, words) => {
     const outcome = await ask(...name.split(' '), ...words, '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
     expect(outcome.stderr).toContain('--data DIR or in LEASTWISE_DATA')
   })
 
-  it('takes the directory from the environment, and an empty one for none', async () => {
+  it('reads the data directory from LEASTWISE_DATA, and treats an empty value as unset', async () => {
     vi.stubEnv('LEASTWISE_DATA', tempDir())
     expect(refusalCode(await ask('status', '--json'))).toBe('MANAGER_NOT_RUNNING')
     vi.stubEnv('LEASTWISE_DATA', '')
@@ -112,7 +112,7 @@ describe('the command line', () => {
     [['--json', 'status']],
     [['Status']],
     [['token', 'create ']],
-  ])('knows no command %j', async (words) => {
+  ])('refuses the unknown command %j', async (words) => {
     expect((await ask(...words)).code).toBe(2)
     expect(stderr).toContain('USAGE: no such command; see leastwise-orchestrator help')
   })
@@ -126,7 +126,7 @@ describe('an option that the command does not have', () => {
     ['worker', '--data', 'x', '--join', '127.0.0.1:1'],
   ]
   it.each(EVERY.map((words) => [words.slice(0, 2).join(' '), words] as const))(
-    'is refused by "%s", without its value',
+    'is refused by "%s", and its value is not repeated',
     async (_name, words) => {
       for (const wrong of [
         [`--bogus=${MARK}`],
@@ -146,7 +146,7 @@ describe('an option that the command does not have', () => {
     },
   )
 
-  it('is named, so that a slip of the pen is found', async () => {
+  it('is named in the error, with the nearest known option', async () => {
     await ask('token', 'create', 'worker', '--tll', '1h')
     expect(stderr).toContain('the option --tll is unknown here; did you mean --ttl?')
   })
@@ -170,19 +170,19 @@ describe('an option that is given twice', () => {
     ['status', '--data', 'a', '--data', MARK],
     ['status', '--json', '--json'],
     ['worker', '--data', 'x', '--join', '127.0.0.1:1', '--token', MARK, '--token', 'b'],
-  ])('is refused, for nobody knows which one was meant: %s %s', async (...words) => {
+  ])('is refused as ambiguous: %s %s', async (...words) => {
     expect((await ask(...words)).code).toBe(2)
     expect(stderr).toMatch(/USAGE: the option --[a-z]+ is given twice; give it once/)
     expect(stdout + stderr).not.toContain(MARK)
   })
 
-  it('is taken where a list is meant, of labels that differ', async () => {
+  it('is accepted for a list, but two labels with the same key are refused', async () => {
     const words = ['secret', 'create', 'db', '--data', tempDir(), '--label', 'a=1', '--label']
     expect((await ask(...words, 'a=2')).code).toBe(2)
     expect(stderr).toContain('two labels have the same key')
   })
 
-  it('as a token and as a file of it is refused as well', async () => {
+  it('is also refused if it is --token together with --token-file', async () => {
     const directory = join(tempDir(), 'data')
     const words = ['--data', directory, '--join', '127.0.0.1:1', '--token', MARK, '--token-file', 'x']
     expect((await ask('worker', ...words)).code).toBe(2)
@@ -191,19 +191,19 @@ describe('an option that is given twice', () => {
   })
 })
 
-describe('a word that is empty', () => {
+describe('an empty argument', () => {
   it.each([
     ['node', 'rm', ''],
     ['token', 'revoke', ''],
     ['backup', ''],
     ['secret', 'rm', ''],
-  ])('is refused before anyone is asked: %s %s', async (...words) => {
+  ])('is refused before the manager is contacted: %s %s', async (...words) => {
     expect((await ask(...words, '--data', tempDir())).code).toBe(2)
     expect(stderr).toContain('an argument is empty; see whether a variable is not set')
   })
 })
 
-describe('the value of an option', () => {
+describe('an invalid option value', () => {
   it.each([
     ['token create', ['token', 'create', MARK]],
     ['token create --ttl', ['token', 'create', 'worker', '--ttl', MARK]],
@@ -219,7 +219,7 @@ describe('the value of an option', () => {
     ['task run without --', ['task', 'run', '--node', 'abcd']],
     ['task run with nothing after --', ['task', 'run', '--node', 'abcd', '--']],
     ['task run on a node and in a zone', ['task', 'run', '--node', 'abcd', '--zone', 'eu', '--', 'true']],
-  ])('is refused before anyone is asked: %s', async (_what, words) => {
+  ])('is refused before the manager is contacted: %s', async (_what, words) => {
     const end = words.indexOf('--')
     const rest = end < 0 ? [] : words.slice(end)
     const outcome = await ask(...(end < 0 ? words : words.slice(0, end)), '--data', tempDir(), '--json', ...rest)
@@ -228,7 +228,7 @@ describe('the value of an option', () => {
   })
 })
 
-describe('the processes', () => {
+describe('the commands that start a process', () => {
   it.each([
     ['manager', []],
     ['manager', ['--data', 'DIR']],
@@ -238,7 +238,7 @@ describe('the processes', () => {
     ['worker', ['--data', 'DIR']],
     ['worker', ['--join', '127.0.0.1:1']],
     ['worker', ['--data', 'DIR', '--join', '127.0.0.1:1', MARK]],
-  ])('%s %j shows its usage and makes nothing', async (name, words) => {
+  ])('%s %j shows its usage and creates nothing', async (name, words) => {
     const directory = join(tempDir(), 'data')
     const outcome = await ask(name, ...words.map((word) => (word === 'DIR' ? directory : word)), '--json')
     expect(refusalCode(outcome)).toBe('USAGE')
@@ -252,15 +252,15 @@ describe('the processes', () => {
     ['manager', ['--listen', '127.0.0.1:0', '--advertise', 'nonsense']],
     ['worker', ['--join', 'nonsense']],
     ['worker', ['--join', '127.0.0.1']],
-  ])('%s %j refuses the address and makes nothing', async (name, words) => {
+  ])('%s %j refuses the address and creates nothing', async (name, words) => {
     const directory = join(tempDir(), 'data')
     expect(refusalCode(await ask(name, '--data', directory, ...words, '--json'))).toBe('ADDRESS_INVALID')
     expect(existsSync(directory)).toBe(false)
   })
 })
 
-describe('what is printed', () => {
-  it('goes to people alone without --json', async () => {
+describe('the output of a command', () => {
+  it('has an error only on stderr unless --json is given', async () => {
     expect((await ask('status', '--data', tempDir())).code).toBe(1)
     expect(stdout).toBe('')
     expect(stderr).toMatch(/^leastwise-orchestrator: MANAGER_NOT_RUNNING: no manager runs in .*\n$/)
@@ -271,7 +271,7 @@ describe('what is printed', () => {
     expect(stdout).toBe('')
   })
 
-  it('is the usage of one command where its help is asked for, but not a task’s', async () => {
+  it('is the usage of one command for --help, unless --help belongs to the task', async () => {
     for (const flag of ['--help', '-h']) {
       expect((await ask('token', 'create', flag)).code).toBe(0)
       expect(stdout).toMatch(/^usage: leastwise-orchestrator token create worker\|manager .*\n\nmake a join token/)

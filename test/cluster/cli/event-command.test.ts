@@ -5,7 +5,7 @@ import { until } from '../../support/until.ts'
 import { type Manager, Sandbox } from '../support/cluster-processes.ts'
 import { answerOf, operate, refusalCode } from '../support/operator-command.ts'
 
-describe('the command events', () => {
+describe('the events command', () => {
   let sandbox: Sandbox
   let manager: Manager
   beforeAll(async () => {
@@ -16,7 +16,7 @@ describe('the command events', () => {
     await sandbox[Symbol.asyncDispose]()
   })
 
-  it('prints what the manager has told, as that printed it itself, and no join token', async () => {
+  it('prints the same events as the manager itself, except for join tokens', async () => {
     const printed = manager.process.events.filter(({ event }) => event !== 'join-token')
     expect(printed.map(({ event }) => event)).toContain('ready')
     const lines = answerOf(await operate(['events', '--data', manager.data, '--json']), (text) => text)
@@ -28,7 +28,7 @@ describe('the command events', () => {
     expect(words.trimEnd().split('\n')).toHaveLength(told.length)
   })
 
-  it('ends without complaint when its reader has seen enough', async () => {
+  it('ends without an error when its reader closes the pipe', async () => {
     const errors: string[] = []
     const stdout = new Writable({
       write: (_chunk, _encoding, done) => {
@@ -46,7 +46,7 @@ describe('the command events', () => {
     expect(errors).toEqual([])
   })
 
-  it('goes on with --follow until the manager ends, also while that is locked', async () => {
+  it('keeps printing with --follow until the manager stops, also while the manager is locked', async () => {
     answerOf(await operate(['autolock', 'on', '--data', manager.data]), (text) => text)
     await manager.process.kill('SIGTERM')
     const again = sandbox.start(['manager', '--data', manager.data, '--listen', '127.0.0.1:0'])

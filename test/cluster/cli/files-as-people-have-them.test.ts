@@ -32,23 +32,23 @@ const around = (text: string): readonly (string | Buffer)[] => [
 ]
 
 describe('a join token', () => {
-  it('is found in a file whatever stands around it', () => {
+  it('is found in a file with any text around it', () => {
     for (const content of around(TOKEN)) expect(tokenFrom(given({ 'token-file': fileOf(content) }))).toBe(TOKEN)
     expect(tokenFrom(given({ token: ` "${TOKEN}"\n` }))).toBe(TOKEN)
   })
 
-  it('is missed in an empty file', () => {
+  it('is reported as missing for an empty file', () => {
     expect(() => tokenFrom(given({ 'token-file': fileOf('\r\n') }))).toThrowCode('TOKEN_NEEDED')
   })
 
-  it('is not guessed from two', () => {
+  it('is refused if the file has two different tokens', () => {
     const file = fileOf(`worker ${TOKEN}\nmanager ${TOKEN.replace('2', '3')}\n`)
     expect(() => tokenFrom(given({ 'token-file': file }))).toThrowCode('USAGE')
   })
 })
 
 describe('an unlock key', () => {
-  it('is found on standard input whatever stands around it', async () => {
+  it('is found on standard input with any text around it', async () => {
     using key = createUnlockKey(systemRandom)
     const text = formatUnlockKey(key)
     for (const content of around(text)) {
@@ -70,8 +70,8 @@ describe('the PIN of an HSM', () => {
   })
 })
 
-describe('a link', () => {
-  it('leads to a data directory', () => {
+describe('a symbolic link', () => {
+  it('is accepted as a data directory', () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     expect(() => prepareDataDirectory(link)).not.toThrow()
@@ -79,13 +79,13 @@ describe('a link', () => {
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_OPEN')
   })
 
-  it('to a directory that is gone is refused as such', () => {
+  it('to a missing directory is refused with DATA_DIRECTORY_MISSING', () => {
     const link = join(tempDir(), 'link')
     symlinkSync('/nowhere/at/all', link)
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_MISSING')
   })
 
-  it.skipIf(!isRoot)('of another user leads nowhere (needs root to give it away)', () => {
+  it.skipIf(!isRoot)('of another user is refused (needs root to change its owner)', () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     lchownSync(link, NOBODY, NOBODY)

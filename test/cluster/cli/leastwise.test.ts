@@ -27,14 +27,14 @@ afterEach(() => {
 })
 
 describe('the help of leastwise', () => {
-  it('says what to do first where no command is given', async () => {
+  it('shows the first steps when no command is given', async () => {
     const text = await shown()
     expect(text.split('\n').length).toBeLessThan(15)
     for (const step of ['manager --data', 'token create worker', 'task run --', 'task logs', 'help'])
       expect(text).toContain(`leastwise ${step}`)
   })
 
-  it('lists every command, in lines of at most 100 letters', async () => {
+  it('lists every command, in lines of at most 100 characters', async () => {
     const text = await shown('help')
     const names = ['manager', 'worker', 'restore', 'operator request']
     for (const name of [...names, ...operatorCommands('leastwise').map((command) => command.name)])
@@ -43,7 +43,7 @@ describe('the help of leastwise', () => {
     expect(text).not.toContain('leastwise-orchestrator')
   })
 
-  it('explains one command in a few lines, however it is asked', async () => {
+  it('explains one command in a few lines, for help, --help and -h', async () => {
     const text = await shown('help', 'token', 'create')
     expect(text).toMatch(/^usage: leastwise token create worker\|manager /)
     expect(text.split('\n').length).toBeLessThan(10)
@@ -71,7 +71,7 @@ describe('the help of leastwise', () => {
     }
   })
 
-  it('is the same as ever under the former name, whatever follows', async () => {
+  it('is unchanged for leastwise-orchestrator, whatever arguments follow', async () => {
     const former = answerOf(await operate(['help']), (text) => text)
     expect(former).toMatch(/^leastwise-orchestrator: a small orchestrator made of the Leastwise packages\n/)
     for (const words of [['--json'], ['token', 'create']])
@@ -92,7 +92,7 @@ describe('the help of leastwise', () => {
       expect(await leastwise(...words)).toMatchObject({ code: 2, stderr: `leastwise: USAGE: ${message}\n` })
   })
 
-  it('is named for the command whose option is wrong', async () => {
+  it('is suggested for the command whose option is wrong', async () => {
     const { code, stderr } = await leastwise('task', 'run', '--nod', 'x', '--', 'true')
     expect(code).toBe(2)
     expect(stderr).toContain('the option --nod is unknown here; did you mean --node?\n')
@@ -123,7 +123,7 @@ describe('the help of leastwise', () => {
     expect(explained).toContain('task run')
   })
 
-  it('says which release it is', async () => {
+  it('prints the version for version and --version', async () => {
     const { version } = createRequire(import.meta.url)('../../../package.json') as { readonly version: string }
     for (const word of ['version', '--version']) expect(await shown(word)).toBe(`${version}\n`)
   })
@@ -137,21 +137,21 @@ describe('the help of leastwise', () => {
 describe('what leastwise prints of an event', () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
-  it('has instants and durations as people write them, and other numbers as they are', () => {
+  it('has timestamps and durations in readable form, and other numbers unchanged', () => {
     expect(lineOf(event, { command: 'leastwise' })).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=2027-02-24T17:39:52Z retryIn=2m 11s count=2',
     )
   })
 
-  it('has the numbers themselves under the former name', () => {
+  it('differs from leastwise-orchestrator, which prints times as raw numbers', () => {
     expect(lineOf(event, { command: 'leastwise-orchestrator' })).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
   })
 })
 
-describe('the words of a command line', () => {
-  it('may begin with options, which belong to the command all the same', async () => {
+describe('the arguments of a command line', () => {
+  it('may begin with options, which still apply to the command', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const usual = await shown('token', 'ls', '--data', directory, '--json')
@@ -165,7 +165,7 @@ describe('the words of a command line', () => {
     )
   })
 
-  it('are repeated where an address is wrong, unless they may be a secret', async () => {
+  it('are repeated in the error for an invalid address, unless they may be a secret', async () => {
     const join = async (address: string): Promise<string> =>
       (await leastwise('worker', '--data', tempDir(), '--join', address)).stderr
     expect(await join('192.0.2.1')).toMatch(
@@ -174,7 +174,7 @@ describe('the words of a command line', () => {
     expect(await join('SWMTKN-1-abc')).not.toContain('SWMTKN')
   })
 
-  it('may filter only by what can be: a state that does not exist is refused with those that do', async () => {
+  it('are refused if a filter names an unknown state, and the error lists the valid states', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const list = async (what: string, filter: string): Promise<Outcome> =>
@@ -196,7 +196,7 @@ describe('the words of a command line', () => {
 })
 
 describe('leastwise and a manager', () => {
-  it('makes join tokens for one node within an hour, unless told otherwise', async () => {
+  it('creates join tokens for one use and one hour by default', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const make = async (...words: readonly string[]): Promise<NewTokenAnswer> =>
@@ -220,7 +220,7 @@ describe('leastwise and a manager', () => {
     expect(text).toContain(`leastwise worker --data worker --join ${manager.address} --token-file FILE`)
   })
 
-  it('shows the cluster at one look, what needs somebody first, and the same as data', async () => {
+  it('shows an overview of the cluster with warnings first, and the same data with --json', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const quiet = await shown('status', '--data', directory)
@@ -248,7 +248,7 @@ describe('leastwise and a manager', () => {
     expect(Object.keys(fields)).toEqual(['state', 'clusterId', 'nodeId', 'address', 'pid'])
   })
 
-  it('says in words that a list is empty, and for scripts under the former name by its headings', async () => {
+  it('prints a sentence for an empty list, while leastwise-orchestrator prints the headings', async () => {
     const directory = join(tempDir(), 'manager')
     await using _manager = await openManager({ directory, listen: '127.0.0.1:0' })
     for (const [what, words] of [
@@ -271,7 +271,7 @@ describe('leastwise and a manager', () => {
     expect(await shown('task', 'ls', '--filter', 'id=x', '--data', directory)).toBe('Nothing matches the filter.\n')
   })
 
-  it('shows a secret with times as people read them, and under the former name as JSON', async () => {
+  it('shows a secret with readable times, while leastwise-orchestrator prints JSON', async () => {
     const directory = join(tempDir(), 'manager')
     await using manager = await openManager({ directory, listen: '127.0.0.1:0' })
     const { id } = await manager.secrets.create({ name: 'db', value: 'x', labels: { team: 'a' } })
@@ -280,7 +280,7 @@ describe('leastwise and a manager', () => {
     expect(answerOf(await operate(inspect))).toMatchObject({ id, labels: { team: 'a' } })
   })
 
-  it('shows an unlock key that the manager may have taken before somebody ends the command', async () => {
+  it('shows the unlock key that the manager may have stored when a signal ends the command', async () => {
     const directory = tempDir()
     const calls = new EventEmitter()
     const server = await serveOperator(directory, () => async () => {
@@ -302,7 +302,7 @@ describe('leastwise and a manager', () => {
     expect(await said).toMatch(/^SWMKEY-1-\S+\n\nThe manager may have taken this unlock key/)
   })
 
-  it('waits for a manager that is starting, and does then what it was asked', async () => {
+  it('waits for a manager that is starting, and then runs the command', async () => {
     const directory = tempDir()
     let asked = 0
     const server = await serveOperator(directory, () => () => {

@@ -55,7 +55,7 @@ const create = async (name: string, value: Uint8Array | string, ...more: readonl
   answerOf<SecretAnswer>(await manager.operate(['secret', 'create', name, ...more], value))
 
 describe('secret create', () => {
-  it('takes 1 byte and 511,999 bytes, and no other number outside', async () => {
+  it('accepts values of 1 and 511,999 bytes, and refuses sizes outside that range', async () => {
     expect((await create('one-byte', 'x')).sizeBytes).toBe(1)
     expect((await create('largest', randomBytes(511_999))).sizeBytes).toBe(511_999)
     expect(await refused(['secret', 'create', 'empty'], '')).toBe('SECRET_VALUE_SIZE')
@@ -70,20 +70,20 @@ describe('secret create', () => {
     },
   )
 
-  it('refuses a name that is there, in whatever case, and keeps the first value', async () => {
+  it('refuses an existing name in any letter case, and keeps the first value', async () => {
     const first = await create('twice', 'first')
     expect(await refused(['secret', 'create', 'twice'], MARK)).toBe('SECRET_EXISTS')
     expect(await refused(['secret', 'create', 'TWICE'], MARK)).toBe('SECRET_EXISTS')
     expect(await manager.call<SecretAnswer>('secret/inspect', { secret: 'twice' })).toEqual(first)
   })
 
-  it('keeps labels, and refuses what are none', async () => {
+  it('stores labels, and refuses malformed ones', async () => {
     const made = await create('labelled', 'x', '--label', 'team=db', '--label', 'note=a=b', '--label', 'empty=')
     expect(made.labels).toEqual({ team: 'db', note: 'a=b', empty: '' })
     expect(await refused(['secret', 'create', 'mislabelled', '--label', 'none'], 'x')).toBe('USAGE')
   })
 
-  it('takes as many and as long labels as a secret may have, whatever is in them, and not one more', async () => {
+  it('accepts the maximum number and length of labels with any content, and no more', async () => {
     const labels = Array.from({ length: 64 }, (_, at) => `${String(at).padEnd(128, '%')}=${'"'.repeat(4096)}`)
     const given = (all: readonly string[]): readonly string[] => all.flatMap((label) => ['--label', label])
     const made = await create('full-of-labels', 'x', ...given(labels))
@@ -94,7 +94,7 @@ describe('secret create', () => {
     expect(answerOf<readonly SecretAnswer[]>(found).map(({ name }) => name)).toEqual(['labelled'])
   })
 
-  it('never shows a value again, by no command', async () => {
+  it('stores a value that no command ever shows again', async () => {
     const value = `${MARK}-${randomBytes(8).toString('hex')}`
     const made = await create('quiet', value)
     const outcomes = await Promise.all(
@@ -113,7 +113,7 @@ describe('secret create', () => {
   })
 })
 
-describe('what is not there', () => {
+describe('an unknown id', () => {
   it.each([
     ['secret', 'inspect', 'nothing'],
     ['secret', 'rm', 'nothing'],
@@ -125,14 +125,14 @@ describe('what is not there', () => {
     expect(await refused(args)).toBe('NOT_FOUND')
   })
 
-  it('is no token either', async () => {
+  it('is refused by token revoke, too', async () => {
     expect(await refused(['token', 'revoke', 'abcdefghijklmnopqrstuvwxy'])).toBe('TOKEN_UNKNOWN')
     expect(await refused(['token', 'revoke', MARK])).toMatch(/^(TOKEN_UNKNOWN|ID_MALFORMED)$/)
   })
 })
 
 describe('task run', () => {
-  it('refuses what it cannot give', async () => {
+  it('refuses unknown secrets and invalid secret references', async () => {
     await create('db', 'x')
     const at = ['task', 'run', '--node', worker.nodeId]
     const code = async (...secrets: readonly string[]): Promise<string> =>
@@ -195,7 +195,7 @@ describe('tokens', () => {
     )
   })
 
-  it('outlive no more than a year and are used no more often than the registry counts', async () => {
+  it('are refused with a lifetime of over a year, or with too many uses', async () => {
     expect(await refused(['token', 'create', 'worker', '--ttl', '9999999d'])).toBe('LIFETIME_OUT_OF_RANGE')
     expect(await refused(['token', 'create', 'worker', '--uses', '999999999'])).toBe('USES_OUT_OF_RANGE')
     expect(await refused(['token', 'rotate', 'worker', '--overlap', '9999999d'])).toBe('LIFETIME_OUT_OF_RANGE')
@@ -215,7 +215,7 @@ describe('nodes', () => {
     expect(worker.process.events.some(({ event }) => event === 'session-lost')).toBe(false)
   })
 
-  it('do not remove themselves', async () => {
+  it('cannot be removed by themselves: node rm refuses the answering manager', async () => {
     expect(await refused(['node', 'rm', manager.nodeId])).toBe('NODE_IS_THIS_MANAGER')
     expect(await refused(['node', 'rm', manager.nodeId.slice(0, 7)])).toBe('NODE_IS_THIS_MANAGER')
   })
@@ -267,14 +267,14 @@ describe("the manager's socket", () => {
 })
 
 describe('a second manager on the same directory', () => {
-  it('is refused, and the first one goes on', async () => {
+  it('is refused, and the first one keeps running', async () => {
     const second = await run(['manager', '--data', manager.data, '--listen', '127.0.0.1:0', '--json'])
     expect(refusalCode(second)).toBe('ALREADY_RUNNING')
     expect(existsSync(join(manager.data, 'operator.sock'))).toBe(true)
     expect(answerOf<{ readonly state: string }>(await manager.operate(['status'])).state).toBe('ready')
   })
 
-  it('that starts at the same moment loses, and one cluster is made', async () => {
+  it('is refused if both start at the same moment, and only one cluster is founded', async () => {
     await using other = new Sandbox()
     const data = other.path('both')
     const args = ['manager', '--data', data, '--listen', '127.0.0.1:0']
@@ -301,7 +301,7 @@ describe('a second manager on the same directory', () => {
   })
 })
 
-describe('for people', () => {
+describe('the output for people', () => {
   it.each([
     [['status'], /^ready {2}cluster \w{25} {2}node \w{25} {2}at 127\.0\.0\.1:\d+$/],
     [['ca', 'info'], /^cluster .*\n[\s\S]*token digest +[0-9a-f]{64}\n[\s\S]*BEGIN CERTIFICATE/],
@@ -310,7 +310,7 @@ describe('for people', () => {
     [['task', 'ls'], /^ID .*NODE .*STATE/],
     [['token', 'ls'], /^ID .*ROLE .*STATE/],
     [['token', 'create', 'worker', '--uses', '1'], /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\n\nid \w{25}, role worker/],
-  ])('%j prints a text', async (args, shape) => {
+  ])('of %j is plain text', async (args, shape) => {
     const { code, stdout, stderr } = await operate([...args, '--data', manager.data])
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
     expect(stdout.trimEnd()).toMatch(shape)

@@ -46,7 +46,7 @@ describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk'
     expect(answerOf<StatusAnswer>(unlocked).state).toBe('ready')
   })
 
-  it('ends no manager: what it announces is lost, and what it does is done', async () => {
+  it('does not stop a manager: its announcements are lost, but its operations succeed', async () => {
     await using sandbox = new Sandbox()
     const data = join(sandbox.directory, 'data')
     const { ended, child } = unheard(sandbox, ['manager', '--data', data, '--listen', '127.0.0.1:0'])
@@ -60,8 +60,8 @@ describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk'
   })
 })
 
-describe('a manager that goes away', () => {
-  it('before it answers leaves open whether it was done, and that is said', async () => {
+describe('a manager that stops', () => {
+  it('before it answers causes ANSWER_LOST, since the command may have been carried out', async () => {
     await using sandbox = new Sandbox()
     const server = createServer((socket) => {
       socket.once('data', () => socket.destroy())
@@ -73,14 +73,14 @@ describe('a manager that goes away', () => {
 })
 
 describe('a data directory that is a file', () => {
-  it('has no manager', async () => {
+  it('causes MANAGER_NOT_RUNNING', async () => {
     await using sandbox = new Sandbox()
     writeFileSync(sandbox.path('file'), '')
     await expect(callManager(sandbox.path('file'), { path: 'status' })).rejects.toThrowCode('MANAGER_NOT_RUNNING')
   })
 })
 
-it('a worker goes on while nobody reads what its tasks print', async () => {
+it('a worker keeps running while the output of its tasks is not read', async () => {
   await using sandbox = new Sandbox()
   const manager = await sandbox.manager()
   const pipe = sandbox.path('pipe')

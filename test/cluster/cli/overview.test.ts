@@ -91,7 +91,7 @@ it('the overview of a cluster begins with what needs an operator, and counts wor
   expect(page(overview())[1]).toContain('the first certificate has ended')
 })
 
-it('the overview says what keeps changes and certificates back, and does not wait long for a silent log', async () => {
+it('the overview warns of an unreachable log and delayed signing, and does not wait long for a silent log', async () => {
   const store = await openStore(memoryLog())
   const { orders, nodeId } = await newCluster(Date.now())
   await store.commit(() => orders)
@@ -124,7 +124,7 @@ it('the overview says what keeps changes and certificates back, and does not wai
   )
 })
 
-it('a change of the root is described by what an operator can do', () => {
+it('the description of a root rotation says what an operator can do', () => {
   const root: RootAnswer = {
     ...({ phase: 'reissuing', abort: 'reverts' } as const),
     ...{ affected: 3, converged: 2, remaining: 1, etaMs: 0, pacePerSecond: 30, stragglers: [] },

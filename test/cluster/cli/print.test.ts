@@ -50,7 +50,7 @@ describe('text that a user or node chose', () => {
     expect(secretCommands.find(({ name }) => name === 'secret inspect')?.show).toBe('json')
   })
 
-  it('leaves PEM its lines, and nothing else', () => {
+  it('keeps its line breaks only in PEM fields', () => {
     const pem = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
     expect(readable({ certificate: `${pem}\u001b`, subject: pem }, ['certificate'])).toEqual({
       certificate: String.raw`${pem}\u001b`,
@@ -67,7 +67,7 @@ describe('text that a user or node chose', () => {
     expect(JSON.parse(record)).toMatchObject({ event: 'task', host: HOSTILE })
   })
 
-  it('takes one line before the frames of an error that nobody foresaw', () => {
+  it('takes one line before the stack frames of an unexpected error', () => {
     const [message, ...frames] = traceOf(new Error(HOSTILE)).split('\n')
     expect(message).toBe(`Error: ${SHOWN}`)
     expect(frames.length).toBeGreaterThan(0)

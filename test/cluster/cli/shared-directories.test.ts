@@ -7,7 +7,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 const given = (...share: readonly string[]) => ({ options: { share }, positionals: [], rest: [] })
 
 describe('--share', () => {
-  it('names directories, by the place where they really are', () => {
+  it('resolves directories to their real paths', () => {
     const home = realpathSync(tempDir())
     mkdirSync(join(home, 'a'))
     symlinkSync('a', join(home, 'link'))
@@ -15,7 +15,7 @@ describe('--share', () => {
     expect(sharedDirectories(given(join(home, 'a'), join(home, 'link')))).toEqual([join(home, 'a'), join(home, 'a')])
   })
 
-  it('refuses what is no directory, and the whole machine under any name', () => {
+  it('refuses a path that is not a directory, and the root directory under any name', () => {
     const home = tempDir()
     writeFileSync(join(home, 'file'), '')
     symlinkSync('/', join(home, 'all'))

@@ -54,7 +54,7 @@ describe('sources of secrets on the command line', () => {
     expect(() => given(text)).not.toThrow('heron')
   })
 
-  it('have names of their own', () => {
+  it('must have distinct names', () => {
     expect(() => given('name=a,directory=/x', 'name=a,directory=/y')).toThrow('two sources have the same name')
   })
 })

@@ -154,7 +154,7 @@ describe.concurrent('a data directory that cannot be used', () => {
 })
 
 describe.concurrent('an address that cannot be used', () => {
-  it('is taken: nothing has been founded, no token shown', async () => {
+  it('is in use: no cluster is founded and no token is shown', async () => {
     await using sandbox = new Sandbox()
     const port = await takenPort(sandbox)
     const outcome = await run(managerAt(sandbox.path('data'), `127.0.0.1:${port}`))
@@ -164,7 +164,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('is given for nodes and for operators alike: nothing has been founded', async () => {
+  it('is given for both nodes and operators: no cluster is founded', async () => {
     await using sandbox = new Sandbox()
     const port = await freePort()
     const words = managerAt(sandbox.path('data'), `127.0.0.1:${port}`)
@@ -173,7 +173,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('is taken at a later start: the cluster stays as it was', async () => {
+  it('is in use at a later start: the cluster is unchanged', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await manager.process.kill('SIGTERM')
@@ -185,7 +185,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(again.nodeId).toBe(manager.nodeId)
   })
 
-  it("is none of this machine's, or none at all", async () => {
+  it('does not belong to this machine, or does not resolve', async () => {
     await using sandbox = new Sandbox()
     for (const address of ['192.0.2.1:2377', 'no-such-host.invalid:2377'])
       expect(refusalCode(await run(managerAt(sandbox.path('data'), address))), address).toBe('ADDRESS_REFUSED')
@@ -204,20 +204,23 @@ function smallDisk(sandbox: Sandbox, sizeKib: number): string | null {
   return path
 }
 
-it.skipIf(!existsSync('/proc/self/fd'))('a full disk is named by its directory, also while that is held open', () => {
-  const directory = realpathSync(tempDir())
-  const held = openSync(directory, 'r')
-  onTestFinished(() => {
-    closeSync(held)
-  })
-  const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-  expect(describeSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
-    ...{ code: 'DISK_FULL', message: `the disk that holds ${directory} is full; make room and start again` },
-  })
-})
+it.skipIf(!existsSync('/proc/self/fd'))(
+  'the error for a full disk names the real directory, also while that directory is held open',
+  () => {
+    const directory = realpathSync(tempDir())
+    const held = openSync(directory, 'r')
+    onTestFinished(() => {
+      closeSync(held)
+    })
+    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+    expect(describeSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
+      ...{ code: 'DISK_FULL', message: `the disk that holds ${directory} is full; make room and start again` },
+    })
+  },
+)
 
 describe.concurrent('a full disk', () => {
-  it('is said at the first start, and nothing of the cluster stays on it', async ({ skip }) => {
+  it('is reported at the first start, and no part of the cluster is left on it', async ({ skip }) => {
     await using sandbox = new Sandbox()
     const disk = smallDisk(sandbox, 16)
     if (disk === null) return void skip('only root can mount a small disk')
@@ -227,7 +230,7 @@ describe.concurrent('a full disk', () => {
     expect(readdirSync(disk)).toEqual(['ballast'])
   })
 
-  it('refuses what it cannot keep, and keeps what was acknowledged', async ({ skip }) => {
+  it('makes the manager refuse new writes and keep the acknowledged ones', async ({ skip }) => {
     await using sandbox = new Sandbox()
     const disk = smallDisk(sandbox, 1_024)
     if (disk === null) return void skip('only root can mount a small disk')
@@ -259,7 +262,7 @@ describe.concurrent('a full disk', () => {
 })
 
 describe.concurrent('a worker that cannot start', () => {
-  it('for a file that it cannot read leaves nothing on tmpfs', async () => {
+  it('because of an unreadable file leaves nothing on tmpfs', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data, nodeId, process } = await sandbox.worker(manager, 'worker')
@@ -269,7 +272,7 @@ describe.concurrent('a worker that cannot start', () => {
     expect(deliveryRoots(nodeId)).toEqual([])
   })
 
-  it('has no token, or a file of it that cannot be read', async () => {
+  it('reports a missing token or an unreadable token file', async () => {
     await using sandbox = new Sandbox()
     expect(refusalCode(await run(workerAt(sandbox.path('data'))))).toBe('TOKEN_NEEDED')
     const outcome = await run(workerAt(sandbox.path('data'), '--token-file', sandbox.path('missing')))
@@ -278,7 +281,7 @@ describe.concurrent('a worker that cannot start', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it('has something else than a token, which is not repeated', async () => {
+  it('reports a malformed token without repeating it', async () => {
     await using sandbox = new Sandbox()
     const mark = `markedtokensecret00000000`
     for (const token of [

@@ -36,7 +36,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     return answerOf<TaskAnswer>(await askForData(task)).id
   }
 
-  it('reads what a task has printed where it was printed to, and no text commands the terminal', async () => {
+  it("task logs prints a task's output to the original streams, and escapes terminal control codes", async () => {
     const id = await run('printf "a\\tb\\n\\033[31mred\\n"; echo wrong >&2; printf end')
     await manager.tasks.ended(id)
     const { code, stdout, stderr } = await ask(['task', 'logs', id])
@@ -52,7 +52,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     ])
   })
 
-  it('has a program told of new secrets by a signal that it can handle', async () => {
+  it('task run --secret-signal accepts only a signal that a program can handle', async () => {
     const id = await run('true', '--secret-signal', 'HUP')
     expect(answerOf<TaskDetails>(await askForData(['task', 'inspect', id])).secretSignal).toBe('SIGHUP')
     const refused = await askForData(['task', 'run', '--zone', 'jobs', '--secret-signal', 'KILL', '--', 'true'])
@@ -61,13 +61,13 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     await expect(manager.tasks.create(handled)).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
-  it('follows a task to its end, and is told by a code when there is nothing to read', async () => {
+  it('task logs --follow prints until the task ends, and reports an unknown task with a code', async () => {
     const id = await run('for n in 1 2 3; do echo $n; sleep 0.1; done')
     expect(answerOf(await ask(['task', 'logs', id, '--follow']), (text) => text)).toBe('1\n2\n3\n')
     expect(refusalCode(await askForData(['task', 'logs', 'unknown']))).toBe('NOT_FOUND')
   })
 
-  it('sees everything about a task, and why it failed or was refused', async () => {
+  it('task inspect shows all details of a task, and why it failed or was refused', async () => {
     const failed = await run('exit 7')
     await manager.tasks.ended(failed)
     const details = answerOf<TaskDetails>(await askForData(['task', 'inspect', failed.slice(0, 8)]))
@@ -97,7 +97,7 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
       expect(refusalCode(await askForData(['task', 'inspect', id]))).toBe('NOT_FOUND')
   })
 
-  it('binds a secret to a zone, and runs a task in one', async () => {
+  it('--zone limits a secret to a zone, and runs a task in a zone', async () => {
     answerOf(await askForData(['secret', 'create', 'inner', '--zone', 'other'], 'value'))
     answerOf(await askForData(['secret', 'create', 'own', '--zone', 'jobs'], 'value'))
     const id = await run('wc -c <"$LEASTWISE_SECRETS_DIR/own"', '--secret', 'source=own')

@@ -77,7 +77,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   const taskOf = async (script: string): Promise<string> =>
     await until('the task', () => manager.tasks.list().find(({ command }) => command[2] === script)?.id ?? null)
 
-  it('prints what the job prints, where it was printed to, and ends with its exit code', async () => {
+  it("task run --wait prints the job's output to the original streams, and exits with the job's exit code", async () => {
     await manager.secrets.create({ name: 'db-password', value: 'correct horse' })
     const script = 'echo one; echo two >&2; wc -c <"$LEASTWISE_SECRETS_DIR/db-password"; printf end; exit 7'
     const { code, stdout, stderr } = await wait(node.id, script, '--secret', 'db-password')
@@ -85,13 +85,13 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(await wait(node.id, 'true')).toMatchObject({ code: 0, stdout: '', stderr: '' })
   })
 
-  it('passes on a line of any length as it is', async () => {
+  it('task run --wait passes on a line of any length unchanged', async () => {
     const { code, stdout } = await wait(node.id, "head -c 40000 /dev/zero | tr '\\0' x")
     expect(code).toBe(0)
     expect(stdout).toBe('x'.repeat(40_000))
   })
 
-  it('ends with 1 and the reason for a job that is removed', async () => {
+  it('task run --wait exits with 1 and the reason if the job is removed', async () => {
     const removed = wait(node.id, 'exec sleep 61')
     const id = await taskOf('exec sleep 61')
     await until('it runs', () => manager.tasks.list().some((task) => task.id === id && task.state === 'running'))
@@ -102,7 +102,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it('says that the node is away, waits for it, and gives the result once it is back', async () => {
+  it('task run --wait reports a disconnected node, waits for it, and prints the result once it is back', async () => {
     const other = await joined('away')
     await other.close()
     await until('the node is away', () => !isNode(other.id, 'ready'))
@@ -125,7 +125,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     })
   })
 
-  it('tells of a node that is lost while the job runs, and how the job has ended when the node comes back', async () => {
+  it("task run --wait reports a node that is lost during the job, and the job's end when the node returns", async () => {
     const { other, cut } = await joinedUntilCut('lost')
     const printed = { stdout: '', stderr: '' }
     const recorder = (name: keyof typeof printed): PassThrough =>
@@ -150,7 +150,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect(printed.stderr).toContain(`leastwise: the task ${id} ended as failed: ${message}`)
   })
 
-  it('ends with 1 and the reason when the lost node is removed', async () => {
+  it('task run --wait exits with 1 and the reason when the lost node is removed', async () => {
     const { other, cut } = await joinedUntilCut('gone')
     const script = 'sleep 63'
     const waiting = wait(other.id, script)
@@ -165,7 +165,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
   })
 })
 
-it('task run --wait tells of a node that goes away before it has taken the job', async () => {
+it('task run --wait reports a node that disconnects before it has accepted the job', async () => {
   const run = { type: 'run', id: 't1', nodeId: 'n1', command: ['true'], secrets: [], now: 1 } as const
   const tasks = taskList.decide(taskList.initial, run).reduce(taskList.evolve, taskList.initial)
   const state = { ...emptyCluster, tasks }
@@ -193,7 +193,7 @@ it('task run --wait tells of a node that goes away before it has taken the job',
   await expect(parts.next()).rejects.toThrow()
 })
 
-it('each way in which a task can wait or end has words', () => {
+it('reasonFor describes each way in which a task can wait or end', () => {
   const reasonOf = (task: Partial<AwaitedTask>): string =>
     reasonFor({
       ...{ id: 't1', nodeId: 'n1', command: ['x'], secrets: [], state: 'assigned', exitCode: null, message: '' },
@@ -217,7 +217,7 @@ it('each way in which a task can wait or end has words', () => {
     expect(reasonOf({ state: 'failed', exitCode, message: `exit code ${exitCode}` })).toBe(meaning)
 })
 
-it('what a task prints is followed to its end on an engine that never ends it', async () => {
+it("a task's output is followed to its end on an engine that never closes the stream", async () => {
   const task = { id: 't1', nodeId: 'n1' }
   const tasks = [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,

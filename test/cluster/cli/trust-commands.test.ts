@@ -42,7 +42,7 @@ describe('the commands that sign work', () => {
     expect(await run('/bin/echo', 'bye')).toMatchObject({ state: 'rejected' })
   })
 
-  it('give names to other roles, rotate keys, and say what expires when', async () => {
+  it('delegate names to other roles, rotate keys, and show when each role expires', async () => {
     const directory = join(tempDir(), 'trust')
     const policy = join(tempDir(), 'policy.json')
     writeFileSync(policy, JSON.stringify({ rules: [{ names: ['nightly-*'], signers: ['build'] }] }))
@@ -70,7 +70,7 @@ describe('the commands that sign work', () => {
     expect(roles.find(({ role }) => role === 'timestamp')).toMatchObject({ version: 5 })
   })
 
-  it('keep keys from other users, and under a passphrase where one is given', async () => {
+  it('protect keys from other users, and encrypt them if a passphrase is given', async () => {
     const directory = join(tempDir(), 'trust')
     const [right, wrong] = [join(tempDir(), 'right'), join(tempDir(), 'wrong')]
     writeFileSync(right, 'six words that a machine chose\n', { mode: 0o600 })
@@ -87,7 +87,7 @@ describe('the commands that sign work', () => {
     await done('sign', directory, '--passphrase-file', right, ...sign)
   })
 
-  it('refuse what cannot be meant, and change nothing then', async () => {
+  it('refuse invalid input, and change nothing in that case', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     const before = contentOf(directory)
@@ -110,7 +110,7 @@ describe('the commands that sign work', () => {
     expect(contentOf(directory)).toEqual(before)
   })
 
-  it('tell a worker everything that it needs, or it does not start', async () => {
+  it('need complete trust options on a worker, which otherwise does not start', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     const root = join(directory, 'public', 'root.json')

@@ -61,7 +61,7 @@ describe('an address', () => {
     ['manager.example:0', 'manager.example', 0],
     ['[::1]:65535', '::1', 65_535],
     ['[2001:db8::1]:2377', '2001:db8::1', 2377],
-  ])('%s has host and port, and is written the same again', (words, host, port) => {
+  ])('%s parses to host and port, and formats back to the same string', (words, host, port) => {
     expect(parseAddress(words)).toEqual({ host, port })
     expect(formatAddress(parseAddress(words))).toBe(words)
   })
@@ -95,7 +95,7 @@ describe('an address', () => {
     expect(() => parseAddress(words)).toThrowCode('ADDRESS_INVALID')
   })
 
-  it('is a value or one code, and is never repeated in the refusal', () => {
+  it('parses or fails with one code, and is never repeated in the error', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 6 }), (words) => {
         try {
@@ -127,7 +127,7 @@ describe('a table', () => {
     expect(table(['ID', 'NAME'], [])).toBe('ID  NAME')
   })
 
-  it('shows instants to the second where they are whole, and no instant as a dash', () => {
+  it('shows whole timestamps to the second, and a missing timestamp as a dash', () => {
     expect(instant(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
     expect(instant(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
     expect(instant(null)).toBe('-')
@@ -175,7 +175,7 @@ describe('an error that leaves the process', () => {
       code: 'ERR_INVALID_ARG_VALUE',
     }),
     null,
-  ])('shows nothing of any other: %s', (thrown) => {
+  ])('shows nothing of an error without a code: %s', (thrown) => {
     expect(publicFace(thrown)).toMatchObject({ code: 'INTERNAL' })
     expect(JSON.stringify(publicFace(thrown))).not.toContain('MARKED')
   })

@@ -23,7 +23,7 @@ const ended: ClusterCommand = {
 const stolen = (state: ClusterState): readonly string[] =>
   stepsAfterTheft(state, nodeId(1), { node: null, locked: false, now: END }).map(({ id }) => id)
 
-it('a stolen node knows each value that it was sent, also one of which it has said nothing, until that is valid no more', () => {
+it('the blast radius of a stolen node includes each value sent to it, even unreported, while that value is valid', () => {
   const first = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1'))
   const silent = after(first, update('two', START + 10), ended)
   expect(stolen(silent)).toEqual(['db'])

@@ -36,7 +36,7 @@ describe('a list for an operator', () => {
     expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
   })
 
-  it('misses nothing and repeats nothing that stays while others come and go', () => {
+  it('misses and repeats no lasting item while other items are added and removed', () => {
     const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
     const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
     fc.assert(
@@ -57,12 +57,12 @@ describe('a list for an operator', () => {
     )
   })
 
-  it('comes whole to who asks for no page, as operators of release 0.1 do', () => {
+  it('comes whole if the request asks for no page, as commands of release 0.1 do', () => {
     const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
     for (const body of [null, {}]) expect(answerList(asked(body), listOf(items))).toEqual(sorted(items))
   })
 
-  it('holds what any value of a filter means, and every filter', () => {
+  it('has the items that match any value of a filter, and all filters', () => {
     const items = [itemOf('a', 1), itemOf('b', 2), itemOf('c', 3)]
     const idsFor = (...filters: readonly string[]): readonly string[] =>
       (answerList(asked({ filters }), listOf(items)) as readonly Item[]).map(({ id }) => id)

@@ -56,7 +56,7 @@ describe('the metrics of a manager', () => {
     await manager.close()
   })
 
-  it('have no more series than there are codes, whoever makes up new ones', () => {
+  it('have a bounded number of series, however many codes peers invent', () => {
     const stream = createEventStream<{ readonly event: string; readonly code: string }>('manager')
     for (let number = 0; number < 5000; number += 1)
       stream.announce({ event: 'peer-refused', code: `MADE_UP_${number}` })

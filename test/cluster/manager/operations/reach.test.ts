@@ -9,7 +9,7 @@ import { operate } from '../../support/operator-command.ts'
 
 const says = (text: string): unknown => expect.stringContaining(text)
 
-describe('who can get at what', () => {
+describe('the access to secrets', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const data = join(directory, 'manager')
   let manager: Manager<Record<string, never>>
@@ -61,7 +61,7 @@ describe('who can get at what', () => {
     await manager.tasks.remove(task.id)
   })
 
-  it('is said of a stolen worker, which is thrown out on demand', async () => {
+  it('is listed for a stolen worker, which is evicted on request', async () => {
     await using node = await joined('stolen', 'inner')
     const create = { nodeId: node.id, service: 'billing', spec: '', secrets: { a: 'card-key', b: 'any-key' } }
     const task = await manager.tasks.create(create, { readyWithinMs: 20_000 })
@@ -86,7 +86,7 @@ describe('who can get at what', () => {
     expect(await manager.nodes.blastRadius(node.id)).toEqual([secret('card-key')])
   })
 
-  it('is said of a stolen manager: its key, tokens, and all secrets', async () => {
+  it('is listed for a stolen manager: its key, tokens, and all secrets', async () => {
     const id = manager.nodes.list().find(({ role }) => role === 'manager')?.id ?? ''
     const token = await manager.tokens.create({ role: 'manager' })
     const steps = await manager.nodes.blastRadius(id)

@@ -44,7 +44,7 @@ it('status, secret inspect and metrics name an expired secret, and scripts still
   expect(answerOf(await run('status --json'))).toMatchObject({ degraded: false, conditions: [] })
 })
 
-it('a secret that is replaced keeps each limit that is not given anew, and the command says so', async () => {
+it('a replaced secret keeps each limit that is not given again, and the command says so', async () => {
   await using here = await scene()
   const { manager, run } = here
   await manager.secrets.create({ name: 'db', value: 'first', zone: 'eu', service: 'shop' })

@@ -34,8 +34,8 @@ const linesOf = ({ receipts }: ClusterState) =>
 
 const running = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1', NODE))
 
-describe('the record of who got what', () => {
-  it('has each step of a secret once, whoever repeats it', () => {
+describe('the receipts of secrets', () => {
+  it('record each step of a secret once, however often it is reported', () => {
     const steps = [reportOf('held'), reportOf('taken'), reportOf('held'), reportOf('taken')]
     const held = told(told(running, steps), steps)
     expect(linesOf(held)).toEqual(['granted t1 1', 'held t1 1', 'taken t1 1'])
@@ -47,7 +47,7 @@ describe('the record of who got what', () => {
     })
   })
 
-  it('takes nothing from a node about tasks of others, secrets that they lack, or versions that never were', () => {
+  it("ignore reports about other nodes' tasks, secrets that a task lacks, and unknown versions", () => {
     const others = [
       told(running, [reportOf('held')], nodeId(2)),
       told(running, [reportOf('held', { secretId: 's2' }), reportOf('held', { taskId: 't2' })]),
@@ -57,7 +57,7 @@ describe('the record of who got what', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it('waits for what a removed task has to wipe, and for nothing else', () => {
+  it('accept only the wiping of held versions for a removed task', () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -72,7 +72,7 @@ describe('the record of who got what', () => {
     expect([gone.receipts.tasks.size, gone.receipts.gone.places.size]).toEqual([0, 0])
   })
 
-  it('notes every version of a task as wiped when the next worker says so, also after its removal', () => {
+  it("mark every version of a task as wiped when the next worker reports that, also after the task's removal", () => {
     const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
     for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
       const reports = singleReports(state, [reportOf('wiped', { secretId: 'all' })])
@@ -81,7 +81,7 @@ describe('the record of who got what', () => {
     }
   })
 
-  it('follows each new version through the tasks that have the secret', () => {
+  it('follow each new version through the tasks that have the secret', () => {
     const update = { type: 'update', id: 's1', value: new Uint8Array([9]), now: 8 } as const
     const updated = after(told(running, [reportOf('held'), reportOf('taken')]), { part: 'secrets', command: update })
     const two = { version: 2 }
@@ -93,7 +93,7 @@ describe('the record of who got what', () => {
     expect([...receiptsIn(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
   })
 
-  it('cannot be made longer at will by one node', () => {
+  it('cannot be made arbitrarily long by one node', () => {
     const report = fc.record({
       taskId: fc.constantFrom('t1', 't2', 't3'),
       secretId: fc.constantFrom('s1', 's1.t1', 's1.t2', 's2'),
@@ -123,7 +123,7 @@ describe('a file of receipts', async () => {
   const full = told(running, [reportOf('held'), reportOf('taken'), reportOf('wiped')])
   const good = fileOf(full)
 
-  it('proves who signed it, and that it is whole', async () => {
+  it('proves which manager signed it, and that it is complete', async () => {
     const check = await checkReceipts(good, identity.trustBundle)
     expect(check).toMatchObject({ clusterId, managerId, first: 1, last: 4, signedAt: signer.now })
     const fromWindows = `\uFEFF${good.replaceAll('\n', '\r\n')}\r\n`
@@ -131,7 +131,7 @@ describe('a file of receipts', async () => {
     expect(await checkReceipts(fileOf(emptyCluster), identity.trustBundle)).toMatchObject({ first: 1, last: 0 })
   })
 
-  it('shows whether it goes on from an earlier one, whoever signed it', async () => {
+  it('shows whether it continues an earlier file, even if a manager signed another history', async () => {
     const { hash } = await checkReceipts(fileOf(told(running, [reportOf('held')])), identity.trustBundle)
     expect(await checkReceipts(good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
     const other = fileOf(told(running, [reportOf('taken'), reportOf('wiped')]))
@@ -161,7 +161,7 @@ describe('a file of receipts', async () => {
     await expect(checkReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
-  it('goes on with the same chain when the oldest are forgotten', async () => {
+  it('continues the same hash chain when the oldest receipts are dropped', async () => {
     const note = (number: number) =>
       ({
         type: 'receipt-noted',

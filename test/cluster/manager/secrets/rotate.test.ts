@@ -39,7 +39,7 @@ describe('secret rotate, with a source that has two passwords at once', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('changes both, and erases the old one when nobody uses it any more', async () => {
+  it('changes source and secret, and erases the old value when no task uses it any more', async () => {
     await manager.secrets.rotate('db', {
       value: 'second',
       change: async ({ next }) => {
@@ -54,7 +54,7 @@ describe('secret rotate, with a source that has two passwords at once', () => {
     await until('the old value has left the node', () => manager.secrets.inspect('db').versions[1]?.held.length === 0)
   })
 
-  it('runs a command of the operator, and goes on when that has failed', async () => {
+  it("runs the operator's command, and can be continued after that command has failed", async () => {
     const rotate = ['secret', 'rotate', 'db', '--data', data, '--json']
     // Behind what it has told of its progress.
     const failed = await operate([...rotate, '--with', 'exit 3'])
@@ -71,7 +71,7 @@ describe('secret rotate, with a source that has two passwords at once', () => {
 })
 
 describe('secret rotate, with a node that is away while its task runs', () => {
-  it('changes nothing at the source, and goes back, or on when the node is there again', async () => {
+  it('changes nothing at the source, and can go back, or continue when the node has returned', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     onTestFinished(() => {
       rmSync(directory, { recursive: true, force: true })

@@ -85,7 +85,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
 }
 
 describe('a rotation', () => {
-  it('changes the source when all have both values, and erases the old one when all use the new one', async () => {
+  it('changes the source when all tasks have both values, and erases the old value when all use the new one', async () => {
     const { store, rotate, states, has } = await scene()
     let between: readonly unknown[] = []
     await rotate({
@@ -106,7 +106,7 @@ describe('a rotation', () => {
     expect(versionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
-  it('stands still with both values when the source does not change, and goes on or back', async () => {
+  it('stops with both values valid when the source does not change, and can continue or go back', async () => {
     const { rotate, states, has } = await scene()
     const failing = async () => await Promise.reject(new Error('no such role'))
     await expect(rotate({ change: failing })).rejects.toThrow('no such role')
@@ -144,7 +144,7 @@ describe('a rotation', () => {
     expect(states()[0]).toBe('current')
   })
 
-  it('has failed for whoever began it when another operator goes back, since the source is to keep the old value', async () => {
+  it('fails for the operator who began it when another operator goes back, since the source must keep the old value', async () => {
     const { store, rotate, has } = await scene({ held: true, taken: false })
     const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
@@ -158,7 +158,7 @@ describe('a rotation', () => {
     await back
   })
 
-  it('says whom it waits for, and changes nothing at the source before', async () => {
+  it('names the tasks that it waits for, and changes nothing at the source until then', async () => {
     const does = { held: false, taken: false }
     const { store, clock, rotate, states } = await scene(does)
     const change = vi.fn(async () => undefined)

@@ -61,7 +61,7 @@ async function cluster() {
 }
 
 describe('a secret of a source', () => {
-  it('has the value that is there, and is left alone when its program makes it again', async () => {
+  it("has the source's value, and is unchanged when a program creates it again", async () => {
     const { bed, manager, kept, seen, run } = await cluster()
     await using _ = bed
     const wanted = { name: 'db', from: 'vault:db/prod#password', labels: { team: 'shop' } }
@@ -76,7 +76,7 @@ describe('a secret of a source', () => {
     )
   })
 
-  it('is not made when there is no value, and nobody is told what went wrong inside', async () => {
+  it('is not created when the source has no value or fails, and the error reveals no internal details', async () => {
     const { bed, manager, kept, names } = await cluster()
     await using _ = bed
     const create = async (from: string) => await manager.secrets.create({ name: 'db', from })
@@ -90,7 +90,7 @@ describe('a secret of a source', () => {
     expect(names()).toEqual([])
   })
 
-  it('is changed at its source alone, which the refusal names', async () => {
+  it('can be changed only at its source, which the refusal names', async () => {
     const { bed, manager } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -108,7 +108,7 @@ describe('a secret of a source', () => {
     expect([isChanged, manager.secrets.versions('db')]).toEqual([false, [expect.objectContaining({ valueVersion: 1 })]])
   })
 
-  it('follows its source, and stays what it was while that is away or has nothing', async () => {
+  it('follows its source, and keeps its value while the source is down or has no value', async () => {
     const { bed, manager, kept, events, run, seen } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -130,7 +130,7 @@ describe('a secret of a source', () => {
 })
 
 describe('a manager without the source of a secret', () => {
-  it('says so, and tasks get the value that was there', async () => {
+  it('announces the failure, and tasks get the last value', async () => {
     const { bed, manager, options, events } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'db', from: 'vault:db/prod#password' })
@@ -142,7 +142,7 @@ describe('a manager without the source of a secret', () => {
 })
 
 describe('a value for one task', () => {
-  it('is made for it, renewed while it runs, and given back after its end', async () => {
+  it('is created for the task, renewed while the task runs, and revoked after its end', async () => {
     const { bed, manager, leased, seen, ends, run, names } = await cluster()
     await using _ = bed
     const [one, two] = [await run('db:database/creds/app'), await run('db:database/creds/app')]
@@ -161,7 +161,7 @@ describe('a value for one task', () => {
     expect([...leased.leases.keys(), names().length]).toEqual(['lease-2', 1])
   })
 
-  it('is not made when its source is away, and the task does not start', async () => {
+  it('is not created when its source is down, and the task does not start', async () => {
     const { bed, manager, leased, names } = await cluster()
     await using _ = bed
     leased.isDown = true
@@ -170,7 +170,7 @@ describe('a value for one task', () => {
     expect([manager.tasks.list(), names()]).toEqual([[], []])
   })
 
-  it('is given back when the task is refused', async () => {
+  it('is revoked when the task is refused', async () => {
     const { bed, manager, leased } = await cluster()
     await using _ = bed
     const secrets = { password: 'db:database/creds/app' }
@@ -179,7 +179,7 @@ describe('a value for one task', () => {
     expect(leased.leases.size).toBe(0)
   })
 
-  it('is followed by another one while it is good, when the source renews it no more', async () => {
+  it('is replaced before it expires when the source no longer renews it', async () => {
     const { bed, manager, leased, run, seen } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'app', from: 'db:database/creds/app' })
@@ -189,7 +189,7 @@ describe('a value for one task', () => {
     expect(seen.get((await run('app')).id)).toBe('app-2')
   })
 
-  it('is given back when its secret has gone meanwhile', async () => {
+  it('is revoked when its secret was removed meanwhile', async () => {
     const { bed, manager, leased } = await cluster()
     await using _ = bed
     await manager.secrets.create({ name: 'app', from: 'db:database/creds/app' })
@@ -210,7 +210,7 @@ describe('a value for one task', () => {
     await until('the end of both leases', () => leased.leases.size === 0)
   })
 
-  it('is kept over a restart of the manager, and one that ended in an outage is replaced after it', async () => {
+  it('survives a restart of the manager, and is replaced after an outage during which it expired', async () => {
     const { bed, manager, leased, options, names, run } = await cluster()
     await using _ = bed
     await run('db:database/creds/app')

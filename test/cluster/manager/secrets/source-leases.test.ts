@@ -59,7 +59,7 @@ describe('a lease', () => {
     expect([has('s1', 'app-2'), manager.stale()]).toEqual([true, []])
   })
 
-  it('is renewed while the log takes no commit', async () => {
+  it('is renewed while the log accepts no commit', async () => {
     const { clock, faults, alive } = await leased(1, 4000)
     faults.commit = async () => await new Promise<never>(() => undefined)
     await clock.advance(20_000)

@@ -82,7 +82,7 @@ describe('a round over a source', () => {
     expect(steps.map(String).sort()).toEqual(['a1,a2', 'b1,b2', 'c1,c2'])
   })
 
-  it('shows a log that takes no change as the cause, and goes on afterwards', async () => {
+  it('names a log that accepts no change as the cause, and continues afterwards', async () => {
     const { clock, faults, setAll, stale, has } = await following(['db'])
     setAll('new')
     faults.commit = async () => await Promise.reject(Object.assign(new Error('full'), { code: 'DISK_FULL' }))
@@ -180,7 +180,7 @@ describe('the list of stale secrets', () => {
 })
 
 describe('several managers', () => {
-  it('do not bring back a former value from a copy of the source that is late', async () => {
+  it('do not restore a former value from a copy of the source that lags behind', async () => {
     const { clock, start, setAll, steps, has } = await following(['db'])
     const late = storingSource({ db: 'old' })
     await clock.advance(ROUND_MS / 2)
@@ -193,7 +193,7 @@ describe('several managers', () => {
     expect([steps, has('db', 'new')]).toEqual([[['db']], true])
   })
 
-  it('do not replace a new value by a slow answer from before', async () => {
+  it('do not overwrite a new value with a slow, older answer', async () => {
     const { clock, start, setAll, has } = await following(['db'])
     await clock.advance(ROUND_MS - 2000)
     const { signal } = new AbortController()

@@ -3,7 +3,7 @@ import type { AwaitedTask } from '../../../../packages/cluster/src/contract/answ
 import { untilLost } from '../../../../packages/cluster/src/manager/tasks/lost-node.ts'
 import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
 
-it('a manager calls a node lost only once it can reach its log', async () => {
+it('a manager reports a node as lost only once it can reach its log', async () => {
   let reads = 0
   const upToDate = async (): Promise<void> => {
     reads += 1

@@ -87,7 +87,7 @@ describe('the end of a function', () => {
     expect((await endOf(() => ({ message: 'a\ud800b' }))).message).toBe('a\ufffdb')
   })
 
-  it('does not make its node look stopped, whatever it says', async () => {
+  it('does not make its node look stopped, whatever its message says', async () => {
     for (const exitCode of [0, 1]) await endOf(() => ({ exitCode, message: 'the worker stops' }))
     expect(manager.nodes.list().find(({ id }) => id === nodeId)?.state).toBe('ready')
   })
