@@ -37,6 +37,12 @@ it.skipIf(!hasMemoryDirectory)(
   },
 )
 
+it('a directory or a variable with a zero byte is refused, and not quoted', async () => {
+  const key = 'first\0half'
+  for (const options of [{ cwd: key }, { env: { KEY: key } }, { env: { [key]: '' } }])
+    await expect(runWithSecrets({}, ['true'], options)).rejects.toThrow(/^runWithSecrets: (?!.*first)/)
+})
+
 it('a command is a list, and no text for a shell', async () => {
   for (const command of ['psql -l', [], undefined])
     await expect(runWithSecrets({}, command as never)).rejects.toThrow(/^runWithSecrets: command has to be a list/)

@@ -61,6 +61,9 @@ export async function runWithSecrets(
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
     throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")
+  // Node's own error would quote the string, which may be a secret.
+  if (Object.entries(env).some((variable) => variable.join().includes('\0')))
+    throw new TypeError('runWithSecrets: env cannot have a zero byte')
   checkArgument('runWithSecrets', 'secrets', secrets, 'texts or bytes by names')
   const values = new Map(Object.entries(secrets).map(([name, value]) => [name, Buffer.from(value)] as const))
   const references = [...values.keys()].map((name) => ({

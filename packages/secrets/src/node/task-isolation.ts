@@ -72,6 +72,9 @@ function chooseLevel({ root, levels }: IsolationCapabilities, request: Isolation
   for (const path of [request.deliveryRoot, request.cwd ?? '/', ...(request.hide ?? []), ...(request.share ?? [])]) {
     if (!isAbsolute(path)) throw new TypeError('expected absolute paths in the request of a task')
   }
+  // Node's own error would quote the string, which may be a secret, with escapes that no mask knows.
+  if ([request.command, ...request.args, request.cwd].some((word: unknown) => String(word).includes('\0')))
+    throw new TypeError('expected a program, arguments and a directory without a zero byte')
   if (request.share?.some((path) => resolve(path) === '/') === true)
     throw new RangeError('expected single directories to share with a task, not all of the machine')
   for (const [name, value] of Object.entries(request.env)) {
@@ -174,7 +177,7 @@ function planNamespace(capabilities: IsolationCapabilities, request: IsolationRe
  *
  * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` when the machine does not allow what was asked for.
  * @throws RangeError if root names no user, a variable has a bad name, or all of the machine is to be shared.
- * @throws TypeError if a path is not absolute.
+ * @throws TypeError if a path is not absolute, or the command, an argument or `cwd` has a zero byte.
  */
 export function planIsolation(capabilities: IsolationCapabilities, request: IsolationRequest): IsolationPlan {
   const level = chooseLevel(capabilities, request)
