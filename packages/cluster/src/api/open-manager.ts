@@ -20,6 +20,7 @@ import type { Versioned } from '../storage/own-state/rules.ts'
 import { parseAddress } from '../system/address.ts'
 import { checkMember, knownOptions } from '../system/options.ts'
 import { privateKeyIn } from '../system/private-key.ts'
+import { createSharedAbort } from '../system/shared-abort.ts'
 import { typedCredential } from '../system/typed-text.ts'
 import { type ManagerCalls, managerCalls } from './manager-calls.ts'
 import { type Deciders, decidersOf, stateCalls } from './state-calls.ts'
@@ -262,7 +263,7 @@ export function managerOf<const States extends Readonly<Record<string, AnyDecide
     close,
   }: { readonly deciders: Deciders; readonly signal: AbortSignal; readonly close: () => Promise<void> },
 ): Manager<States> {
-  const closed = new AbortController()
+  const closed = createSharedAbort()
   signal.addEventListener('abort', () => {
     closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
   })

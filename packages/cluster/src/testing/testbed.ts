@@ -21,6 +21,7 @@ import { authorityOf } from '../manager/startup/first-start.ts'
 import type { ManagerSettings } from '../manager/startup/manager-settings.ts'
 import { type Serving, serveCluster } from '../manager/startup/serve.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
+import { createSharedAbort } from '../system/shared-abort.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
@@ -98,7 +99,7 @@ export function createTestbed(): Testbed {
   const connectionsOf = new Map<string, NodeConnections>()
   /** When each open node renews its certificate next. */
   const renewals = new Map<string, number>()
-  const over = new AbortController()
+  const over = createSharedAbort()
   const openings = { managers: new Set<Promise<Pick<Node, 'close'>>>(), nodes: new Set<Promise<Node>>() }
 
   /** The memory of the manager in a directory. A founding that failed leaves none. */

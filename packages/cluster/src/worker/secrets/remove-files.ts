@@ -3,6 +3,7 @@ import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
 
 const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 60_000
@@ -22,7 +23,7 @@ export function createFileReturn(
   announce: AnnounceNode,
   clock: Clock,
 ): FileReturn {
-  const leaving = new AbortController()
+  const leaving = createSharedAbort()
   const due = new Set<string>()
   const listeners = new Map<string, () => void>()
   const attempt = async (taskId: string): Promise<void> => {
