@@ -2,6 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import {
   type HandledTask,
   type Node,
@@ -102,8 +103,59 @@ describe('a function that does tasks', () => {
     await beginning
     await node.close()
     expect(await manager.tasks.ended(id, { signal: AbortSignal.timeout(5000) })).toMatchObject({
-      ...{ state: 'failed', message: 'ended by SIGTERM when its worker was stopped' },
+      ...{ state: 'failed', message: 'aborted when its worker was stopped' },
     })
+  })
+
+  it('gets errors of spawn that quote no input', async () => {
+    await using node = await joined('quotes')
+    const key = 'first\0half'
+    node.run(async ({ spawn }) => {
+      const cwds = [key, `/dev/null//first`, 'first'.repeat(100)]
+      const calls = [spawn(key), spawn('echo', [key]), ...cwds.map(async (cwd) => await spawn('true', [], { cwd }))]
+      const errors = await Promise.all(calls.map(async (call) => await call.then(() => 'started', String)))
+      return { message: errors.map((text) => (/first|started/.test(text) ? text : 'refused')).join() }
+    })
+    expect(await messageOf(node)).toBe('refused,refused,refused,refused,refused')
+  })
+
+  it('fails when it returns a list with the end of a failed program', async () => {
+    await using node = await joined('lists')
+    node.run(async ({ spec, spawn }) => {
+      const calls = (spec as string[]).map(async (script) => await spawn('sh', ['-c', script]))
+      return calls.length === 1 ? ((await Promise.allSettled(calls)) as object) : await Promise.all(calls)
+    })
+    expect(await messageOf(node, { spec: ['true', 'true'] })).toBe('complete')
+    expect(await messageOf(node, { spec: ['true', 'exit 3', 'exit 4'] })).toBe('exit code 3')
+    expect(await messageOf(node, { spec: ['true', 'kill -KILL $$'] })).toBe('ended by SIGKILL')
+    expect(await messageOf(node, { spec: ['exit 5'] })).toBe('exit code 5')
+  })
+
+  it('is reported with the type of a thrown value that is no error', async () => {
+    await using node = await joined('throws')
+    node.run(({ spec }) => {
+      throw spec
+    })
+    expect(await messageOf(node, { spec: null })).toBe('the handler failed: it threw null instead of an Error')
+    expect(await messageOf(node, { spec: 4711 })).toMatch(/it threw a value of type number instead of an Error$/)
+  })
+
+  it('causes no warning of a leak with many tasks, programs and waits at once', async () => {
+    const warned: string[] = []
+    const hear = ({ message }: Error): unknown => warned.push(message)
+    process.on('warning', hear)
+    onTestFinished(() => {
+      process.off('warning', hear)
+    })
+    const many = async <Value>(act: (at: number) => Promise<Value>): Promise<Value[]> =>
+      await Promise.all(Array.from({ length: 12 }, async (_, at) => await act(at)))
+    await using node = await joined('busy')
+    node.run(async ({ spec, spawn }, { signal }) => {
+      await many(async () => await pause(1, null, { signal }))
+      return spec === 0 ? await many(async () => await spawn('sleep', ['0.2'])) : {}
+    })
+    expect(new Set(await many(async (spec) => await messageOf(node, { spec })))).toEqual(new Set(['complete']))
+    expect(warned).toEqual([])
   })
 
   it('is warned about once when it gives what no manager hears of', async () => {

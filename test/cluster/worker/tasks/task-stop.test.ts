@@ -30,7 +30,14 @@ async function openCluster(handler?: TaskHandler) {
     return id
   }
   const hasEnded = (id: string): boolean => events.some((one) => one.event === 'task-ended' && one.taskId === id)
-  return { bed, manager, node, taskOf, start, hasEnded }
+  const startWaiting = async (spec: string): Promise<string> => {
+    const { id } = await manager.tasks.create({ nodeId: node.id, secrets: { db: 'db' }, spec })
+    await until('the assignment', () => events.some((one) => one.event === 'assigned' && one.tasks > 0))
+    await bed.advance(2000)
+    await until('the wait', () => events.some((one) => one.event === 'handler-missing' && one.taskId === id))
+    return id
+  }
+  return { bed, manager, node, taskOf, start, startWaiting, hasEnded }
 }
 type Cluster = Awaited<ReturnType<typeof openCluster>>
 
@@ -158,7 +165,7 @@ describe('a task of a node that is closed', () => {
     const closed = node.close()
     closing.abort()
     await closed
-    const stopped = { state: 'failed', exitCode: null, message: 'ended by SIGTERM when its worker was stopped' }
+    const stopped = { state: 'failed', exitCode: null, message: 'aborted when its worker was stopped' }
     expect(ids.map(taskOf)).toMatchObject([
       { state: 'complete' },
       { state: 'complete', message: 'paid' },
@@ -193,14 +200,24 @@ describe('a task of a node that is closed', () => {
 })
 
 it('a task that is removed while it waits for node.run does not begin', async () => {
-  const { manager, node, start, hasEnded } = await openCluster()
-  const id = await start({ spec: 'removed', stopGraceMs: LONG_MS })
-  await manager.tasks.remove(id)
-  await until('the end', () => hasEnded(id))
+  const { manager, node, startWaiting } = await openCluster()
+  await manager.tasks.remove(await startWaiting('removed'))
+  // A command does not wait for the handler, and arrives after the removal.
+  await manager.tasks.ended((await manager.tasks.create({ nodeId: node.id, command: ['true'] })).id)
   const begun: unknown[] = []
   node.run(({ spec }) => void begun.push(spec))
   await manager.tasks.ended((await manager.tasks.create({ nodeId: node.id, spec: 'next' })).id)
   expect(begun).toEqual(['next'])
+})
+
+it('a task that waits for node.run is not running, and the next worker runs it', async () => {
+  const { bed, manager, node, taskOf, startWaiting } = await openCluster()
+  const id = await startWaiting('kept')
+  expect(taskOf(id)?.state).toBe('assigned')
+  await node.close()
+  const next = await bed.openNode({ directory: 'node', managers: [manager.address] })
+  next.run((task) => ({ message: `${String(task.spec)} ${task.secret('db').length}` }))
+  expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete', message: `kept ${PASSWORD.length}` })
 })
 
 it('a grace period is a whole number of at most one hour', async () => {

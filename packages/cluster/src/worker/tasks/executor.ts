@@ -7,6 +7,7 @@ import { type HeldTask, isPart, toHold, wipeSet } from '../secrets/held-set.ts'
 import { createSecretNews } from '../secrets/secret-reports.ts'
 import { createAssignmentCheck } from './assignment-check.ts'
 import { FRESH, wishOf } from './desired-state.ts'
+import { createHandlerQueue } from './handler-queue.ts'
 import { createStatusBoard } from './status-board.ts'
 import { UNKNOWN_END } from './task-history.ts'
 import { createTaskRuns, leaving, type RunOptions, type Waiting } from './task-runs.ts'
@@ -47,8 +48,18 @@ export function createExecutor(options: RunOptions): Executor {
     }
   }
 
-  const remove = (taskId: string): void => {
+  const withoutHandler = createHandlerQueue(options, (turns) => {
+    for (const turn of turns) waiting.set(turn.task.id, turn)
+    starting = starting.then(startWaiting)
+  })
+
+  const dequeue = (taskId: string): void => {
     waiting.delete(taskId)
+    withoutHandler.delete(taskId)
+  }
+
+  const remove = (taskId: string): void => {
+    dequeue(taskId)
     board.forget(taskId)
     if (!runs.has(taskId)) return
     void runs.stop(taskId).then(() => {
@@ -65,10 +76,10 @@ export function createExecutor(options: RunOptions): Executor {
     // The manager knows more of it than this node: the node was set back to an earlier state of its disk.
     const past = history.endOf(task.id) ?? (FRESH.has(task.state) ? null : UNKNOWN_END)
     if (past === null && wish === 'run') {
-      waiting.set(task.id, { task, setNumber })
+      if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })
       return
     }
-    waiting.delete(task.id)
+    dequeue(task.id)
     if (past === null && wish === 'wait') {
       post(task.id, 'ready')
       return
@@ -110,6 +121,7 @@ export function createExecutor(options: RunOptions): Executor {
   const takeNoMore = (): void => {
     stopping.abort(leaving())
     waiting.clear()
+    withoutHandler.clear()
   }
   let wiping: ReturnType<Executor['wipe']> | null = null
 

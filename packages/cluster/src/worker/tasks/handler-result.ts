@@ -22,32 +22,57 @@ function warnOnce(handler: TaskHandler): void {
 
 const isError = (value: unknown): value is Error => value instanceof Error || isNativeError(value)
 
+const isSignal = (value: unknown): value is NodeJS.Signals =>
+  typeof value === 'string' && /^SIG[A-Z0-9]{2,10}$/.test(value)
+
+/** `task.spawn` and `runWithSecrets` name it `code`, and Node's `spawnSync` names it `status`. */
+const programCodeOf = ({ code, status }: Fields): unknown => (code === undefined ? status : code)
+
+/** Whether a value is the end of a program, with both its code and its signal. */
+const isWholeEnd = (fields: Fields): boolean =>
+  programCodeOf(fields) !== undefined && (fields['signal'] === null || isSignal(fields['signal']))
+
+/** Lists in lists are searched to this depth. */
+const LIST_DEPTH = 3
+
+/** The first failed program of a list, as `Promise.all` or `Promise.allSettled` gives it, or the first if all succeeded. */
+function decidingEndOf(list: readonly unknown[]): Fields | undefined {
+  const items = list
+    .flat(LIST_DEPTH)
+    .map((item) => Object(item) as Fields)
+    .map((item) => (item['status'] === 'fulfilled' ? (Object(item['value']) as Fields) : item))
+  const ends = items.filter((item) => {
+    const code = programCodeOf(item)
+    return isWholeEnd(item) && (Number.isInteger(code) || (code === null && isSignal(item['signal'])))
+  })
+  return ends.find((end) => programCodeOf(end) !== 0) ?? (ends.length === items.length ? ends[0] : undefined)
+}
+
 /**
- * Reads what a function has returned, which can be anything. The end of a program counts as a result.
+ * Reads what a function has returned, which can be anything. The end of a program counts as a result, also in a list.
  *
  * @param programCodes - The exit codes of the programs that the function has spawned. Another `code` may be the host's own field.
  * @throws TypeError for an exit code or a message of the wrong type, and an error that was returned.
  */
 export function resultOf(handler: TaskHandler, given: unknown, programCodes: ReadonlySet<unknown>): HandlerResult {
   if (isError(given)) throw given
+  const deciding = Array.isArray(given) ? decidingEndOf(given) : undefined
+  if (deciding !== undefined) return resultOf(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
   const fields = (isRecord ? (given ?? {}) : {}) as Fields
-  const { exitCode, message, code, status, signal } = fields
-  // `task.spawn` and `runWithSecrets` name it `code`, and Node's `spawnSync` names it `status`.
-  const ofProgram = code === undefined ? status : code
-  const isSignal = typeof signal === 'string' && /^SIG[A-Z0-9]{2,10}$/.test(signal)
-  const isProgramEnd = programCodes.has(code) || (ofProgram !== undefined && (signal === null || isSignal))
+  const { exitCode, message, code, signal } = fields
+  const isProgramEnd = programCodes.has(code) || isWholeEnd(fields)
   const isKnown = isRecord
     ? isProgramEnd || Object.keys(fields).every((name) => name === 'exitCode' || name === 'message')
     : typeof given !== 'string' && typeof given !== 'object'
   if (!isKnown) warnOnce(handler)
-  const stated = exitCode === undefined && isProgramEnd ? ofProgram : exitCode
+  const stated = exitCode === undefined && isProgramEnd ? programCodeOf(fields) : exitCode
   if (stated !== undefined && stated !== null && !Number.isInteger(stated))
     checkArgument('node.run', 'exitCode', stated, 'a whole number')
   if (message !== undefined) checkArgument('node.run', 'message', message, 'a text')
   return {
     code: stated === undefined || stated === 0 ? 0 : (stated as number | null),
-    signal: stated === null && isSignal ? (signal as NodeJS.Signals) : null,
+    signal: stated === null && isSignal(signal) ? signal : null,
     message: (message as string | undefined) ?? '',
     isStated: stated !== undefined || message !== undefined,
   }
@@ -66,7 +91,9 @@ export function isAbort(thrown: unknown): boolean {
 export function describeThrown(thrown: unknown): string {
   try {
     const { code, message } = (typeof thrown === 'string' ? { message: thrown } : Object(thrown)) as Fields
-    const text = typeof message === 'string' ? message : 'the handler threw no error'
+    // Only the type is named: a value may be a secret in a form that the mask does not know.
+    const kind = thrown === null || thrown === undefined ? String(thrown) : `a value of type ${typeof thrown}`
+    const text = typeof message === 'string' ? message : `it threw ${kind} instead of an Error`
     return `${typeof code === 'string' ? code : 'the handler failed'}: ${text}`
   } catch {
     return 'the handler failed: its error cannot be read'

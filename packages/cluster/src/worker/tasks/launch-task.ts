@@ -78,8 +78,11 @@ const ownerId = (text: string): number | null => (text === '' ? null : Number(te
 
 /** What starts programs would say that the program is missing. */
 function directoryAt(path: string): string {
-  const directory = resolve(path)
-  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true) return directory
+  try {
+    if (statSync(resolve(path)).isDirectory()) return resolve(path)
+  } catch {
+    // Node's error quotes the path in another form, and the path may hold a secret.
+  }
   throw new ClusterError(
     'TASK_INVALID',
     'the `cwd` of the program is no directory here; make it, or choose another one',
@@ -197,7 +200,7 @@ export async function launchTask(
       renewed()
     })
     const { running, exited, renewed } = runHandler(options.handler, {
-      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer, announce, clock },
+      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer },
       planOf: async (program, args, where) => {
         await placeOnce()
         return planOf(program, args, where)

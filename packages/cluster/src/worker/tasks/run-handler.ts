@@ -1,10 +1,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
-import type { Clock } from '@leastwise/base'
 import type { Secret } from '@leastwise/secrets'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
-import type { AnnounceNode } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { TaskPrinter } from '../output/task-output.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
@@ -18,9 +17,6 @@ import type { HandledTask, ProgramOutput, TaskHandler } from './task-handler.ts'
 const MAX_OUTPUT_BYTES = 1024 * 1024
 const SIGNALLED = 128
 
-/** A program that opens its node again gives the handler only after that, when tasks may have come already. */
-const PATIENCE_MS = 1000
-
 /** What a program of a task finds around it. */
 export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
 
@@ -33,8 +29,6 @@ export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'> {
   /** Resolves once the files of the secrets are there. */
   readonly planOf: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
-  readonly announce: AnnounceNode
-  readonly clock: Clock
 }
 
 /** Keeps the first bytes that somebody prints, and reads on, so that nobody waits for a reader. */
@@ -83,15 +77,15 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
-  { id, spec, secrets, attended, planOf, printer, announce, clock }: HandlerWork,
+  { id, spec, secrets, attended, planOf, printer }: HandlerWork,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
   /** To be called when there are other secrets. */
   readonly renewed: () => void
 } {
-  const stop = new AbortController()
-  const over = new AbortController()
+  const stop = createSharedAbort()
+  const over = createSharedAbort()
   const programs = new Set<Promise<RunningTask>>()
   const running = new Set<RunningTask>()
   /** Programs that have got SIGTERM. Only the end of the grace period kills them. */
@@ -183,13 +177,6 @@ export function runHandler(
       programs.delete(starting)
     }
   }
-  const waiting = new AbortController()
-  clock.sleep(PATIENCE_MS, waiting).then(
-    () => {
-      announce({ event: 'handler-missing', taskId: id })
-    },
-    () => undefined,
-  )
   const task: HandledTask = {
     id,
     spec,
@@ -207,10 +194,10 @@ export function runHandler(
     },
   }
   let hasBegun = false
+  const aborted = (): HandledExit => ({ ...endedBy('SIGTERM'), isAbortOnly: terminated.size === 0 })
   const act = async (): Promise<HandledExit> => {
     const work = await handler
-    waiting.abort()
-    if (isStopping()) return endedBy('SIGTERM')
+    if (isStopping()) return aborted()
     hasBegun = true
     const options = {
       get signal() {
@@ -221,10 +208,10 @@ export function runHandler(
     try {
       const { isStated, ...exit } = resultOf(work, await work(task, options), programCodes)
       if (!stop.signal.aborted) return { ...exit, isInterrupted: false }
-      if (!isStated && (mayKnowOfStop || terminated.size > 0)) return endedBy('SIGTERM')
+      if (!isStated && (mayKnowOfStop || terminated.size > 0)) return aborted()
       return { ...exit, isInterrupted: terminated.size > 0 }
     } catch (thrown) {
-      if (stop.signal.aborted && isAbort(thrown)) return endedBy('SIGTERM')
+      if (stop.signal.aborted && isAbort(thrown)) return aborted()
       return { code: 1, signal: null, message: describeThrown(thrown), isInterrupted: isStopping() }
     }
   }
@@ -236,7 +223,6 @@ export function runHandler(
     over.abort(new ClusterError('TASK_INVALID', 'the task has ended'))
   }
   const exited = Promise.race([act(), givenUp]).finally(async () => {
-    waiting.abort()
     end()
     wipe()
     await Promise.allSettled([...programs].map(async (program) => await (await program).exited))
@@ -246,7 +232,7 @@ export function runHandler(
       giveUp(endedBy(name))
       end()
       for (const program of running) program.signal(name)
-    } else if (!hasBegun) giveUp(endedBy(name))
+    } else if (!hasBegun) giveUp(aborted())
     else if (!over.signal.aborted) for (const program of running) terminate(program)
     stop.abort()
     wakeWatchers()

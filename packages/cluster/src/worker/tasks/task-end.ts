@@ -8,6 +8,8 @@ export interface HandledExit extends TaskExit {
   readonly message: string
   /** Whether a stop cut the work short. */
   readonly isInterrupted: boolean
+  /** Whether a function ended at its abort signal, and no process got `signal`. */
+  readonly isAbortOnly?: boolean
 }
 
 /** Why a task was asked to stop: the manager no longer wants it, or its worker stops. */
@@ -22,12 +24,12 @@ export const fitsProtocol = (code: number | null): code is number => code !== nu
  * @param exit - Its message has passed the mask.
  */
 export function taskEndOf(exit: HandledExit, stop: StopReason | null): TaskEnd {
-  const { code, signal, message, isInterrupted } = exit
+  const { code, signal, message, isInterrupted, isAbortOnly = false } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
   // A server exits with 0 on SIGTERM although its work is not done. Callers take an exit code of 0 for success.
   const exitCode = code !== 0 && fitsProtocol(code) ? code : null
-  const how = signal === null ? `exit code ${code ?? '?'}` : `ended by ${signal}`
+  const how = signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
   const why = stop === 'worker' ? `${how} ${WHEN_STOPPED}` : how
   const isMessageEnough = stop !== 'worker' && signal === null && exitCode === code
   const error = message === '' ? why : isMessageEnough ? message : `${why}: ${message}`

@@ -58,7 +58,8 @@ export interface TaskResult {
 }
 
 /**
- * Does one task. It may return the end of a program as it is. If the function throws, the task has failed.
+ * Does one task. It may return the end of a program as it is, or a list of such ends: the first failed program in it
+ * fails the task. If the function throws, the task has failed.
  *
  * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
@@ -71,7 +72,7 @@ export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,
   options: { readonly signal: AbortSignal },
   // biome-ignore lint/suspicious/noConfusingVoidType: a function may return nothing
-) => Promise<TaskResult | ProgramEnd | void> | TaskResult | ProgramEnd | void
+) => Promise<TaskResult | ProgramEnd | ProgramEnd[] | void> | TaskResult | ProgramEnd | ProgramEnd[] | void
 
 /** How the program ended: one of the two is `null`. */
 export interface ProgramEnd {

@@ -1,0 +1,55 @@
+import { SPEC_LABEL } from '../../contract/labels.ts'
+import type { RunOptions, Waiting } from './task-runs.ts'
+
+/** A program that opens its node again gives the handler only after that, when tasks may have come already. */
+const PATIENCE_MS = 1000
+
+/** The tasks that wait for `node.run`. They have not begun, so the next worker runs them if this one stops. */
+export interface HandlerQueue {
+  /** Returns false for a task that can start now. */
+  readonly keep: (turn: Waiting) => boolean
+  readonly delete: (taskId: string) => void
+  readonly clear: () => void
+}
+
+/** @param release - Gets the waiting tasks, in the order of their arrival, when the handler is given. */
+export function createHandlerQueue(
+  { handler, announce, clock }: Pick<RunOptions, 'announce' | 'clock' | 'handler'>,
+  release: (turns: readonly Waiting[]) => void,
+): HandlerQueue {
+  const kept = new Map<string, { readonly turn: Waiting; readonly timer: AbortController }>()
+  let isMissing = handler !== undefined
+
+  const clear = (): void => {
+    for (const { timer } of kept.values()) timer.abort()
+    kept.clear()
+  }
+  const announceLater = (taskId: string): AbortController => {
+    const timer = new AbortController()
+    clock.sleep(PATIENCE_MS, { signal: timer.signal }).then(
+      () => {
+        announce({ event: 'handler-missing', taskId })
+      },
+      () => undefined,
+    )
+    return timer
+  }
+  void handler?.then(() => {
+    isMissing = false
+    release([...kept.values()].map(({ turn }) => turn))
+    clear()
+  })
+  return {
+    keep: (turn) => {
+      const { id, container } = turn.task
+      if (!isMissing || container.labels[SPEC_LABEL] === undefined) return false
+      kept.set(id, { turn, timer: kept.get(id)?.timer ?? announceLater(id) })
+      return true
+    },
+    delete: (taskId) => {
+      kept.get(taskId)?.timer.abort()
+      kept.delete(taskId)
+    },
+    clear,
+  }
+}
