@@ -117,8 +117,9 @@ describe('a .env template', () => {
   it.each<readonly [string, (p: string) => string]>([
     ['set -a\nV={{ p }}', (p) => p],
     ['#!/bin/sh\nexport V="{{ p }}"', (p) => p],
-    ['A=a\nV="$A:{{ p }}"', (p) => `a:${p}`],
-    ['A=a\nV=$A{{ p }}', (p) => `a${p}`],
+    ['set -a\nA=a\nV="$A:{{ p }}"', (p) => `a:${p}`],
+    ['set -a\nA=a\nV=$A{{ p }}', (p) => `a${p}`],
+    ['A=a\nV="$A":{{ p }}', (p) => `a:${p}`],
     ['export A="a" V={{ p }}', (p) => p],
     ['V={{ p }}; export V', (p) => p],
     ['if true; then\n  V={{ p }}\nfi', (p) => p],
@@ -127,6 +128,37 @@ describe('a .env template', () => {
     expect(refused).toEqual([])
     expect(readByShell(files.map(({ file }) => file))).toEqual(files.map(({ p }) => `${wanted(p)}|1`))
   })
+
+  it.each(['V="u:{{ p }}@${HOST}"', 'V=u:{{ p }}@${HOST}', 'V=u:{{ p }}@${HOST} # a comment'])(
+    'with the variable in %j gives each reader the exact value, or refuses it',
+    async (line) => {
+      const { files, refused } = await filesFor(`HOST=db\n${line}\nNEXT=1`, 'env', 2)
+      expect(refused).toEqual(VALUES.filter((p) => /["$\\`\r]/.test(p)))
+      for (const { p, file } of files)
+        for (const read of [parseEnv(file), dotenv.parse(file)])
+          expect({ ...read }, file).toEqual({ HOST: 'db', V: `u:${p}@\${HOST}`, NEXT: '1' })
+      expect(readByShell(files.map(({ file }) => file))).toEqual(files.map(({ p }) => `u:${p}@db|1`))
+    },
+  )
+
+  it.each([
+    ["Bob's shop", '1'],
+    ["Bob's shop", "Al's"],
+    ['5" disk', 'a`b'],
+  ])('with the bare values %j and %j in other lines gives each reader the exact value', async (first, next) => {
+    const { files } = await filesFor(`NAME=${first} # a comment\nV={{ p }}\nNEXT=${next}\n`, 'env', 2)
+    for (const { p, file } of files)
+      for (const read of [parseEnv(file), dotenv.parse(file)])
+        expect({ ...read }, file).toEqual({ NAME: first, V: p, NEXT: next })
+    expect(readByShell(files.map(({ file }) => file))).toEqual(files.map(({ p }) => `${p}|${next}`))
+  })
+
+  it.each(["A=Bob's $5", 'A=$(id)', 'A=$B{{ p }}'])(
+    'names the line of %j, and not that of a later secret',
+    async (line) => {
+      await expect(parseTemplate(`# first\n${line}\nV={{ p }}\nB='b'`, 'env')).rejects.toThrow(/line 2: /)
+    },
+  )
 
   it('is right for a shell on a worker that knows only `file` and `as`', async () => {
     const template = await parseTemplate('V="it\'s {{ p }}"\nNEXT=1#2', 'env')

@@ -1,68 +1,19 @@
+import { piecesAt, quoteBareValues, readByNode, type Statement, statementsOf } from './env-statements.ts'
 import type { Placeholder, Template } from './placeholder.ts'
-import { inShell } from './places.ts'
+import { inShell, unclearForShell } from './places.ts'
 
 /** A secret in the text of a template, where one letter stands for it. */
 export interface Mark {
   readonly mark: number
   readonly file: string
   readonly isUrl: boolean
+  readonly line: number
 }
 
-/** A line of a `.env` file, with the further lines of a quoted value. */
-interface Statement {
-  readonly from: number
-  readonly text: string
-  /** `NAME=` or `export NAME=` as it was written; null if the line is no assignment. */
-  readonly head: string | null
-  /** The value, if it is fixed text that can be put into one pair of quotes. */
-  readonly word: string | null
-}
-
-const HEAD = /[ \t]*(?:export[ \t]+)?[\w.-]+[ \t]*=[ \t]*/y
-const PIECE = /'[^']*'|"(?:[^"\\$`]|\\["\\$`])*"|[^\s'"\\$`#;~<>|()&]|&(?=\w)/y
-/** What may follow a value. */
-const TAIL = /(?:[ \t]+#.*|[ \t]*)\r?(?=\n|$)/y
-const OTHER_VALUE = /(?:'[^']*'|"[^"]*")?[^\n]*/y
-/** As much of a value as Node and dotenv read. */
-const READ_BY_NODE = /^(?:'[^']*'|"[^"]*"|[^#\n]*)/
-/** In the line of a secret: a variable, or more than one assignment. */
-const SHELL_SYNTAX = /\$[{A-Za-z_]|^\s*export\s.*\s\w+=|[;&]\s*export\s/
+const VARIABLE = /\$[{A-Za-z_]/
+/** More than one assignment, or a command after one. */
+const SHELL_SYNTAX = /^\s*export\s.*\s\w+=|[;&]\s*export\s/
 const COMMAND = /^#!|^\s*[a-z.[][\w-]*(?=\s|\(\)|$)/
-
-function matchAt(pattern: RegExp, text: string, at: number): string | null {
-  pattern.lastIndex = at
-  return pattern.exec(text)?.[0] ?? null
-}
-
-function piecesAt(text: string, from: number): readonly string[] {
-  const pieces: string[] = []
-  for (let at = from, piece = matchAt(PIECE, text, at); piece !== null; piece = matchAt(PIECE, text, at)) {
-    pieces.push(piece)
-    at += piece.length
-  }
-  return pieces
-}
-
-function statementAt(text: string, from: number): Statement {
-  const head = matchAt(HEAD, text, from)
-  if (head === null) return { from, text: matchAt(/[^\n]*/y, text, from) ?? '', head, word: null }
-  const at = from + head.length
-  const word = piecesAt(text, at).join('')
-  const tail = matchAt(TAIL, text, at + word.length)
-  // Node and dotenv keep the quotes within a value that does not begin with one.
-  if (tail !== null && /^['"]|^[^'"]*$/.test(word)) return { from, text: head + word + tail, head, word }
-  return { from, text: head + (matchAt(OTHER_VALUE, text, at) ?? ''), head, word: null }
-}
-
-function statementsOf(text: string): readonly Statement[] {
-  const statements: Statement[] = []
-  for (let from = 0; from <= text.length; ) {
-    const statement = statementAt(text, from)
-    statements.push(statement)
-    from += statement.text.length + 1
-  }
-  return statements
-}
 
 /** Without the blanks that make some versions of Node misread the name of this variable, or of the next one. */
 function withoutBlanks({ text, head }: Statement): string {
@@ -76,8 +27,13 @@ function withoutBlanks({ text, head }: Statement): string {
   return (value.startsWith('#') ? short : short.trimEnd()) + value
 }
 
-function hasShellSyntax({ from, text, head, word }: Statement, marks: readonly Mark[]): boolean {
-  if (head !== null) return word === null && marks.length > 0 && SHELL_SYNTAX.test(text)
+/** A variable alone does not count: files for Node, dotenv and Compose have variables, too. */
+function hasShellSyntax(statement: Statement, marks: readonly Mark[]): boolean {
+  const { from, text, head, word } = statement
+  if (head !== null) {
+    const isUnread = marks.some(({ mark }) => mark >= from + head.length + readByNode(statement).length)
+    return word === null && marks.length > 0 && (SHELL_SYNTAX.test(text) || (isUnread && VARIABLE.test(text)))
+  }
   const command = COMMAND.exec(text)?.[0]
   return command !== undefined && marks.every(({ mark }) => mark >= from + command.length)
 }
@@ -108,13 +64,22 @@ function quotedParts({ from, head, word }: Statement, places: ReadonlyMap<number
  * The parts of a `.env` file. As they stand they are right for a shell, which is how an older worker writes them.
  * `forEnvReaders` chooses the quotes that are also right for Node and dotenv.
  *
- * @param refuse - Makes the error for a secret that cannot stand where it does.
+ * @param refuse - Makes the error for a fault in a line.
  */
-export function envParts<One extends Mark>(
-  text: string,
-  marks: readonly One[],
-  refuse: (why: string, at: One) => Error,
+export function envParts(
+  given: string,
+  givenMarks: readonly Mark[],
+  refuse: (why: string, line: number) => Error,
 ): Template {
+  const { text, marks } = quoteBareValues(given, givenMarks)
+  const unclear = marks.length > 0 ? unclearForShell(text) : null
+  if (unclear !== null) {
+    const first = statementsOf(text).find((one) => one.head !== null && unclearForShell(one.text) !== null)
+    throw refuse(
+      'a shell would read a command, a here-document or an open quote there; put the value in quotes, or keep it in another file',
+      text.slice(0, Math.min(unclear, first?.from ?? unclear)).split('\n').length,
+    )
+  }
   const statements = statementsOf(text).map((statement) => {
     const { from, text: own } = statement
     return { ...statement, marks: marks.filter(({ mark }) => mark >= from && mark < from + own.length) }
@@ -139,7 +104,7 @@ export function envParts<One extends Mark>(
     if (from > 0) literal += '\n'
     const places = statement.marks.map((one) => {
       const place = shellPlaces.get(one.mark) ?? ''
-      if (typeof place === 'string') throw refuse(place, one)
+      if (typeof place === 'string') throw refuse(place, one.line)
       return { one, open: place[0], close: place[2] }
     })
     if (places.length === 0) {
@@ -155,7 +120,8 @@ export function envParts<One extends Mark>(
       literal = text.slice(valueAt + word.length, from + own.length).replace(/\r$/, '')
       continue
     }
-    const readTo = head === null ? from : valueAt + (READ_BY_NODE.exec(own.slice(head.length))?.[0].length ?? 0)
+    const readTo = valueAt + readByNode(statement).length
+    const env = isOutsideQuotes && /^"[^\\]*"$/.test(readByNode(statement)) ? 'quoted' : 'part'
     let at = isForShell ? from : valueAt
     if (!isForShell) literal += name
     for (const { one, open, close } of places) {
@@ -163,12 +129,17 @@ export function envParts<One extends Mark>(
       if (!isRead && !isForShell)
         throw refuse(
           'Node and dotenv do not read it there; write NAME="VALUE", or give the format shell if a shell reads the file',
-          one,
+          one.line,
         )
       // Without its quotes the value would go on with the name of a variable.
       const isAfterName = /\$\w+$/.test(text.slice(at, one.mark))
+      if (isAfterName && !isForShell)
+        throw refuse(
+          'the name of a variable stands before it; write ${NAME}, or give the format shell if a shell reads the file',
+          one.line,
+        )
       literal += text.slice(at, one.mark)
-      add([open, { ...placeholderOf(one), ...(isRead && !isAfterName ? { env: 'part' } : {}) }, close])
+      add([open, { ...placeholderOf(one), ...(isRead && !isAfterName ? { env } : {}) }, close])
       at = one.mark + 1
     }
     literal = text.slice(at, from + own.length)

@@ -17,6 +17,10 @@ const NO_QUOTES = `an apostrophe together with one of " $ \\ \` in its value, wh
 
 type Part = Template[number]
 
+const isNoText = (bytes: Uint8Array): boolean =>
+  bytes.includes(CARRIAGE_RETURN) || bytes.includes(0) || ESCAPES.json(bytes, () => undefined) !== null
+const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
+
 /**
  * Chooses the quotes of a `.env` file by the values, so that Node, dotenv and a shell all read them exactly.
  * Any other template stays as it is.
@@ -44,7 +48,9 @@ export function forEnvReaders(
 
   /** Gives the reason why the parts stay as they are, for a shell; null when they were changed. */
   const writePart = (place: Placeholder, at: number): readonly [string, number] | null => {
-    if (check(place, (bytes) => !bytes.every((byte) => PLAIN.has(byte)))) return [NOT_PLAIN, at]
+    const isUnfit = (bytes: Uint8Array): boolean =>
+      place.env === 'quoted' ? isNoText(bytes) || isSpecial(bytes) : !bytes.every((byte) => PLAIN.has(byte))
+    if (check(place, isUnfit)) return [NOT_PLAIN, at]
     parts.splice(at - 1, 3, '', unescaped(place), '')
     return null
   }
@@ -54,12 +60,9 @@ export function forEnvReaders(
     const inner = template.slice(open + 1, close).map(unescaped)
     const find = (test: (bytes: Uint8Array) => boolean, ofSecrets = false): number =>
       inner.findIndex((part) => (!ofSecrets || typeof part !== 'string') && check(part, test))
-    const isNoText = (bytes: Uint8Array): boolean =>
-      bytes.includes(CARRIAGE_RETURN) || bytes.includes(0) || ESCAPES.json(bytes, () => undefined) !== null
     const noText = find(isNoText, true)
     if (noText >= 0) return [NO_TEXT, open + 1 + noText]
     const quote = find((bytes) => bytes.includes(APOSTROPHE)) < 0 ? "'" : '"'
-    const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
     if (quote === '"' && find(isSpecial) >= 0) {
       const culprit = find((bytes) => bytes.includes(APOSTROPHE) || isSpecial(bytes), true)
       return [NO_QUOTES, culprit < 0 ? at : open + 1 + culprit]
@@ -72,9 +75,9 @@ export function forEnvReaders(
   for (let at = 1; at < template.length - 1; at += 1) {
     const place = template[at] ?? ''
     if (typeof place === 'string' || place.env === undefined) continue
-    const unfit = place.env === 'part' ? writePart(place, at) : writeValue(at)
+    const unfit = place.env === 'value' ? writeValue(at) : writePart(place, at)
     if (unfit !== null && place.orShell !== true) throw refuse(...unfit)
-    if (place.env !== 'part') at = Math.max(at, template.indexOf("'", at))
+    if (place.env === 'value') at = Math.max(at, template.indexOf("'", at))
   }
   return parts
 }

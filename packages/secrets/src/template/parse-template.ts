@@ -35,13 +35,8 @@ const refuse = (why: string, line?: number): SecretsError =>
     `the template has a fault${line === undefined ? '' : ` in line ${line}`}: ${why}`,
   )
 
-/** A place for a value. */
-interface Gap extends Mark {
-  readonly line: number
-}
-
-function takeGaps(text: string): { readonly rest: string; readonly gaps: readonly Gap[] } {
-  const gaps: Gap[] = []
+function takeGaps(text: string): { readonly rest: string; readonly gaps: readonly Mark[] } {
+  const gaps: Mark[] = []
   let rest = ''
   let line = 1
   let from = 0
@@ -91,7 +86,7 @@ function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'perce
 export async function parseTemplate(text: string, format: TemplateFormat): Promise<Template> {
   if (text === '' || utf8Length(text) > MAX_TEMPLATE_BYTES) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)
   const { rest, gaps } = takeGaps(text)
-  if (format === 'env') return envParts(rest, gaps, (why, { line }) => refuse(why, line))
+  if (format === 'env') return envParts(rest, gaps, refuse)
   const find = await finderFor(format)
   const places = find(
     rest,

@@ -7,9 +7,10 @@ export interface Placeholder {
   readonly as: Escape
   /**
    * In a `.env` file, whose quotes depend on the value. `value`: the nearest parts that are a single quote enclose the
-   * whole value of a variable. `part`: the two neighbouring parts quote this secret alone.
+   * whole value of a variable. `part`: the two neighbouring parts quote this secret alone. `quoted`: as `part`,
+   * within a value in double quotes.
    */
-  readonly env?: 'part' | 'value'
+  readonly env?: 'part' | 'quoted' | 'value'
   /** The `.env` file has syntax of a shell. A value that the other readers cannot get is written for the shell. */
   readonly orShell?: true
   /** For Python's `configparser`, which reads a percent sign as the start of a reference. */

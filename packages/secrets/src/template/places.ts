@@ -71,11 +71,15 @@ export const inConfigparser: FindPlaces = inIniValues((before) => {
 const SHELL = /\\[^]|'[^']*'|"(?:\\[^]|[^"\\])*"|(?<![^\s;&|()])#[^\n]*|['"`]|\$['"(]|\$\{(?!\w+\})|<</g
 const NESTED = /`|\$\(|\$\{(?!\w+\})/
 
+/** Where a text has its first command, here-document or open quote for a shell. `null` if it has none. */
+export const unclearForShell = (text: string): number | null =>
+  [...text.matchAll(SHELL)].find(([part]) =>
+    part.startsWith('"') ? part.length === 1 || NESTED.test(part) : /^(?:['`]$|[$<])/.test(part),
+  )?.index ?? null
+
 export const inShell: FindPlaces = (text, marks) => {
   const around = regionsOf(text, SHELL)
-  const isPlain = [...text.matchAll(SHELL)].every(([part]) =>
-    part.startsWith('"') ? part.length > 1 && !NESTED.test(part) : !/^(?:['`]$|[$<])/.test(part),
-  )
+  const isPlain = unclearForShell(text) === null
   return marks.map((mark) => {
     if (!isPlain)
       return 'the file has a command, a here-document or an open quote; keep these in a file that reads this one'

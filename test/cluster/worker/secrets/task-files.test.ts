@@ -66,6 +66,20 @@ describe.skipIf(missing !== null)(`what a command finds${missing === null ? '' :
     })
   })
 
+  it.each([
+    ['. /srv/app/.env', 'rejected'],
+    ['cd /srv/app && . ./.env', 'rejected'],
+    ['. "$LEASTWISE_SECRETS_DIR/.env"; true --env-file', 'rejected'],
+    ['cd "$LEASTWISE_SECRETS_DIR" && . ./.env', 'complete'],
+    ['D="${LEASTWISE_SECRETS_DIR}"; . "$D"/.env', 'complete'],
+  ])('with the command %j and a value that only a shell can read, ends as %s', async (script, state) => {
+    const { id } = await manager.tasks.create({
+      ...{ nodeId: node.id, command: ['sh', '-c', script], secrets: { p: 'password' } },
+      templates: { '.env': 'V="{{ p }}@$HOST"' },
+    })
+    expect(await manager.tasks.ended(id)).toMatchObject({ state })
+  })
+
   it('has a new value in these files, too, while it runs', async () => {
     await manager.secrets.create({ name: 'changing', value: 'heron' })
     const file = '"$LEASTWISE_SECRETS_DIR/app.json"'

@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path/posix'
 import {
   checkFiles,
   DEFAULT_FILE_MODE,
@@ -19,11 +20,26 @@ const FORMATS: readonly TemplateFormat[] = ['cnf', 'configparser', 'env', 'ini',
 
 const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as TemplateFormat)
 
-/** Whether a command has a shell read a file, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. */
-const sources = (command: readonly string[], file: string): boolean =>
-  [...command.join('\n').matchAll(/(?<![^\s;&|({])(?:\.|source)[ \t]+([^\s;&|)]+)/g)].some(
-    ([, path = '']) => path.replace(/["']/g, '').split('/').at(-1) === file,
-  )
+/**
+ * Whether a command has only a shell read a file of its secrets, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of
+ * the same name in another directory does not count.
+ */
+function sources(command: readonly string[], file: string): boolean {
+  const script = command
+    .join('\n')
+    .replace(/["']/g, '')
+    .replace(/\$\{(\w+)\}/g, '$$$1')
+  if (/--env-file|dotenv/.test(script)) return false
+  const directories = new Set(['$LEASTWISE_SECRETS_DIR', '/run/secrets'])
+  const steps = /(?<![^\s;&|({])(?:(\.|source|cd)[ \t]+|(\w+)=)([^\s;&|)]+)/g
+  for (const [, verb, variable, path = ''] of script.matchAll(steps)) {
+    if (verb === '.' || verb === 'source') {
+      if (basename(path) === file && directories.has(dirname(path))) return true
+    } else if (directories.has(path.replace(/\/$/, ''))) directories.add(verb === 'cd' ? '.' : `$${variable ?? ''}`)
+    else if (verb === 'cd') directories.delete('.')
+  }
+  return false
+}
 
 function formatOf(file: string, command: readonly string[]): TemplateFormat | undefined {
   const format = BY_ENDING.get(file.split('.').at(-1)?.toLowerCase() ?? '')

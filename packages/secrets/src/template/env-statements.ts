@@ -1,0 +1,102 @@
+import { unclearForShell } from './places.ts'
+
+/** A line of a `.env` file, with the further lines of a quoted value. */
+export interface Statement {
+  readonly from: number
+  readonly text: string
+  /** `NAME=` or `export NAME=` as it was written; null if the line is no assignment. */
+  readonly head: string | null
+  /** The value, if it is fixed text that can be put into one pair of quotes. */
+  readonly word: string | null
+}
+
+const HEAD = /[ \t]*(?:export[ \t]+)?[\w.-]+[ \t]*=[ \t]*/y
+const PIECE = /'[^']*'|"(?:[^"\\$`]|\\["\\$`])*"|[^\s'"\\$`#;~<>|()&]|&(?=\w)/y
+/** What may follow a value. */
+const TAIL = /(?:[ \t]+#.*|[ \t]*)\r?(?=\n|$)/y
+const OTHER_VALUE = /(?:'[^']*'|"[^"]*")?[^\n]*/y
+/** As much of a value as Node and dotenv read. */
+const READ_BY_NODE = /^(?:'[^']*'|"[^"]*"|[^#\n]*)/
+/** A bare value with variables, which a shell reads alike in double quotes. */
+const WITH_VARIABLES = /^(?:[^\s'"\\$`#;~<>|()&]|&(?=\w)|\$(?=\w|\{\w+\}))+$/
+
+function matchAt(pattern: RegExp, text: string, at: number): string | null {
+  pattern.lastIndex = at
+  return pattern.exec(text)?.[0] ?? null
+}
+
+export function piecesAt(text: string, from: number): readonly string[] {
+  const pieces: string[] = []
+  for (let at = from, piece = matchAt(PIECE, text, at); piece !== null; piece = matchAt(PIECE, text, at)) {
+    pieces.push(piece)
+    at += piece.length
+  }
+  return pieces
+}
+
+function statementAt(text: string, from: number): Statement {
+  const head = matchAt(HEAD, text, from)
+  if (head === null) return { from, text: matchAt(/[^\n]*/y, text, from) ?? '', head, word: null }
+  const at = from + head.length
+  const word = piecesAt(text, at).join('')
+  const tail = matchAt(TAIL, text, at + word.length)
+  // Node and dotenv keep the quotes within a value that does not begin with one.
+  if (tail !== null && /^['"]|^[^'"]*$/.test(word)) return { from, text: head + word + tail, head, word }
+  return { from, text: head + (matchAt(OTHER_VALUE, text, at) ?? ''), head, word: null }
+}
+
+export function statementsOf(text: string): readonly Statement[] {
+  const statements: Statement[] = []
+  for (let from = 0; from <= text.length; ) {
+    const statement = statementAt(text, from)
+    statements.push(statement)
+    from += statement.text.length + 1
+  }
+  return statements
+}
+
+/** As much of the value of an assignment as Node and dotenv read. */
+export const readByNode = ({ text, head }: Statement): string =>
+  head === null ? '' : (READ_BY_NODE.exec(text.slice(head.length))?.[0] ?? '')
+
+/** An assignment with quotes around its bare value, if they keep the value and make all readers agree. */
+function withQuotes(statement: Statement, hasSecret: boolean): string {
+  const { text, head, word } = statement
+  const value = readByNode(statement).trimEnd()
+  if (head === null || word !== null || /^['"`]/.test(value)) return text
+  const rest = text.slice(head.length + value.length)
+  if (hasSecret)
+    return WITH_VARIABLES.test(value) && matchAt(TAIL, rest, 0) !== null ? `${head}"${value}"${rest}` : text
+  if (unclearForShell(text) === null || /\$[({]|\\|<</.test(value)) return text
+  const quote = value.includes("'") ? '"' : "'"
+  return quote === '"' && /["$`]/.test(value) ? text : head + quote + value + quote + rest.replace(/^#/, ' #')
+}
+
+/**
+ * Puts quotes around two kinds of bare values. `Bob's shop` would open a quote for a shell, which would then read a
+ * later secret as commands. `u:SECRET@$HOST` can hold more secrets in double quotes.
+ *
+ * @returns The text and the moved marks. They stay as they are if a quote spans lines for a shell.
+ */
+export function quoteBareValues<One extends { readonly mark: number }>(
+  text: string,
+  marks: readonly One[],
+): { readonly text: string; readonly marks: readonly One[] } {
+  const moved: One[] = []
+  let quoted = ''
+  for (const statement of statementsOf(text)) {
+    const { from, text: own, head } = statement
+    const inside = marks.filter(({ mark }) => mark >= from && mark < from + own.length)
+    const valueAt = from + (head ?? '').length
+    const valueEnd = valueAt + readByNode(statement).trimEnd().length
+    const line = inside.every(({ mark }) => mark >= valueAt && mark < valueEnd)
+      ? withQuotes(statement, inside.length > 0)
+      : own
+    if (from > 0) quoted += '\n'
+    const shift = quoted.length - from + (line === own ? 0 : 1)
+    moved.push(...inside.map((one) => ({ ...one, mark: one.mark + shift })))
+    quoted += line
+  }
+  const isWorse = unclearForShell(quoted) !== null && unclearForShell(text) === null
+  return isWorse ? { text, marks } : { text: quoted, marks: moved }
+}
