@@ -1,15 +1,123 @@
-import { expect, it } from 'vitest'
-import type { TaskProcess } from '../../packages/secrets/src/node/process-tree.ts'
-import { tellPrograms } from '../../packages/secrets/src/node/reload-signal.ts'
+import { spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { flatten, programsOf, type TaskProcess } from '../../packages/secrets/src/node/process-tree.ts'
+import { createReload, tellPrograms } from '../../packages/secrets/src/node/reload-signal.ts'
 import { systemProcesses } from '../../packages/secrets/src/node/task-processes.ts'
 
 it('a reload signal goes to a shell with a trap, and not to the subshell that it has just forked', () => {
   const shell = (pid: number, children: readonly TaskProcess[]): TaskProcess => ({
     ...{ pid, children, kind: 'shell', words: ['sh', '-c', 'trap reload HUP; serve'] },
     handles: (signal) => signal === 'SIGHUP',
+    ignores: () => false,
   })
   const told: number[] = []
   const processes = { ...systemProcesses, own: { pid: 2, users: [] }, kill: (pid: number) => void told.push(pid) }
   expect(tellPrograms(processes, [shell(10, [shell(11, [])])], 'SIGHUP')).toBe(true)
   expect(told).toEqual([10])
+})
+
+describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl'))('a reload', () => {
+  const PATIENT = { timeout: 30_000, interval: 20 }
+  const SERVER = '$| = 1; $SIG{HUP} = sub { print "reload\\n" }; print "up\\n"; sleep 1 while 1'
+  /** Handles HUP only after USR1. */
+  const LATE = `$| = 1; $SIG{USR1} = sub { $SIG{HUP} = sub { print "late\\n" } }; print "up\\n"; sleep 1 while 1`
+  const NODE = 'process.on("SIGHUP", () => console.log("reload")); console.log("up"); setInterval(() => {}, 1000)'
+
+  function start(shell: string, script: string) {
+    const child = spawn(shell, ['-c', script], {
+      env: { PATH: '/usr/bin:/bin', SERVER, LATE, NODE, EXECUTABLE: process.execPath },
+      detached: true,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    })
+    const pid = child.pid ?? Number.NaN
+    onTestFinished(() => {
+      systemProcesses.kill(-pid, 'SIGKILL')
+    })
+    let printed = ''
+    child.stdout.on('data', (chunk: Buffer) => (printed += chunk.toString()))
+    const look = (): readonly TaskProcess[] => programsOf(systemProcesses, { pid, level: 'directory' })
+    const find = (word: string): TaskProcess | undefined => flatten(look()).find(({ words }) => words.includes(word))
+    const signalled: string[] = []
+    const kill = (to: number, signal: NodeJS.Signals): void => {
+      signalled.push(flatten(look()).find((one) => one.pid === to)?.words[0] ?? '')
+      systemProcesses.kill(to, signal)
+    }
+    return {
+      signalled,
+      proceed: createReload({ ...systemProcesses, kill }, look, 'SIGHUP'),
+      prints: async (text: string): Promise<void> => {
+        await expect.poll(() => printed, PATIENT).toBe(text)
+      },
+      /** Waits for the process that has a word in its command line, and gives its pid. */
+      pidOf: async (word: string): Promise<number> => {
+        await expect.poll(() => find(word), PATIENT).toBeDefined()
+        return find(word)?.pid ?? Number.NaN
+      },
+    }
+  }
+
+  it.each([
+    ['sh', 'perl -e "$SERVER"'],
+    ['bash', '"$EXECUTABLE" -e "$NODE"'],
+  ])('goes to a script of %s with a trap, which passes it on to %s', async (shell, server) => {
+    const task = start(shell, `trap 'echo render; kill -HUP $!' HUP; trap : EXIT; ${server} & while :; do wait; done`)
+    await task.prints('up\n')
+    expect(task.proceed()).toBeNull()
+    await task.prints('up\nrender\nreload\n')
+    expect(task.signalled).toEqual([shell])
+  })
+
+  it.each(['sh', 'bash'])('is complete only after the foreground command of %s has ended', async (shell) => {
+    const task = start(shell, 'trap "echo reload" HUP; sleep 700 & while :; do sleep 600; done')
+    const foreground = await task.pidOf('600')
+    for (const reason of [task.proceed(), task.proceed()]) expect(reason).toMatch(/only after its present command/)
+    process.kill(foreground, 'SIGKILL')
+    await task.prints('reload\n')
+    expect(task.proceed()).toBeNull()
+    expect(task.signalled).toEqual([shell])
+  })
+
+  it('waits for a second program to handle the signal, and not for helpers', async () => {
+    const task = start('sh', 'perl -e "$SERVER" | cat & perl -e "$LATE" & sleep 600')
+    await task.prints('up\nup\n')
+    expect(task.proceed()).toMatch(/one of the programs/)
+    await task.prints('up\nup\nreload\n')
+    process.kill(await task.pidOf(LATE), 'SIGUSR1')
+    await expect.poll(task.proceed, PATIENT).toBeNull()
+    await task.prints('up\nup\nreload\nlate\n')
+    expect(task.signalled).toEqual(['perl', 'perl'])
+  })
+
+  it.each([
+    'timeout --foreground -k 1 1h',
+    'trap "exit 129" HUP; trap "exit 143" TERM;',
+    'trap "echo bye; exit" HUP;',
+    'trap stop HUP INT;',
+  ])('passes over %j, which would end the task', async (before) => {
+    const task = start('sh', `${before} perl -e "$SERVER" & wait`)
+    await task.prints('up\n')
+    expect(task.proceed()).toBeNull()
+    await task.prints('up\nreload\n')
+    expect(task.signalled).toEqual(['perl'])
+  })
+
+  it.each([
+    `sh -c 'trap "echo reload" HUP; sleep 600 & echo up; wait'`,
+    '(trap "echo reload" HUP; sleep 600 & echo up; wait)',
+  ])('does not end a bash with a trap on EXIT around %j', async (inner) => {
+    const task = start('bash', `trap "echo end" EXIT; ${inner}; sleep 700`)
+    await task.prints('up\n')
+    await task.pidOf('600')
+    expect(task.proceed()).toBeNull()
+    await task.pidOf('700')
+    await task.prints('up\nreload\n')
+  })
+
+  it('signals no process if only timeout catches the signal', async () => {
+    const task = start('sh', 'exec timeout 1h perl -e "$LATE"')
+    await task.prints('up\n')
+    expect(task.proceed()).toMatch(/no program/)
+    expect(task.signalled).toEqual([])
+  })
 })

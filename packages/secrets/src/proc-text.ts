@@ -136,11 +136,19 @@ export function parseProcessUsers(text: string): readonly number[] {
   return users === undefined || /^State:\s+[ZX]/m.test(text) ? [] : users.split(/\s+/).map(Number)
 }
 
+function hasSignal(text: string, mask: RegExp, number: number): boolean {
+  const [, bits] = mask.exec(text) ?? []
+  return bits !== undefined && ((BigInt(`0x${bits}`) >> BigInt(number - 1)) & 1n) === 1n
+}
+
+/** Whether a process ignores a signal, from `/proc/PID/status`. */
+export const ignoresSignal = (text: string, number: number): boolean =>
+  hasSignal(text, /^SigIgn:\s+([0-9a-f]{1,32})$/m, number)
+
 /**
  * Whether a process catches a signal, from `/proc/PID/status`. One that ignores it hears nothing, as does whatever was started with nohup(1). One that blocks it may do so
  * for a moment only, as every shell does while it starts a program, and is ended by it then.
  */
 export function handlesSignal(text: string, number: number): boolean {
-  const [, caught] = /^SigCgt:\s+([0-9a-f]{1,32})$/m.exec(text) ?? []
-  return caught !== undefined && ((BigInt(`0x${caught}`) >> BigInt(number - 1)) & 1n) === 1n
+  return hasSignal(text, /^SigCgt:\s+([0-9a-f]{1,32})$/m, number)
 }

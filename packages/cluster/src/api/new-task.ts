@@ -15,8 +15,9 @@ export interface PinnedSecret {
  * - **A value that those readers read differently,** such as `A=x password={{ db }}` without quotes, can hold only a
  *   secret of letters, digits and `% + , - . / : = @ _`.
  * - **A file that only a shell reads** can hold every value with the format `shell`. That is also the format if the
- *   command of the task has `. FILE` or `source FILE`.
- * - **A file with syntax of a shell,** such as `set -a`, or `$HOST` in the line of a secret, refuses only a zero byte.
+ *   command of the task has `. "$LEASTWISE_SECRETS_DIR/FILE"` or the like, and names neither `--env-file` nor `dotenv`.
+ * - **A value with a variable,** such as `"u:{{ db }}@${HOST}"`, cannot hold a secret with `"`, `$`, `\` or a backtick.
+ * - **A file with syntax of a shell,** such as `set -a`, refuses only a zero byte.
  *   A value that does not suit all three readers is written for the shell.
  * - **A worker of release 0.2** writes single quotes for a shell. Node and `dotenv` then misread a value with an
  *   apostrophe.
@@ -27,11 +28,24 @@ export interface PinnedSecret {
  * release 0.2 does not know that format.
  *
  * The `secretSignal` goes to the uppermost programs of the task that handle it, also to those that a function has
- * started. Shells, `npm`, `yarn`, `pnpm` and `node --run` are passed over. A script gets the signal itself if no
- * program below it handles it, and if its `trap` for that signal does not also name `TERM` or `EXIT`.
+ * started. Each answers for the processes below it. Launchers such as `npm`, `node --run`, `timeout`, `sudo` and `tini`
+ * are passed over. So is a shell, unless it has a `trap` for that signal: then it gets the signal, and has to pass it
+ * on. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, if it begins with `exit`, or if it has `exit`
+ * later and the shell runs a program.
  *
- * If no program handles the signal after two seconds, `leastwise status` names the task as held back. The program still
- * gets the signal once it handles it.
+ * After two seconds, `leastwise status` names the task as held back in these cases, until they are over:
+ *
+ * - **A program does not handle the signal,** also if another one beside it does. It gets the signal once it handles
+ *   it. Tools such as `sleep`, `tee` and `cat` hold nothing back.
+ * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`.
+ *
+ * The worker sees that a process catches a signal, and not what it does then. These limits remain:
+ *
+ * - A program in Go or Java, or a launcher that the worker does not know, may catch the signal only to end.
+ * - A program that does not handle the signal counts as a launcher if a program below it does.
+ * - If a shell also catches `TERM`, as bash does with a trap on `EXIT`, the text of its script decides. A trap in a
+ *   sourced file, or in a script that the worker may not read, is then missed. A trap in a branch or a function that
+ *   the shell has not run is taken as set, and the signal ends such a bash.
  */
 export interface NewTask {
   readonly nodeId?: string

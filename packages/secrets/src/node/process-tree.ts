@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { handlesSignal } from '../proc-text.ts'
+import { handlesSignal, ignoresSignal } from '../proc-text.ts'
 import type { IsolationLevel } from './isolation-capabilities.ts'
 import { childrenOf, type Processes } from './task-processes.ts'
 
@@ -19,6 +19,8 @@ export interface TaskProcess {
   /** A shell and a package manager are wrappers: they start the program, and wait for it. */
   readonly kind: 'package-manager' | 'program' | 'shell'
   readonly handles: (signal: NodeJS.Signals) => boolean
+  readonly ignores: (signal: NodeJS.Signals) => boolean
+  /** The oldest first. */
   readonly children: readonly TaskProcess[]
 }
 
@@ -53,7 +55,8 @@ function treesOf(processes: Processes, pids: readonly number[], depth: number): 
     const words = line.split('\0')
     const children = depth < MAX_DEPTH ? treesOf(processes, childrenOfAllThreads(processes, pid), depth + 1) : []
     const handles = (signal: NodeJS.Signals): boolean => handlesSignal(status, constants.signals[signal])
-    return [{ pid, words, kind: kindOf(words), handles, children }]
+    const ignores = (signal: NodeJS.Signals): boolean => ignoresSignal(status, constants.signals[signal])
+    return [{ pid, words, kind: kindOf(words), handles, ignores, children }]
   })
 }
 

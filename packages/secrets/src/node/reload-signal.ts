@@ -1,59 +1,60 @@
-import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
-import type { TaskProcess } from './process-tree.ts'
+import { basename } from 'node:path'
+import { flatten, type TaskProcess } from './process-tree.ts'
+import { isInBackground, trapOf } from './shell-script.ts'
 import { type Processes, sendSignal } from './task-processes.ts'
 
-/** A trap is looked for in so much of a script. */
-const MAX_SCRIPT_BYTES = 65_536
-/** The descriptors under which bash and dash keep their script open. */
-const SCRIPT_DESCRIPTORS = [255, 10]
+const namesIn = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/))
 
-function readScript(pid: number, descriptor: number): string {
-  try {
-    const file = openSync(
-      `/proc/${pid}/fd/${descriptor}`,
-      constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY,
-    )
-    try {
-      if (!fstatSync(file).isFile()) return ''
-      const bytes = Buffer.alloc(MAX_SCRIPT_BYTES)
-      return bytes.toString('latin1', 0, readSync(file, bytes))
-    } finally {
-      closeSync(file)
-    }
-  } catch {
-    // The shell has no script file, or this process may not read it.
-    return ''
-  }
+/** These start a command. Many catch a signal only to pass it on, or to end the command. */
+const LAUNCHERS = namesIn(`bwrap catatonit chronic concurrently cross-env doas docker-init dotenv dotenvx dumb-init
+  flock gtimeout npm-run-all run-p run-s runuser script setsid strace su sudo time timeout tini tini-static tsx unshare
+  uv uvx watch xargs`)
+/** These wait, or pass text on. They reload nothing. */
+const HELPERS = namesIn(`awk cat cronolog cut egrep gawk grep gzip head inotifywait jq logger mawk multilog pv
+  rotatelogs s6-log sed sleep sort svlogd systemd-cat tail tee tr ts uniq wc xz yes zstd`)
+/** The other shells catch signals without a trap, too. */
+const CATCHES_ONLY_FOR_TRAPS = /^-?(?:a|ba|da)?sh$/
+
+function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
+  const name = basename(first)
+  const isInterpreter = name === 'busybox' || name === 'perl' || (name === 'node' && second.includes('node_modules/'))
+  return isInterpreter ? basename(second) : name
 }
 
-/** Whether the text of a shell has a trap for the signal that is not also one for its end. */
-function hasReloadTrap({ pid, words }: TaskProcess, signal: NodeJS.Signals): boolean {
-  const text = [...words, ...SCRIPT_DESCRIPTORS.map((descriptor) => readScript(pid, descriptor))].join('\n')
-  return [...text.matchAll(/^[ \t]*#.*|\btrap +(?:-- +)?(?:'[^']*'|"[^"]*"|[^\s'";]+)([ \t\w]*)/gm)].some(
-    ([, list = '']) => {
-      const names = list.toUpperCase().replaceAll('SIG', '').trim().split(/\s+/)
-      const isNamed = names.includes(signal.slice('SIG'.length)) || (signal === 'SIGHUP' && names.includes('1'))
-      return isNamed && !names.some((name) => ['0', '15', 'EXIT', 'TERM'].includes(name))
-    },
-  )
-}
+/** Whether a process may hold a secret for its own use. */
+const isReader = (process: TaskProcess): boolean =>
+  process.kind === 'program' && !LAUNCHERS.has(nameOf(process)) && !HELPERS.has(nameOf(process))
 
 /**
- * Whether a shell reloads on a signal. Many shells handle it together with SIGTERM, only to clean up before they end.
+ * Whether a process reloads on a signal. Many shells handle it together with SIGTERM, only to clean up before they end.
  * Bash does so for every signal once it has a trap on EXIT.
  */
-const reloads = (shell: TaskProcess, signal: NodeJS.Signals): boolean =>
-  shell.handles(signal) && (!shell.handles('SIGTERM') || hasReloadTrap(shell, signal))
+function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
+  if (!process.handles(signal)) return false
+  if (process.kind !== 'shell') return isReader(process)
+  const trap = trapOf(process, signal)
+  if (trap === null) return CATCHES_ONLY_FOR_TRAPS.test(nameOf(process)) && !process.handles('SIGTERM')
+  return trap === 'reload' || (trap === 'may-end' && !flatten(process.children).some(isReader))
+}
 
-/** The uppermost programs that handle a signal. A shell is one only if no program below it is. */
-function receiversOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): readonly TaskProcess[] {
-  return trees.flatMap((process) => {
-    if (process.kind === 'program' && process.handles(signal)) return [process]
-    const below = receiversOf(process.children, signal)
-    // A subshell that was just forked still shows the traps of its parent, and does not run them.
-    const isFork = ({ words }: TaskProcess): boolean => words.join('\0') === process.words.join('\0')
-    return below.every(isFork) && process.kind === 'shell' && reloads(process, signal) ? [process] : below
+interface Audience {
+  /** The uppermost processes that reload on the signal. Each answers for the processes below it. */
+  readonly receivers: readonly TaskProcess[]
+  /** The programs that do not handle the signal, and have no receiver above or below them. */
+  readonly unreached: readonly TaskProcess[]
+}
+
+function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): Audience {
+  const parts = trees.map((process): Audience => {
+    if (reloads(process, signal)) return { receivers: [process], unreached: [] }
+    const below = audienceOf(process.children, signal)
+    const isUnreached = below.receivers.length === 0 && isReader(process)
+    return isUnreached ? { receivers: [], unreached: [process, ...below.unreached] } : below
   })
+  return {
+    receivers: parts.flatMap(({ receivers }) => receivers),
+    unreached: parts.flatMap(({ unreached }) => unreached),
+  }
 }
 
 /**
@@ -62,7 +63,57 @@ function receiversOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): rea
  * @returns whether it was sent.
  */
 export function tellPrograms(processes: Processes, trees: readonly TaskProcess[], signal: NodeJS.Signals): boolean {
-  const receivers = receiversOf(trees, signal)
+  const { receivers } = audienceOf(trees, signal)
   for (const { pid } of receivers) sendSignal(processes, pid, signal)
   return receivers.length > 0
+}
+
+/**
+ * Follows a shell that has just got a signal. It runs its trap only after the command in the foreground has ended.
+ *
+ * @returns A test of whether the same shell, at a later time, still waits for that command.
+ */
+function deferralOf(shell: TaskProcess): (later: TaskProcess) => boolean {
+  const known = new Set(shell.children.map(({ pid }) => pid))
+  // The command in the foreground is younger than every child in the background.
+  const from = shell.children.findLastIndex((child) => isInBackground(shell, child)) + 1
+  const awaited = new Set(shell.children.slice(from).map(({ pid }) => pid))
+  return ({ children }) => children.every(({ pid }) => known.has(pid)) && children.some(({ pid }) => awaited.has(pid))
+}
+
+/**
+ * Brings one change to all programs of a task. Each call of the result signals the receivers that have not got the
+ * signal yet, and gives the reason why the reload is not complete, or `null`.
+ *
+ * @param look - Gives the processes of the task as they are now.
+ */
+export function createReload(
+  processes: Processes,
+  look: () => readonly TaskProcess[],
+  signal: NodeJS.Signals,
+): () => string | null {
+  const told = new Set<number>()
+  const deferrals = new Map<number, (later: TaskProcess) => boolean>()
+  /** A process that starts later finds the new files. */
+  let earlier: ReadonlySet<number> = new Set()
+  return () => {
+    const trees = look()
+    if (earlier.size === 0) earlier = new Set(flatten(trees).map(({ pid }) => pid))
+    const { receivers, unreached } = audienceOf(trees, signal)
+    for (const { pid } of receivers.filter((one) => !told.has(one.pid))) {
+      sendSignal(processes, pid, signal)
+      told.add(pid)
+    }
+    // A shell may have started its next command just before the signal came, so it is looked at again.
+    const shells = receivers.some(({ kind }) => kind === 'shell')
+      ? flatten(look()).filter(({ pid, kind }) => kind === 'shell' && told.has(pid))
+      : []
+    for (const shell of shells) if (!deferrals.has(shell.pid)) deferrals.set(shell.pid, deferralOf(shell))
+    if (told.size === 0) return `no program of the task handles the signal ${signal}`
+    if (unreached.some(({ pid }) => earlier.has(pid) && !told.has(pid)))
+      return `one of the programs of the task does not handle the signal ${signal}`
+    return shells.some((shell) => deferrals.get(shell.pid)?.(shell) === true)
+      ? `a shell of the task runs its trap for ${signal} only after its present command; use COMMAND & wait`
+      : null
+  }
 }

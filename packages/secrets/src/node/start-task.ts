@@ -2,9 +2,9 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
 import { withoutInheritedFiles, withoutInheritedRights } from './inheritance.ts'
-import { programsOf } from './process-tree.ts'
+import { programsOf, type TaskProcess } from './process-tree.ts'
 import { endWithProcess } from './process-watch.ts'
-import { tellPrograms } from './reload-signal.ts'
+import { createReload, tellPrograms } from './reload-signal.ts'
 import type { IsolationPlan } from './task-isolation.ts'
 import { endProcessesOf, sendSignal, systemProcesses, watchChildren } from './task-processes.ts'
 import { isDrawn } from './task-user.ts'
@@ -42,12 +42,17 @@ export interface RunningTask {
    */
   readonly signal: (name: NodeJS.Signals) => void
   /**
-   * Sends a signal, such as SIGHUP for a reload, only to the programs of the task that handle it. A wrapper, such as a
-   * shell or `npm start`, is passed over.
+   * Sends a signal, such as SIGHUP for a reload, only to the programs of the task that handle it. A wrapper, such as
+   * `npm start`, `timeout` or a shell without a trap for it, is passed over.
    *
    * @returns whether it was sent.
    */
   readonly tell: (name: NodeJS.Signals) => boolean
+  /**
+   * Follows one reload until every program has the signal. Call the result until it gives `null`. Each call signals the
+   * programs that `tell` would, each of them once, and gives the reason why the reload is not complete.
+   */
+  readonly reload: (name: NodeJS.Signals) => () => string | null
 }
 
 /** A shell reports a signal as this plus the number of the signal. */
@@ -143,9 +148,9 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
       reject(error)
     })
   })
-  const tell = (name: NodeJS.Signals): boolean =>
-    !ended &&
-    child.pid !== undefined &&
-    tellPrograms(systemProcesses, programsOf(systemProcesses, { pid: child.pid, level: plan.level }), name)
-  return { pid: child.pid ?? 0, child, exited, signal, tell }
+  const look = (): readonly TaskProcess[] =>
+    ended || child.pid === undefined ? [] : programsOf(systemProcesses, { pid: child.pid, level: plan.level })
+  const tell: RunningTask['tell'] = (name) => tellPrograms(systemProcesses, look(), name)
+  const reload: RunningTask['reload'] = (name) => createReload(systemProcesses, look, name)
+  return { pid: child.pid ?? 0, child, exited, signal, tell, reload }
 }

@@ -70,11 +70,13 @@ export function createRenewal(options: RenewalOptions): Renewal {
     const own = turn
     const [versions, began] = [readable, clock.now()]
     let isReported = false
-    while (own === turn && !isOver() && !uptake.tell(versions)) {
+    while (own === turn && !isOver()) {
+      const reason = uptake.tell(versions)
+      if (reason === null) return
       if (!isReported && clock.now() - began >= UNHANDLED_AFTER_MS) {
         isReported = true
         announce({ event: 'signal-unhandled', taskId })
-        news.untold(taskId, versions, `no program of the task handles the signal ${signal ?? ''}`)
+        news.untold(taskId, versions, reason)
       }
       await pause(isReported ? LATER_LOOK_MS : LOOK_MS)
     }

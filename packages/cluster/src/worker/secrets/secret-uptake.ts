@@ -15,9 +15,9 @@ export interface Uptake {
   /** The function begins to watch a file. `took` says that it has dealt with the present content. */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
   /** A program was started with files of these versions, or newer ones. */
-  readonly started: (program: Pick<RunningTask, 'exited' | 'tell'>, versions: Versions) => void
-  /** Signals each program that does not know of these versions. Gives false while one cannot be told. */
-  readonly tell: (versions: Versions) => boolean
+  readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: Versions) => void
+  /** Signals each program that does not know of these versions. Gives the reason while one is not told. */
+  readonly tell: (versions: Versions) => string | null
   /** The task has other versions. */
   readonly renewed: () => void
 }
@@ -33,11 +33,16 @@ interface Reader {
   versions: Versions
 }
 
+interface Program extends Reader, Pick<RunningTask, 'reload'> {
+  /** The last reload that was begun. */
+  latest?: { readonly versions: Versions; readonly proceed: () => string | null }
+}
+
 export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake {
   /** The last read of each file. */
   const reads = new Map<string, Reader & { readonly value: Secret | null }>()
   const watches = new Set<Reader>()
-  const programs = new Set<Reader & Pick<RunningTask, 'tell'>>()
+  const programs = new Set<Program>()
   /** Of the program that was started last. It may have ended, so it holds nothing back. */
   let lastStarted: Versions = new Map()
 
@@ -54,12 +59,16 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
   const report = (): void => {
     taken(new Map([...secrets.versions()].filter(isTaken)))
   }
-  const send = (program: Pick<RunningTask, 'tell'>, name: NodeJS.Signals): boolean => {
+  const send = (program: Program, name: NodeJS.Signals, versions: Versions): string | null => {
+    if (program.latest === undefined || !isDeepStrictEqual(program.latest.versions, versions))
+      program.latest = { versions, proceed: program.reload(name) }
     try {
-      return program.tell(name)
+      const reason = program.latest.proceed()
+      if (reason === null) program.versions = versions
+      return reason
     } catch {
       // The processes cannot be read now, for example without a free descriptor. The caller tries again.
-      return false
+      return 'the processes of the task cannot be read'
     }
   }
   return {
@@ -86,8 +95,8 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
         },
       }
     },
-    started: ({ exited, tell }, versions) => {
-      const own = { tell, versions }
+    started: ({ exited, reload }, versions) => {
+      const own = { reload, versions }
       programs.add(own)
       lastStarted = versions
       report()
@@ -97,12 +106,11 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       })
     },
     tell: (versions) => {
-      if (signal === null) return true
-      const isBehind = (program: Reader): boolean => !isDeepStrictEqual(program.versions, versions)
-      const behind = [...programs].filter(isBehind)
-      for (const program of behind) if (send(program, signal)) program.versions = versions
+      if (signal === null) return null
+      const behind = [...programs].filter((program) => !isDeepStrictEqual(program.versions, versions))
+      const reasons = behind.flatMap((program) => send(program, signal, versions) ?? [])
       report()
-      return !behind.some(isBehind)
+      return reasons[0] ?? null
     },
     renewed: () => {
       // A later version may have the value of an earlier one.

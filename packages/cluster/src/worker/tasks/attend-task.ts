@@ -12,7 +12,7 @@ import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
 export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
   /** A program of the task was started with files of these versions, or newer ones. */
   readonly started: (
-    program: Pick<RunningTask, 'exited' | 'signal' | 'tell'>,
+    program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
     facts: { readonly level: IsolationLevel; readonly versions: Versions },
   ) => void
   /** To be called when there may be other secrets. */

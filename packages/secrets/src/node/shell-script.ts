@@ -1,0 +1,85 @@
+import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
+import { basename } from 'node:path'
+import { flatten, type TaskProcess } from './process-tree.ts'
+
+/** Only so much of a script is read. */
+const MAX_SCRIPT_BYTES = 65_536
+/** The descriptors under which bash and dash keep their script open. */
+const SCRIPT_DESCRIPTORS = [255, 10]
+const TRAP = /\btrap +(?:-- +)?('[^']*'|"[^"]*"|[^\s'";]+)([ \t\w]*)/g
+/** A trap for one of these cleans up before the shell ends. */
+const ENDINGS = ['0', '2', '15', 'EXIT', 'INT', 'TERM']
+
+function readScript(pid: number, descriptor: number): string {
+  try {
+    const file = openSync(
+      `/proc/${pid}/fd/${descriptor}`,
+      constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY,
+    )
+    try {
+      if (!fstatSync(file).isFile()) return ''
+      const bytes = Buffer.alloc(MAX_SCRIPT_BYTES)
+      return bytes.toString('latin1', 0, readSync(file, bytes))
+    } finally {
+      closeSync(file)
+    }
+  } catch {
+    // The shell has no script file, or this process may not read it.
+    return ''
+  }
+}
+
+/** The arguments and the script file of a shell, without comment lines. */
+const scriptOf = ({ pid, words }: TaskProcess): string =>
+  [...words, ...SCRIPT_DESCRIPTORS.map((descriptor) => readScript(pid, descriptor))]
+    .join('\n')
+    .replace(/^[ \t]*#.*/gm, '')
+
+/** The traps in the script of a shell, without those that it hands to a subshell or to another shell. */
+function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
+  const script = scriptOf(shell)
+  const traps = [...script.matchAll(TRAP)]
+  // The kernel shows that any other shell has a trap of its own.
+  if (!shell.handles('SIGTERM')) return traps
+  const lines = flatten(shell.children).map(({ words }) => words.join('\n'))
+  const handed = lines.filter((line) => line !== shell.words.join('\n')).join('\n')
+  return traps.filter(
+    ({ 0: trap, index }) => !handed.includes(trap) && !/\(\s*$/.test(script.slice(Math.max(0, index - 80), index)),
+  )
+}
+
+/**
+ * What the script of a shell does on a signal. `null` if its text shows no trap for it. `may-end` is a trap of its own
+ * that has `exit` after other commands.
+ */
+export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may-end' | 'reload' | null {
+  const traps = ownTraps(shell).map(([, action = '', list = '']) => ({
+    action: action.replace(/^['"]|['"]$/g, '').trim(),
+    names: list.toUpperCase().replaceAll('SIG', '').trim().split(/\s+/),
+  }))
+  const endings = new Set(
+    traps.flatMap(({ action, names }) => (ENDINGS.some((one) => names.includes(one)) ? action : [])),
+  )
+  const own = traps.filter(
+    ({ names }) => names.includes(signal.slice('SIG'.length)) || (signal === 'SIGHUP' && names.includes('1')),
+  )
+  if (own.length === 0) return null
+  const reloading = own.filter(({ action }) => !endings.has(action) && !/^(?:exit\b|-?$)/.test(action))
+  if (reloading.length === 0) return 'end'
+  return reloading.some(({ action }) => /[;\n]\s*exit\b/.test(action)) ? 'may-end' : 'reload'
+}
+
+/** Whether a shell has started a child with `&`. False if that is not known. */
+export function isInBackground(shell: TaskProcess, child: TaskProcess): boolean {
+  // A shell starts such a child with these two signals ignored.
+  if ((['SIGINT', 'SIGQUIT'] as const).some((signal) => child.ignores(signal) && !shell.ignores(signal))) return true
+  // Some programs, such as Node, reset both and handle SIGINT. Then only the script tells.
+  if (!child.handles('SIGINT')) return false
+  const script = scriptOf(shell).replace(/\\\n|&&|[<>]&|&>/g, ' ')
+  const wordsOf = (text: string): readonly string[] => text.split(/[\s"']+/).map((word) => basename(word))
+  const names = wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
+  const commands = script.split(/(?<=[\n;&])/).filter((command) => command.endsWith('&'))
+  const fitting = commands.filter((one) => /^\s*"?\$/.test(one) || wordsOf(one).some((word) => names.includes(word)))
+  const alike = shell.children.filter(({ words }) => words[0] === child.words[0])
+  return /\bwait\b/.test(script) && fitting.length >= alike.length
+}
