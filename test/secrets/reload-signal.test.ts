@@ -78,6 +78,19 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
     expect(task.signalled).toEqual([shell])
   })
 
+  it.each([
+    ['perl -e "$SERVER" & while :; do wait; done', true],
+    ['set -- perl -e "$SERVER"; "$@" & perl -e "sleep 600"; wait', false],
+    ['"$(echo cGVybA== | base64 -d)" -e "$SERVER" & while :; do wait; done', true],
+    ['perl -e "$SERVER" & sleep 600; wait', false],
+  ])('with SIGINT ignored, as in a namespace, is complete for bash with %j: %s', async (script, isComplete) => {
+    const task = start('bash', `trap '' INT QUIT; trap : HUP; ${script}`)
+    await task.prints('up\n')
+    if (!isComplete) await task.pidOf(script.includes('"sleep 600"') ? 'sleep 600' : '600')
+    expect(task.proceed() === null).toBe(isComplete)
+    expect(task.signalled).toEqual(['bash'])
+  })
+
   it('waits for a second program to handle the signal, and not for helpers', async () => {
     const task = start('sh', 'perl -e "$SERVER" | cat & perl -e "$LATE" & sleep 600')
     await task.prints('up\nup\n')

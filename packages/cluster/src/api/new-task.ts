@@ -37,7 +37,8 @@ export interface PinnedSecret {
  *
  * - **A program does not handle the signal,** also if another one beside it does. It gets the signal once it handles
  *   it. Tools such as `sleep`, `tee` and `cat` hold nothing back.
- * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`.
+ * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`. For bash,
+ *   the worker mostly reads from the script which command that is, and holds the task back in doubt.
  *
  * The worker sees that a process catches a signal, and not what it does then. These limits remain:
  *

@@ -68,6 +68,10 @@ export function tellPrograms(processes: Processes, trees: readonly TaskProcess[]
   return receivers.length > 0
 }
 
+/** Whether dash or ash is in its `wait`, which a signal interrupts. Bash looks the same there as during a command. */
+const isInWait = (processes: Processes, shell: TaskProcess): boolean =>
+  CATCHES_ONLY_FOR_TRAPS.test(nameOf(shell)) && processes.read(shell.pid, 'wchan')?.includes('sigsuspend') === true
+
 /**
  * Follows a shell that has just got a signal. It runs its trap only after the command in the foreground has ended.
  *
@@ -112,7 +116,7 @@ export function createReload(
     if (told.size === 0) return `no program of the task handles the signal ${signal}`
     if (unreached.some(({ pid }) => earlier.has(pid) && !told.has(pid)))
       return `one of the programs of the task does not handle the signal ${signal}`
-    return shells.some((shell) => deferrals.get(shell.pid)?.(shell) === true)
+    return shells.some((shell) => deferrals.get(shell.pid)?.(shell) === true && !isInWait(processes, shell))
       ? `a shell of the task runs its trap for ${signal} only after its present command; use COMMAND & wait`
       : null
   }

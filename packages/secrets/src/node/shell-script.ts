@@ -69,17 +69,30 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
   return reloading.some(({ action }) => /[;\n]\s*exit\b/.test(action)) ? 'may-end' : 'reload'
 }
 
+const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map((word) => basename(word))
+
+/** Whether the script of a shell has `wait`, and its commands show that it has started a child with `&`. */
+function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
+  const script = scriptOf(shell).replace(/\\\n|&&|\|\||[<>]&|&>/g, ' ')
+  const commands = script.split(/(?<=[\n;&])/).filter((one) => !shell.words.includes(one.trim()))
+  const background = commands.filter((one) => one.endsWith('&'))
+  if (background.length === 0 || !/\bwait\b/.test(script)) return false
+  const isSubshell = child.words.join('\0') === shell.words.join('\0')
+  const names = isSubshell ? [] : wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
+  const naming = background.filter((one) => names.length > 0 && names.every((name) => wordsOf(one).includes(name)))
+  if (naming.length >= shell.children.filter(({ words }) => words[0] === child.words[0]).length) return true
+  // The child may have another name than its command. Then no command in the foreground may fit it.
+  const mayFit = (one: string): boolean => /^\s*"?\$/.test(one) || wordsOf(one).some((word) => names.includes(word))
+  return (
+    shell.children.length <= background.join('|').split('|').length &&
+    !commands.some((one) => !one.endsWith('&') && mayFit(one))
+  )
+}
+
 /** Whether a shell has started a child with `&`. False if that is not known. */
 export function isInBackground(shell: TaskProcess, child: TaskProcess): boolean {
   // A shell starts such a child with these two signals ignored.
   if ((['SIGINT', 'SIGQUIT'] as const).some((signal) => child.ignores(signal) && !shell.ignores(signal))) return true
-  // Some programs, such as Node, reset both and handle SIGINT. Then only the script tells.
-  if (!child.handles('SIGINT')) return false
-  const script = scriptOf(shell).replace(/\\\n|&&|[<>]&|&>/g, ' ')
-  const wordsOf = (text: string): readonly string[] => text.split(/[\s"']+/).map((word) => basename(word))
-  const names = wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
-  const commands = script.split(/(?<=[\n;&])/).filter((command) => command.endsWith('&'))
-  const fitting = commands.filter((one) => /^\s*"?\$/.test(one) || wordsOf(one).some((word) => names.includes(word)))
-  const alike = shell.children.filter(({ words }) => words[0] === child.words[0])
-  return /\bwait\b/.test(script) && fitting.length >= alike.length
+  // That shows nothing if the shell ignores them itself, as in a namespace, or if the program resets them, as Node does.
+  return (shell.ignores('SIGINT') || child.handles('SIGINT')) && showsBackground(shell, child)
 }

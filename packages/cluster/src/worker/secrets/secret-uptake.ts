@@ -96,11 +96,16 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       }
     },
     started: ({ exited, reload }, versions) => {
-      const own = { reload, versions }
+      const own: Program = { reload, versions }
       programs.add(own)
       lastStarted = versions
       report()
       void exited.then(() => {
+        // The program may have ended on its signal, before the next look at it.
+        if (own.latest?.proceed() === null) {
+          own.versions = own.latest.versions
+          report()
+        }
         programs.delete(own)
         report()
       })
