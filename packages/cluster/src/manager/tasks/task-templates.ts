@@ -10,7 +10,7 @@ import {
 } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 
-/** The formats that are meant where nobody names one, by the ends of file names. */
+/** The default format of a template, by its file extension. */
 const BY_ENDING: ReadonlyMap<string, TemplateFormat> = new Map(
   Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'cnf', sh: 'shell' } as const),
 )
@@ -64,12 +64,13 @@ function checkSecrets(template: Template, what: string, secretFiles: readonly st
 }
 
 /**
- * Reads the templates of a task that is to run.
+ * Parses the templates of a new task.
  *
- * @param given - The field of an operator's request: texts and formats by the names of files.
- * @param secretFiles - The names of the files that the task's secrets have.
- * @param command - That of the task, which may tell who reads a file.
- * @throws ClusterError `TASK_INVALID` when one names a file that the task does not have; what `parseTemplate` throws.
+ * @param given - The field of an operator's request: text and format, by file name.
+ * @param secretFiles - The file names of the task's secrets.
+ * @param command - The task's command, which may show which program reads a file.
+ * @throws ClusterError `TASK_INVALID` when a template names a file that the task does not have; also the errors of
+ * `parseTemplate`.
  */
 export async function templatesOf(
   given: unknown,
@@ -98,12 +99,12 @@ export async function templatesOf(
   return { templates: Object.fromEntries(templates) }
 }
 
-// Programs get no others from a shell, and ours are the worker's to set.
+// A shell passes no other names to programs. Only the worker sets variables with the prefix `LEASTWISE_`.
 const VARIABLE = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
 const IS_SECRET = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
 const RUN_SECRETS = '/run/secrets/'
 
-/** What would leave a program without its secret, or with two. */
+/** Refuses a variable that would leave a program without its secret, or with two values for it. */
 function checkVariable(name: string, value: unknown, names: readonly string[], secretFiles: readonly string[]): string {
   const refuse = (why: string): ClusterError => new ClusterError('TASK_INVALID', `the variable ${name} ${why}`)
   if (!VARIABLE.test(name) || typeof value !== 'string' || value.includes('\0'))
@@ -125,11 +126,11 @@ function checkVariable(name: string, value: unknown, names: readonly string[], s
 }
 
 /**
- * Reads the variables of a task that is to run; secrets stand in them as in templates.
+ * Parses the variables of a new task. Their values may contain secrets, as templates do.
  *
- * @param given - The field of an operator's request: texts by names.
- * @param files - The names of the files that the task's secrets have, and of those that templates make.
- * @throws ClusterError `TASK_INVALID` when one is certainly a mistake; what `parseTemplate` throws.
+ * @param given - The field of an operator's request: strings by name.
+ * @param files - The file names of the task's secrets and of its templates.
+ * @throws ClusterError `TASK_INVALID` when a variable is certainly a mistake; also the errors of `parseTemplate`.
  */
 export async function environmentOf(
   given: unknown,
