@@ -198,7 +198,10 @@ export type NodeAnnouncement =
   | { readonly event: 'secrets-updated'; readonly taskId: string }
   /** New values could not be given to a running task yet. It keeps those that it has. It is tried again, unless a template refuses the value. */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
-  /** The program of a task does not handle the signal for new secrets, so the signal would end it. The program gets the signal once it handles it. */
+  /**
+   * A program of a task does not handle the signal for new secrets, or a shell defers its trap. The program gets the
+   * signal once it handles it.
+   */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
   /** A manager has sent a secret that the node did not take: a version `older` than the one that it has, or one that is `not-granted` to any of its tasks. */
   | {
