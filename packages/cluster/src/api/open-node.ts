@@ -9,6 +9,7 @@ import type { ServiceTls } from '../services/service-types.ts'
 import { type Address, formatAddress, parseAddress } from '../system/address.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
+import { createSharedAbort } from '../system/shared-abort.ts'
 import { typedCredential } from '../system/typed-text.ts'
 import { createNetworkKeyBoard, type NetworkKeys } from '../worker/network-keys.ts'
 import type { JoinedNode, NodeSettings } from '../worker/node-settings.ts'
@@ -133,7 +134,7 @@ export async function openNodeWith(
       throw new TypeError("openNode: managers has to be an array of addresses, such as ['HOST:PORT']")
     return [first, ...others]
   }
-  const stop = new AbortController()
+  const stop = createSharedAbort()
   let takeHandler = (_handler: TaskHandler): void => undefined
   const handler = new Promise<TaskHandler>((given) => {
     takeHandler = given

@@ -10,8 +10,9 @@ export async function firstOf(
   jobs: readonly ((signal: AbortSignal) => Promise<void>)[],
 ): Promise<void> {
   using scope = linkSignals(signal)
+  // The waits of all jobs on one signal would pass the ten listeners after which Node warns of a leak.
   const running = jobs.map(async (job) => {
-    await job(scope.signal)
+    await job(linkSignals(scope.signal).signal)
   })
   try {
     await Promise.race(running)
