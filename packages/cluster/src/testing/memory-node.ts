@@ -36,6 +36,10 @@ const historyIn = (tasks: Map<string, TaskEnd>): TaskHistory => ({
     tasks.set(taskId, UNKNOWN_END)
     await Promise.resolve()
   },
+  cancel: async (taskId) => {
+    tasks.delete(taskId)
+    await Promise.resolve()
+  },
   end: async (taskId, end) => {
     tasks.set(taskId, end)
     await Promise.resolve()

@@ -5,6 +5,27 @@ import { createExecutor } from '../../../../packages/cluster/src/worker/tasks/ex
 import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
 import { freshRoot, isRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { secret, startExecutor, task } from '../../support/executor-support.ts'
+
+it('the next worker runs a task whose worker was stopped while it stored the start', async () => {
+  const data = tempDir()
+  const history = await openTaskHistory(data)
+  let stopped: Promise<void> | null = null
+  const begin = async (taskId: string): Promise<void> => {
+    await history.begin(taskId)
+    stopped = first.stop()
+  }
+  const first = await startExecutor(tempDir(), { history: { ...history, begin } })
+  await first.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/true']))
+  await until('the stop', () => stopped !== null)
+  await first.stop()
+  await history.close()
+  expect(first.told).toEqual([])
+  const next = await startExecutor(data)
+  await next.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/true']))
+  expect(await next.endOf('t1')).toMatchObject({ state: 'complete' })
+})
 
 const missing = tmpfsMissing()
 

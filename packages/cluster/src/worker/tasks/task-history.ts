@@ -22,6 +22,8 @@ export interface TaskHistory {
   readonly interrupted?: readonly string[]
   /** Durable when it resolves: from then on the task may run, and only now. */
   readonly begin: (taskId: string) => Promise<void>
+  /** Takes `begin` back for a task of which nothing has run. Durable when it resolves; if it rejects, `begin` holds. */
+  readonly cancel: (taskId: string) => Promise<void>
   /** Durable when it resolves. */
   readonly end: (taskId: string, end: TaskEnd) => Promise<void>
   readonly close: () => Promise<void>
@@ -175,6 +177,19 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
         running.delete(taskId)
         throw error
       }
+    },
+    cancel: async (taskId) => {
+      // The format has no line for this.
+      await (last = last
+        .catch(() => undefined)
+        .then(async () => {
+          ends.delete(taskId)
+          running.delete(taskId)
+          await rewrite().catch((error: unknown) => {
+            ends.set(taskId, UNKNOWN_END)
+            throw error
+          })
+        }))
     },
     end: async (taskId, end) => {
       ends.set(taskId, end)

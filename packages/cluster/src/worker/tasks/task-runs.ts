@@ -138,9 +138,14 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
           await history.begin(id).catch((error: unknown) => {
             throw describeSystemError(error, options.dataDirectory)
           })
-          // Only a disk that has stalled makes this ask again.
-          await check.confirmed(setNumber, signal)
-          signal.throwIfAborted()
+          try {
+            // Only a disk that has stalled makes this ask again.
+            await check.confirmed(setNumber, signal)
+            signal.throwIfAborted()
+          } catch (error) {
+            await history.cancel(id)
+            throw error
+          }
           post(id, 'starting')
         },
         signal,
