@@ -127,6 +127,13 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
     await task.prints('up\nreload\n')
   })
 
+  it('goes to a script that exits at the signal and runs no other program', async () => {
+    const task = start('sh', 'trap "exit 0" HUP; echo up; while sleep 0.1; do :; done')
+    await task.prints('up\n')
+    task.proceed()
+    expect(task.signalled).toEqual(['sh'])
+  })
+
   it('signals no process if only timeout catches the signal', async () => {
     const task = start('sh', 'exec timeout 1h perl -e "$LATE"')
     await task.prints('up\n')

@@ -30,8 +30,8 @@ export interface PinnedSecret {
  * The `secretSignal` goes to the uppermost programs of the task that handle it, also to those that a function has
  * started. Each answers for the processes below it. Launchers such as `npm`, `node --run`, `timeout`, `sudo` and `tini`
  * are passed over. So is a shell, unless it has a `trap` for that signal: then it gets the signal, and has to pass it
- * on. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, if it begins with `exit`, or if it has `exit`
- * later and the shell runs a program.
+ * on. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, or if it has `exit`
+ * and the shell runs a program.
  *
  * After two seconds, `leastwise status` names the task as held back in these cases, until they are over:
  *

@@ -50,7 +50,7 @@ function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
 
 /**
  * What the script of a shell does on a signal. `null` if its text shows no trap for it. `may-end` is a trap of its own
- * that has `exit` after other commands.
+ * that has `exit`.
  */
 export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may-end' | 'reload' | null {
   const traps = ownTraps(shell).map(([, action = '', list = '']) => ({
@@ -64,9 +64,9 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
     ({ names }) => names.includes(signal.slice('SIG'.length)) || (signal === 'SIGHUP' && names.includes('1')),
   )
   if (own.length === 0) return null
-  const reloading = own.filter(({ action }) => !endings.has(action) && !/^(?:exit\b|-?$)/.test(action))
+  const reloading = own.filter(({ action }) => !endings.has(action) && !/^-?$/.test(action))
   if (reloading.length === 0) return 'end'
-  return reloading.some(({ action }) => /[;\n]\s*exit\b/.test(action)) ? 'may-end' : 'reload'
+  return reloading.some(({ action }) => /(?:^|[;\n])\s*exit\b/.test(action)) ? 'may-end' : 'reload'
 }
 
 const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map((word) => basename(word))
