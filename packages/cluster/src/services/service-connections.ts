@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import type { PeerIdentity, Role } from '@leastwise/identity'
-import { type DialOptions, type HotTls, hotTls, type TlsIdentity } from '@leastwise/identity/node'
+import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
 import { asError, codeOf } from '../errors.ts'
 
 /** The node at the other end of a connection. */
@@ -67,7 +67,7 @@ const PEERS_FIRST_MS = 2000
 export function createServiceConnections(first: TlsIdentity, door: Door): ServiceConnections {
   let identity = first
   let ended: Error | null = null
-  const all = new Set<HotTls>()
+  const all = new Set<OwnedHotTls>()
   /** The connections of nodes. Each function judges its connection again, and returns true when it has cut it. */
   const open = new Map<TLSSocket, () => boolean>()
   const anonymous = new Set<TLSSocket>()

@@ -111,8 +111,6 @@ export interface HotTls {
   readonly follow: (pool: SwappablePool) => () => void
   /** How a connection that was served or dialled here is asked to end when it is drained; for protocols that are not HTTP. */
   readonly finishWith: (socket: TLSSocket, finish: () => void) => void
-  /** Asks one connection to end after the requests that it carries. */
-  readonly finish: (socket: TLSSocket) => void
   /** True for an open connection under the identity of this moment. */
   readonly isCurrent: (connection: Duplex) => boolean
   /** How many connections are open, or are being opened from here, and how many of them under former identities. */
@@ -129,6 +127,12 @@ export interface HotTls {
    * @throws The signal's reason.
    */
   readonly drain: (options: DrainOptions) => Promise<DrainReport>
+}
+
+/** A {@link HotTls} whose owner can also end single connections. */
+export interface OwnedHotTls extends HotTls {
+  /** Asks one connection to end after the requests that it carries. */
+  readonly finish: (socket: TLSSocket) => void
   /** Cuts one connection, or else all that are open or being opened from here. Requests of HTTP/1.1 fail with `reason`. */
   readonly cut: (reason: Error, socket?: TLSSocket) => void
 }
@@ -144,7 +148,7 @@ export interface HotTls {
  *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` when TLS refuses the parts or the chain is for another key.
  */
-export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): HotTls {
+export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): OwnedHotTls {
   const { admit = () => undefined, managers, drains = false } = options
   let current = identity
   let context = secureContextOptions(identity)

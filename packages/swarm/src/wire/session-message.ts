@@ -40,7 +40,7 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
       lamportTime,
     })),
     rootCa: update.trustBundle,
-    formerRootsDrain: update.formerRootsDrain === true,
+    ...(update.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
   })
 }
 
@@ -53,7 +53,7 @@ export interface SessionNotice {
   readonly trustBundle: Uint8Array<ArrayBuffer> | null
   readonly networkKeys: readonly NetworkKey[]
   /** See {@link SessionUpdate}. Absent means false. */
-  readonly formerRootsDrain?: boolean
+  readonly formerRootsDrain?: boolean | undefined
 }
 
 /**
@@ -83,7 +83,7 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
           ],
     ),
     trustBundle: message.rootCa.length === 0 ? null : message.rootCa.slice(),
-    ...(message.formerRootsDrain ? { formerRootsDrain: true } : {}),
+    ...(message.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
     networkKeys: message.networkBootstrapKeys.map(({ subsystem, key, lamportTime }) => ({
       subsystem: textField(subsystem, 'manager', 'subsystem of a network key'),
       key: key.slice(),
