@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { createSerialQueue } from '@leastwise/base'
 import { codeOf } from '../errors.ts'
-import type { Serving } from '../manager/startup/serve.ts'
+import type { Serving } from '../manager/startup/serving.ts'
 import { type HostStates, historyIn } from '../manager/state/parts/host-state.ts'
 import { createTopCopier } from '../storage/own-state/copy-top.ts'
 import type { History, OwnRecord } from '../storage/own-state/history.ts'

@@ -5,11 +5,8 @@ import { type Clock, createTrigger, nodeOf, type PeerIdentity, parseClusterId } 
 import { hotTls, type OperatorTrust, systemRandom } from '@leastwise/identity/node'
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import type { Operation } from '../../contract/operator-request.ts'
 import { ClusterError, codeOf } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import type { ServiceTls } from '../../services/service-types.ts'
-import type { Address } from '../../system/address.ts'
 import { createIssuing } from '../ca/issuing/issuing.ts'
 import { keepRenewed } from '../ca/issuing/keep-renewed.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
@@ -34,9 +31,8 @@ import { noteUse } from '../nodes/note-use.ts'
 import { createStanding } from '../nodes/standing.ts'
 import { createTrustedRoots } from '../nodes/trusted-roots.ts'
 import { watchMembership } from '../nodes/watch-membership.ts'
-import { type Operations, operationsOf } from '../operations/find-operation.ts'
+import { operationsOf } from '../operations/find-operation.ts'
 import { createConditionBoard } from '../operations/health/condition-board.ts'
-import type { ConditionBoard } from '../ports/condition-board.ts'
 import type { KeyOutside, RootSigner } from '../ports/root-signer.ts'
 import { keepChangingKeys } from '../secrets/change-keys.ts'
 import { createEraser } from '../secrets/eraser.ts'
@@ -50,34 +46,12 @@ import { type OperatorEndpoint, serveOperators } from '../server/serve-operators
 import { createSwarmManager } from '../server/swarm-manager.ts'
 import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
 import { createPresenceBoard } from '../state/presence-board.ts'
-import type { Store } from '../state/store.ts'
 import { logsAnywhere } from '../tasks/logs-anywhere.ts'
 import { announceAgain } from './announce-again.ts'
 import { managerClock } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
+import type { Serving } from './serving.ts'
 import type { Opened } from './unlocking.ts'
-
-/** A manager that serves its cluster. */
-export interface Serving {
-  readonly clusterId: string
-  readonly nodeId: string
-  readonly address: string
-  /**
-   * True after a write has failed. The manager then serves its durable state, and accepts no changes until a restart.
-   */
-  readonly isReadOnly: () => boolean
-  readonly conditions: ConditionBoard['list']
-  readonly operations: Operations
-  readonly store: Store
-  /** Every wait that a host can observe goes by this clock. */
-  readonly clock: Clock
-  /** TLS for the host's own services between its nodes. */
-  readonly services: ServiceTls
-  readonly events: EventStream<ManagerAnnouncement>
-  /** Serves remote operators until the manager is closed. Returns the address. */
-  readonly serveOperators: (where: Address, find: (path: string) => Operation | undefined) => Promise<string>
-  readonly close: () => Promise<void>
-}
 
 export interface ServeOptions
   extends KeyOutside,

@@ -2,7 +2,7 @@ import type { StatusAnswer } from '../../contract/answers.ts'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { Operation, Parts } from '../../contract/operator-request.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import type { Serving } from './serve.ts'
+import type { Serving } from './serving.ts'
 
 /** Returns the manager's status. Without `serving` the state is `before`. */
 export const statusOf = (serving: Serving | null, before: 'locked' | 'starting'): StatusAnswer => ({

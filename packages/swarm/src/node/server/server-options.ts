@@ -1,9 +1,8 @@
 import type { TLSSocket } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
 import type { Authorizer, PeerIdentity } from '@leastwise/identity'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import type { ServerLimits } from '../limits.ts'
-import type { RefusedConnection } from './server.ts'
 
 /** Options of {@link createSwarmServer}. */
 export interface SwarmServerOptions {
@@ -34,4 +33,13 @@ export interface ServedSession {
   /** `null` for a caller without a certificate. */
   readonly peer: PeerIdentity | null
   readonly address: string
+}
+
+/** A connection that was cut because of the certificate it came with, or because there were too many. */
+export interface RefusedConnection {
+  readonly address: string
+  /** Set when it was one of a node that had proven who it is. */
+  readonly nodeId?: string
+  /** What `identify` threw, or `CONNECTIONS_TOO_MANY`. */
+  readonly error: unknown
 }

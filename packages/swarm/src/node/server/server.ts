@@ -18,15 +18,6 @@ import { createGuests, type Guest } from './guests.ts'
 import { createHandshakes, limitHandshakes } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
-/** A connection that was cut because of the certificate it came with, or because there were too many. */
-export interface RefusedConnection {
-  readonly address: string
-  /** Set when it was one of a node that had proven who it is. */
-  readonly nodeId?: string
-  /** What `identify` threw, or `CONNECTIONS_TOO_MANY`. */
-  readonly error: unknown
-}
-
 /** The node protocol on a host's server. */
 export interface SwarmServer {
   /**
