@@ -24,8 +24,8 @@ describePeer('a system without /proc and without memory for secrets', needs('nse
         ...{ journal: 5, state: 2, service: 'web' },
         'program on api': expect.stringMatching(/^failed NOT_TMPFS: .*dangerouslyWriteSecretsToDisk/) as string,
         'program on web': 'complete 13',
-        'handler on api': 'complete correct horse',
-        'handler on web': 'complete correct horse',
+        'handler on api': 'complete CORRECT HORSE',
+        'handler on web': 'complete CORRECT HORSE',
         refused: 'NOT_TMPFS',
         onDisk: { code: 0, signal: null },
       })

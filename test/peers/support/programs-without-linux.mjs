@@ -55,7 +55,8 @@ server.close()
 await manager.secrets.create({ name: 'db-password', value: 'correct horse' })
 for (const node of [api, web]) {
   node.run(async (task) => {
-    if (task.spec.reads) return { message: task.secret('password').toString() }
+    // The value itself would be masked.
+    if (task.spec.reads) return { message: task.secret('password').toString().toUpperCase() }
     const { code, stdout } = await task.spawn('sh', ['-c', 'wc -c <"$LEASTWISE_SECRETS_DIR/password"'])
     return { exitCode: code, message: stdout.trim() }
   })
