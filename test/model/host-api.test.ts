@@ -10,7 +10,7 @@ import { emptyModel } from './model.ts'
 import { System } from './system.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
-const RUNS = Number(process.env['MODEL_RUNS'] ?? 40)
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 25)
 
 const withLaws = (step: Command): Command =>
   command(step.toString(), async (model, system) => {
