@@ -18,7 +18,6 @@ const LONG = [
   'test/raftlog/raft-crash-points.test.ts',
   'test/raftlog/crash-points.test.ts',
   'test/tokens/registry.laws.test.ts',
-  'test/raftlog-etcd/key-races.laws.test.ts',
   'test/swarm/http2/fuzz.test.ts',
 ]
 
