@@ -183,7 +183,7 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
     return 0
   }
   if (command === 'leastwise' && (args[0] === '--version' || args[0] === 'version')) {
-    const { versionHere } = await import('./help/version.ts')
+    const { versionHere } = await import('../system/version.ts')
     await print(versionHere(), streams.stdout)
     return 0
   }
