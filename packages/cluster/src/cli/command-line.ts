@@ -183,8 +183,8 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
     return 0
   }
   if (command === 'leastwise' && (args[0] === '--version' || args[0] === 'version')) {
-    const { versionHere } = await import('../system/version.ts')
-    await print(versionHere(), streams.stdout)
+    const { VERSION } = await import('../system/version.ts')
+    await print(VERSION, streams.stdout)
     return 0
   }
   const given = (words: number, options: Options): Given =>
