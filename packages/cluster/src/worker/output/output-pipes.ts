@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-/** Where a command prints to. Disposed once the command has it. */
+/** The pipes for a command's output. Dispose of this object after the command has started. */
 export interface OutputPipes extends Disposable {
   readonly stdout: Socket
   readonly stderr: Socket
@@ -14,10 +14,13 @@ export interface OutputPipes extends Disposable {
   readonly stdio: readonly ['ignore', number, number]
 }
 
-/** Only who has the pipe already can open it again: it loses its name at once. */
+/** The pipe is unlinked at once, so only a process that has it open can open it again. */
 const MODE = '622'
 
-/** Pipes of the system. Those that Node makes are sockets, which nobody can open by their names: a command that prints to /dev/stderr would fail. */
+/**
+ * Opens real pipes. Node's pipes are sockets, which cannot be opened by path, so a command that writes to /dev/stderr
+ * would fail.
+ */
 export async function openOutputPipes(): Promise<OutputPipes> {
   const directory = await mkdtemp(join(tmpdir(), 'leastwise-output-'))
   const open: number[] = []

@@ -1,24 +1,22 @@
 import type { OutputRange, TaskOutput, Worker } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
-/** What a task has printed last is kept up to this. */
 // Limit (Secrets and tasks): output of a task that its worker keeps, until an hour after its end | $ | the oldest is dropped
 const MAX_TASK_BYTES = 1024 * 1024
-/** The same for all tasks of a worker: beyond, the oldest goes, whoever printed it. */
 // Limit (Secrets and tasks): output of all tasks of a worker | $ | the oldest is dropped
 const MAX_ALL_BYTES = 64 * 1024 * 1024
-/** So long what a task has printed outlives it. */
+/** How long a task's output is kept after the task has ended. */
 const KEPT_MS = 60 * 60 * 1000
 // Limit (Secrets and tasks): ended tasks of a worker whose output it keeps | $ | the oldest is dropped
 const MAX_ENDED = 10_000
 const BLOCK_BYTES = 65_536
-/** So much is given at a time, with what each piece takes on its way. */
+/** The size of one batch. Each piece counts as its data plus `PIECE_BYTES` of overhead. */
 const BATCH_BYTES = 65_536
 const PIECE_BYTES = 128
-/** Before each piece: its stream, its instant in microseconds, and its length. */
+/** The header of each piece: its stream, its timestamp in microseconds, and its length. */
 const HEAD_BYTES = 13
 
-/** A stretch of memory in which what one task printed lies, piece behind piece. */
+/** A buffer that holds consecutive pieces of one task's output. */
 interface Block {
   readonly owner: Kept
   readonly bytes: Buffer
@@ -31,18 +29,18 @@ interface Kept {
   readonly sleepers: Set<() => void>
   size: number
   lastAt: number
-  /** Instant of the last piece that was dropped. */
+  /** The timestamp of the last piece that was dropped. */
   droppedAt: number
   isOver: boolean
 }
 
-/** Takes what one task prints. */
+/** Receives the output of one task. */
 export interface OutputWriter {
   readonly write: (stream: TaskOutput['stream'], data: Uint8Array) => void
   readonly end: () => void
 }
 
-/** What the tasks of a worker print: in memory and nowhere else, and no more than there is room for. */
+/** Holds the output of a worker's tasks, in memory only and within size limits. */
 export interface OutputStore {
   readonly open: (taskId: string) => OutputWriter
   readonly read: NonNullable<Worker['taskOutput']>
@@ -50,7 +48,7 @@ export interface OutputStore {
 
 const microsOf = (ms: number): number => Math.round(ms * 1000)
 
-/** The pieces from an instant on, as many as go into one message. */
+/** Returns the pieces from the timestamp `since` on, as many as fit into one message. */
 function batchOf(taskId: string, { blocks, droppedAt }: Kept, since: number): readonly TaskOutput[] {
   const batch: TaskOutput[] = []
   let size = 0
@@ -92,7 +90,7 @@ async function* piecesOf(
 
 export function createOutputStore(now: () => number): OutputStore {
   const tasks = new Map<string, Kept>()
-  /** When tasks have ended, the first of them first. */
+  /** The end time of each ended task, oldest first. */
   const ended = new Map<string, number>()
   /** The oldest first. */
   const blocks = new Set<Block>()
@@ -120,7 +118,7 @@ export function createOutputStore(now: () => number): OutputStore {
     }
   }
 
-  /** Each block is as large as all before it: whoever prints little takes little. */
+  /** A new block is as large as all earlier blocks together, so a task with little output uses little memory. */
   const roomFor = (owner: Kept, bytes: number): Block => {
     const last = owner.blocks.at(-1)
     if (last !== undefined && last.bytes.length - last.used >= bytes) return last
@@ -151,7 +149,7 @@ export function createOutputStore(now: () => number): OutputStore {
       return {
         write: (stream, data) => {
           const block = roomFor(kept, HEAD_BYTES + data.length)
-          // No two pieces have the same instant: by it a reader knows where he was.
+          // Timestamps are unique, because a reader uses them as its position.
           kept.lastAt = Math.max(microsOf(now()), kept.lastAt + 1)
           block.bytes[block.used] = stream === 'stdout' ? 0 : 1
           block.bytes.writeDoubleLE(kept.lastAt, block.used + 1)
@@ -172,7 +170,7 @@ export function createOutputStore(now: () => number): OutputStore {
     read: (taskId, options) => {
       forgetOld()
       const kept = tasks.get(taskId)
-      // A task of which nothing is left that it printed is not one that printed nothing.
+      // Null means that the output was dropped. An empty result would mean that the task printed nothing.
       if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= microsOf(options.since)))
         return null
       return piecesOf(taskId, kept, options)

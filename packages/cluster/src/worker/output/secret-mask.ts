@@ -1,25 +1,31 @@
 import type { Secret } from '@leastwise/secrets'
 import { cutMessage, MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
 
-/** Hides secrets in what is printed, wherever that is cut. */
+/** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
-  /** What may be shown by now: the beginning of a secret waits for what follows it. */
+  /** Returns the bytes that are safe to show. A possible prefix of a secret is held back until the next chunk. */
   readonly next: (printed: Uint8Array) => Uint8Array
-  /** What is left at the end. Bytes that only begin like a secret are shown. */
+  /** Returns the bytes that were held back. An incomplete prefix of a secret is shown. */
   readonly end: () => Uint8Array
 }
 
-/** What stands in the place of a secret. */
+/** The replacement for a secret. */
 const MASK = Buffer.from('***')
 const NOTHING = Buffer.alloc(0)
-/** Of a longer secret so many bytes are hidden wherever they stand, and then all that goes on like it. What waits is never more. */
+/**
+ * A longer secret is masked wherever a prefix of this size occurs, and for as long as the following bytes match. No
+ * more than this many bytes are ever held back.
+ */
 const LONGEST_BEGINNING = 4096
-/** Programs often leave out the line end of a secret, or write another one. */
+/** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
 const BLANKS: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
 
 type Found = (from: number, to: number) => void
 
-/** For each length of a beginning, the length of the longest shorter one that stands at its end: the table of Knuth, Morris and Pratt. */
+/**
+ * Builds the Knuth-Morris-Pratt table: for each prefix, the length of the longest shorter prefix that is also its
+ * suffix.
+ */
 function fallbacksOf(word: Uint8Array): Uint16Array {
   const fallbacks = new Uint16Array(word.length)
   for (let at = 1, length = 0; at < word.length; at += 1) {
@@ -30,10 +36,10 @@ function fallbacksOf(word: Uint8Array): Uint16Array {
   return fallbacks
 }
 
-/** By secret: all tasks that have it use one table, which is twice as long as its beginning. */
+/** All tasks with the same secret share one table. A table takes two bytes for each byte of the prefix. */
 const tables = new WeakMap<Secret, Uint16Array>()
 
-/** Looks for one secret in bytes that come in parts. Gives how many of the last bytes may be its beginning. */
+/** Searches a stream of chunks for one secret. The finder returns how many trailing bytes may be a prefix of it. */
 function finderOf(secret: Secret): (bytes: Buffer, found: Found) => number {
   const [from, to] = secret.expose((bytes) => [
     bytes.findIndex((byte) => !BLANKS.has(byte)),
@@ -63,7 +69,7 @@ function finderOf(secret: Secret): (bytes: Buffer, found: Found) => number {
   return (bytes, found) => secret.expose((value) => look(value.subarray(from, to), bytes, found))
 }
 
-/** A mask for one stream. The list may change meanwhile, and what is in it must not be wiped. */
+/** Creates a mask for one stream. The list may change later. A secret must not be wiped while it is in the list. */
 export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   const finders = new WeakMap<Secret, ReturnType<typeof finderOf>>()
   const finderFor = (secret: Secret): ReturnType<typeof finderOf> => {
@@ -72,9 +78,9 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
     return finder
   }
   let held: Uint8Array = NOTHING
-  /** What of the held bytes is hidden already. */
+  /** The ranges of the held bytes that are known to be secret. */
   let hidden: readonly (readonly [from: number, to: number])[] = []
-  /** Whether the last that was shown is a mask, which what follows may belong to. */
+  /** Whether the output so far ends with a mask. An adjacent match then needs no second mask. */
   let isMasked = false
 
   const next = (printed: Uint8Array, isLast = false): Uint8Array => {
@@ -115,15 +121,15 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   }
 }
 
-/** So much of a message is read. A secret of the largest size still leaves room for the text behind it. */
+/** How much of a message is read. Even a secret of the largest size leaves room for the text after it. */
 const MAX_READ_CHARS = 1024 * 1024
 
-/** A result or an error as it may leave the worker: masked first, and then cut to the length that the manager keeps. */
+/** Masks a result or an error, and then cuts it to the length that the manager keeps. */
 export function maskMessage(secrets: readonly Secret[], message: string): string {
   if (message === '') return message
   const mask = createSecretMask(secrets)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
-  // The cut may have gone through a secret.
+  // The cut may have split a secret.
   const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? NOTHING : mask.end()])
   return cutMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

@@ -5,25 +5,25 @@ import type { Secret } from '@leastwise/secrets'
 import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, maskMessage } from './secret-mask.ts'
 
-/** How long the end of a task waits for the last that it printed, or for somebody who reads it. */
+/** How long an ended task waits for its last output, or for a slow reader. */
 const LONGEST_COPY_MS = 2_000
 
-/** A line is kept once it has ended, or has so many bytes. */
+/** A line is stored when it ends, or when it reaches this size. */
 const MAX_LINE_BYTES = 16_384
 const LINE_FEED = 10
 const MAX_UTF8_BYTES = 4
 
-/** What the programs of one task print, on its way to whoever reads it. */
+/** Passes the output of one task's programs to its readers. */
 export interface TaskPrinter {
-  /** Takes what a program prints, to its end. */
+  /** Reads a program's output until the streams close. */
   readonly take: (program: Readonly<Record<'stderr' | 'stdout', Readable | null>>) => void
-  /** Masks a result or an error of the task. To be called before `end`, which wipes the secrets. */
+  /** Masks a result or an error of the task. Call it before `end`, which wipes the secrets. */
   readonly mask: (message: string) => string
-  /** Waits until everything is taken, and for no more than two seconds. What comes later is dropped. */
+  /** Waits at most two seconds for the remaining output. Later output is dropped. */
   readonly end: () => Promise<void>
 }
 
-/** Where text in UTF-8 can be cut: before a character that has only begun. */
+/** Returns the length of the bytes without an incomplete UTF-8 character at their end. */
 function wholeCharacters(bytes: Uint8Array): number {
   const begun = bytes.subarray(-MAX_UTF8_BYTES).findLastIndex((byte) => byte >= 0xc0)
   if (begun < 0) return bytes.length
@@ -34,10 +34,11 @@ function wholeCharacters(bytes: Uint8Array): number {
 }
 
 /**
- * Hides the secrets of a task in what it prints, and keeps the rest.
+ * Masks a task's secrets in its output, and stores the result.
  *
- * @param secrets - Read each time: there may be new ones.
- * @param echo - Gets the masked output as it comes. While nobody reads there, the task waits, and the worker goes on.
+ * @param secrets - Read for each chunk, since the list can change.
+ * @param echo - Receives the masked output as it arrives. If this stream is not read, the task blocks, but the worker
+ * does not.
  */
 export function createTaskPrinter(
   writer: OutputWriter,
@@ -72,7 +73,7 @@ export function createTaskPrinter(
       if (line.length > 0) writer.write(name, line)
     }
     streams.set(from, flush)
-    // It keeps no worker alive.
+    // The stream must not keep the worker's process alive.
     if (from instanceof Socket) from.unref()
     await new Promise<void>((resolve) => {
       from.on('data', (printed: Buffer) => {
@@ -96,7 +97,7 @@ export function createTaskPrinter(
       isOver = true
       for (const [stream, flush] of streams) {
         flush()
-        // To its end, so that it is closed.
+        // The stream closes only after it was read to its end.
         stream.resume()
       }
       streams.clear()

@@ -6,6 +6,6 @@ export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'roo
 
 export interface DeliveryPlace {
   readonly mount: DeliveryMount
-  /** How far tasks are kept apart there. */
+  /** The isolation that tasks can get on this mount. */
   readonly capabilities: IsolationCapabilities
 }

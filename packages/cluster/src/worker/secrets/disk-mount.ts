@@ -4,17 +4,19 @@ import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/no
 import type { DeliveryMount } from './delivery-place.ts'
 
 /**
- * **Danger**: lets tasks find their secrets on an ordinary disk where the system has no memory for them, to develop on a Mac. Whoever gets the disk can read them,
- * also after they were removed. Linux keeps them in memory with this as without.
+ * **Danger**: writes the secrets of tasks to an ordinary disk if the system has no in-memory file system. Use it only
+ * for development, for example on a Mac. A person with access to the disk can read the secrets, even after they were
+ * removed. On Linux, secrets stay in memory with or without this option.
  *
- * Tasks then run as the user of the node, are not kept apart, and have what was open when the node was started. A node that root runs takes tasks only with this.
+ * Tasks then run as the node's user and are not isolated. They inherit the files that were open when the node started.
+ * A node that runs as root on such a system accepts tasks only with this option.
  */
 export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
 
-/** Linux says what is mounted where. Elsewhere no directory can be proven to be memory alone. */
+/** Linux lists its mounts. Other systems offer no way to verify that a directory is in memory only. */
 export const canProveMemory = (): boolean => existsSync('/proc/self/mountinfo')
 
-/** What a machine allows on which every task runs as this process does. */
+/** The capabilities of a machine on which every task runs with the rights of this process. */
 export const WITHOUT_ISOLATION: IsolationCapabilities = {
   root: false,
   levels: ['directory'],
@@ -24,14 +26,17 @@ export const WITHOUT_ISOLATION: IsolationCapabilities = {
 
 /** Options of {@link openTaskDirectories}. */
 export interface DiskMountOptions {
-  /** Otherwise a task that has secrets is refused. */
+  /** If false, a task that has secrets is refused. */
   readonly mayHoldSecrets: boolean
 }
 
-/** Directories of tasks on an ordinary disk, for machines without a directory that is memory alone. What is in `root` is removed. */
+/**
+ * Opens task directories on an ordinary disk, for machines without an in-memory file system. The content of `root` is
+ * removed.
+ */
 export function openTaskDirectories(root: string, { mayHoldSecrets }: DiskMountOptions): DeliveryMount {
   const mount = openDiskMount(root)
-  /** Whoever never closes the node leaves nothing either. The next task makes it anew. */
+  /** Leaves no empty directory behind, even if the node is never closed. The next task creates it again. */
   const removeEmpty = (): void => {
     try {
       rmdirSync(root)

@@ -2,16 +2,16 @@ import { type AssignedTask, Secret, type AssignmentSet as SecretSet } from '@lea
 import type { AssignmentSet, Task } from '@leastwise/swarm'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 
-/** A task as the hold has it, with all that its manager said of it. */
+/** A task in the hold, with its full assignment. */
 export interface HeldTask extends AssignedTask {
   readonly task: Task
 }
 const VERSION = /^[1-9]\d{0,14}$/
 
-/** Whether a manager of ours sends more of what changed with the next set. */
+/** Whether the set is partial: a Leastwise manager sends the remaining changes in the next set. */
 export const isPart = (resultsIn: string): boolean => resultsIn.includes('.')
 
-/** The wire's set as the hold takes it. The bytes that came over the wire are wiped with it. */
+/** Converts a received set to the form that the hold takes. Wiping the result also wipes the received bytes. */
 export function toHold({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<HeldTask> {
   return {
     type: kind,

@@ -6,12 +6,14 @@ import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
 import { holdSocket } from '../../system/listen-alone.ts'
 
-/** Delivery roots that workers choose by themselves. */
+/** Matches the delivery roots that workers choose by default. */
 const ROOT = /^leastwise-[\w.-]+$/
-/** Beside a delivery root, a socket that answers for as long as its worker lives, in whatever container that is. */
+/** The suffix of the liveness socket beside a delivery root. It answers while its worker lives, in any container. */
 const SIGN = '.alive'
 
-/** How often a worker tries to put up its sign while another one may be clearing up behind its predecessor. */
+/**
+ * How often a worker tries to bind its socket. Another worker may hold it while it wipes the files of a dead worker.
+ */
 const TRIES = 50
 const PAUSE_MS = 100
 
@@ -21,12 +23,15 @@ function namesIn(directory: string): readonly string[] {
   try {
     return readdirSync(directory)
   } catch {
-    // There is none here, or it is somebody else's.
+    // The directory does not exist, or belongs to another user.
     return []
   }
 }
 
-/** The delivery roots of this user, and root's view of everybody's, that have a sign; also where that is all that is left. */
+/**
+ * Lists the delivery roots that have a liveness socket, even if only the socket is left. Root gets those of all users,
+ * and any other user only their own.
+ */
 function signedRoots(): readonly string[] {
   const parents = tmpfsCandidates({ name: 'any' }, uid).map((path) => dirname(path))
   const users = uid === 0 ? namesIn('/run/user').map((name) => join('/run/user', name)) : []
@@ -37,18 +42,21 @@ function signedRoots(): readonly string[] {
   )
 }
 
-/** Without its sign a root may be that of an earlier release's worker, and of one that lives. */
+/**
+ * Wipes a root if its worker is dead. A root without a socket is never passed here, because it may belong to a running
+ * worker of an earlier release.
+ */
 async function clear(root: string): Promise<boolean> {
   const there = { throwIfNoEntry: false } as const
   const owner = (lstatSync(root, there) ?? lstatSync(root + SIGN, there))?.uid
   if (owner === undefined || (uid !== 0 && owner !== uid)) return false
-  // Whoever has the sign has the root: its worker cannot come back meanwhile.
+  // The socket works as a lock: the root's worker cannot restart while this process holds it.
   const takeDown = await holdSocket(root + SIGN)
   if (takeDown === null) return false
   try {
-    // A worker that ended meanwhile has removed it, and opening would make it anew.
+    // A worker that has just ended has removed the root, and opening the mount would create it again.
     if (lstatSync(root, there) === undefined) return false
-    // The mount opens what is its own and no link.
+    // The mount opens only a directory that this user owns, and never a link.
     if (owner !== uid) lchownSync(root, uid, -1)
     await openTmpfsMount(root).remove()
     return true
@@ -58,9 +66,9 @@ async function clear(root: string): Promise<boolean> {
 }
 
 /**
- * Says that a delivery root is in use, and wipes those of this machine whose workers are dead: their nodes may never come back.
+ * Marks a delivery root as in use, and wipes the roots of dead workers on this machine. Their nodes may never restart.
  *
- * @returns what ends the first.
+ * @returns a function that removes the mark.
  */
 export async function clearLeftovers(own: string, announce: AnnounceNode): Promise<() => void> {
   let takeDown: (() => void) | null = null

@@ -10,19 +10,21 @@ import { clearLeftovers } from './leftovers.ts'
 /** Options of {@link openDeliveryPlace}. */
 export interface DeliveryPlaceOptions {
   readonly nodeId: string
-  /** The operator's mount; null for one of the node's own. */
+  /** The mount that the operator chose; null lets the node choose one. */
   readonly chosen: ReturnType<typeof openMount> | null
   readonly dataDirectory: string
-  /** Where the system has no memory for secrets, they go to the data directory. */
+  /** Writes secrets to the data directory if the system has no in-memory file system. */
   readonly writeToDisk: boolean
   readonly announce: AnnounceNode
   readonly signal: AbortSignal
 }
 
-/** A proven tmpfs for a node's deliveries: the operator's `directory`, or one of its own that `name` tells apart. */
+/**
+ * Opens a verified tmpfs for a node's secrets: the operator's `directory`, or a default one that is named after `name`.
+ */
 export function openMount(name: string, directory?: string): ExchangeableMount & TmpfsMount {
   const where = { name, ...(directory === undefined ? {} : { directory }) }
-  // Tasks that root starts have users of their own, and these must be able to pass through to their directories.
+  // Tasks that root starts run as separate users, who must be able to reach their directories.
   return chooseTmpfs({ ...where, reach: process.geteuid?.() === 0 ? 'tasks' : 'owner' })
 }
 
@@ -30,9 +32,9 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
   let mount = chosen ?? openMount(nodeId)
   const takeDown = await clearLeftovers(mount.root, announce)
   try {
-    // A worker that started at the same moment may have taken it for a dead one's, before this one said that it is in use.
+    // Another worker may have wiped the root as a leftover, before this worker marked it as in use.
     if (chosen === null && !existsSync(mount.root)) mount = openMount(nodeId)
-    // What cannot even be tried is taken away again.
+    // The mount is removed if the probe fails.
     const capabilities = await probeIsolation(mount, { signal }).catch(async (error: unknown) => {
       await mount.remove()
       throw error
@@ -50,13 +52,13 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
   }
 }
 
-/** Opens the place, and clears away what workers that died have left on this machine. */
+/** Opens the place for secret files, and wipes the files that dead workers have left on this machine. */
 export async function openDeliveryPlace(options: DeliveryPlaceOptions): Promise<DeliveryPlace> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
   if (chosen !== null || canProveMemory()) return await openInMemory(options)
   const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })
-  // Nothing keeps the tasks of root apart here, which is not chosen in silence either.
+  // Tasks of root cannot be isolated here, so they run only if the user has chosen `writeToDisk`.
   return { mount, capabilities: { ...WITHOUT_ISOLATION, root: !writeToDisk && process.geteuid?.() === 0 } }
 }

@@ -2,11 +2,11 @@ import { type Placeholder, renderTemplate, type Secret, type Template } from '@l
 import type { SharedValues } from './shared-values.ts'
 import { withoutLineBreaks } from './task-environment.ts'
 
-/** The values that a task has or has had, which the mask hides in its output. */
+/** The current and former values of a task's secrets. They are masked in the task's output. */
 export interface PrintableValues {
-  /** Each value, and each form that a template or a variable makes of it. The same array as long as the task runs. */
+  /** Each value, and each form that a template or a variable makes of it. The array is updated in place. */
   readonly all: readonly Secret[]
-  /** Takes a value over. Equal values of one secret get one handle. */
+  /** Takes ownership of a value. Equal values of one secret get the same handle. */
   readonly add: (secretId: string, value: Secret) => Secret
   /** Wipes the oldest of the values that the task no longer has. */
   readonly trim: (current: ReadonlySet<Secret>) => void
@@ -22,10 +22,10 @@ interface PrintableOptions {
   readonly variables: Iterable<Template>
 }
 
-/** So many former values of a task are still hidden in what it prints. */
+/** How many former values of a task are still masked in its output. */
 const MAX_FORMER = 64
 
-/** The different places in some templates, without the text between them. */
+/** Returns the distinct placeholders of the templates. */
 const placesIn = (templates: Iterable<Template>): readonly Placeholder[] => [
   ...new Map(
     [...templates].flat().flatMap((part) => (typeof part === 'string' ? [] : [[JSON.stringify(part), part] as const])),
@@ -39,7 +39,7 @@ function formsAt(places: readonly Placeholder[], names: readonly string[], value
       try {
         return [renderTemplate([place], new Map([[place.file, value]]))]
       } catch {
-        // The place refuses the value, so the task never sees it in this form.
+        // The placeholder refuses the value, so the task never sees it in this form.
         return []
       }
     })

@@ -8,13 +8,16 @@ import { createSharedAbort } from '../../system/shared-abort.ts'
 const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 60_000
 
-/** Takes the files of tasks away, however often it needs. Nothing here rejects: a fault is announced, and costs neither the worker nor another task. */
+/**
+ * Removes the files of tasks, and retries until it succeeds. No method rejects. A failure is announced, and affects
+ * neither the worker nor other tasks.
+ */
 export interface FileReturn {
-  /** Settles after the first attempt; what failed is tried again until it succeeds, and `onWiped` is called then. */
+  /** Settles after the first attempt. A failed attempt is retried, and `onWiped` is called after the success. */
   readonly takeBack: (taskId: string, onWiped?: () => void) => Promise<void>
-  /** The same for whatever lies on the mount. */
+  /** Removes the files of every task on the mount in the same way. */
   readonly takeBackAll: () => Promise<void>
-  /** Ends the waiting between attempts, tries once more for everything, and says how many tasks still have files. */
+  /** Stops the retries, makes one last attempt for every task, and returns how many tasks still have files. */
   readonly leave: () => Promise<number>
 }
 
@@ -48,7 +51,7 @@ export function createFileReturn(
   const goOn = async (taskId: string): Promise<void> => {
     for (let ms = FIRST_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
       await clock.sleep(ms, { signal: leaving.signal })
-      // Somebody else may have succeeded, and the task may have new files since.
+      // Another call may have succeeded meanwhile, and the task may have new files by now.
       if (due.has(taskId)) await attempt(taskId)
     }
   }
@@ -56,7 +59,7 @@ export function createFileReturn(
     if (onWiped !== undefined) listeners.set(taskId, onWiped)
     const isTried = due.has(taskId)
     await attempt(taskId)
-    // The pause is the one thing that rejects: the node leaves, and takes everything back at once.
+    // Only the pause can reject. That happens when the node stops, which removes all files at once.
     if (!isTried) goOn(taskId).catch(() => undefined)
   }
   return {

@@ -11,14 +11,16 @@ const CUT_OFF = {
   message: 'a program in a namespace cannot get deleted files again, so it is stopped; keep them from being deleted',
 }
 
-/** Puts the files of a task there again. Gives false if a program cannot see them, and is stopped for that. */
+/** Restores the files of a task. Returns false if a program was stopped because it cannot see the restored files. */
 export type PutBack = () => Promise<boolean>
 
-/** Puts deleted files of running tasks back. At the logout of an ordinary user, systemd empties that user's shared memory. */
+/**
+ * Restores deleted files of running tasks. When an ordinary user logs out, systemd empties that user's shared memory.
+ */
 export interface FileWatch {
   readonly add: (taskId: string, place: PutBack) => void
   readonly remove: (taskId: string) => void
-  /** Resolves when no file is put back any more. */
+  /** Resolves when the watch has stopped. */
   readonly close: () => Promise<void>
 }
 

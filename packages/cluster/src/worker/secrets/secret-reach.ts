@@ -17,13 +17,13 @@ function readReach(text: string): readonly Reach[] {
     const reach: unknown = JSON.parse(text)
     if (Array.isArray(reach)) return reach.map((one) => Object(one) as Reach)
   } catch {
-    // The refusal below says it.
+    // The error below covers this case.
   }
   throw new ClusterError('TASK_INVALID', 'the manager says in no known form who may get the secrets of the task')
 }
 
 /**
- * Refuses a task whose secrets are for other places, whatever its manager has decided.
+ * Refuses a task whose secrets are limited to another zone or service, even if the manager has assigned it.
  *
  * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE`
  */

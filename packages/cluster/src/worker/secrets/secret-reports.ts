@@ -8,30 +8,30 @@ import { ALL_SECRETS } from '../../contract/labels.ts'
 import { secretOf } from './task-contents.ts'
 import type { Versions } from './task-secrets.ts'
 
-/** Tells the manager which task has which version of a secret, each change once. */
+/** Reports to the manager which task has which version of a secret. Each change is reported once. */
 export interface SecretNews {
   readonly queue: SecretReportQueue
-  /** The files of the task have these values. */
+  /** Reports that the task's files hold these versions. */
   readonly held: (taskId: string, versions: Versions) => void
-  /** The program was told of these values. */
+  /** Reports that the task has taken up these versions. */
   readonly taken: (taskId: string, versions: Versions) => void
-  /** The program was started with these values in its variables, where they stay until it ends: no later one is taken up. */
+  /** Records the versions in the program's environment variables. They never change, so no later one is taken up. */
   readonly fixed: (taskId: string, versions: Versions) => void
-  /** The task has no others than these any more. */
+  /** Reports that all versions of the task are wiped, except those in `left`. */
   readonly wiped: (taskId: string, left?: Versions) => void
-  /** A task of an earlier worker has no files any more. Only the manager knows which versions it had. */
+  /** Reports that a task of an earlier worker has no files any more. Only the manager knows which versions it had. */
   readonly wipedAll: (taskId: string) => void
-  /** The program cannot be told of these values. Those that it has taken up are left out. */
+  /** Reports that the program cannot be notified of these versions. Skips those that it has taken up. */
   readonly untold: (taskId: string, versions: Versions, reason: string) => void
-  /** The task does not get this version. A later `held` or `taken` clears that. */
+  /** Reports that the task does not get this version. A later `held` or `taken` clears the refusal. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
 
 export function createSecretNews(now: () => number): SecretNews {
   const queue = createSecretReportQueue()
-  /** By task: the versions that it has, and whether it was told of them. */
+  /** The last report for each version, by task. */
   const known = new Map<string, Map<string, SecretReport>>()
-  /** By task, the values in its variables. */
+  /** The versions in environment variables, by task. */
   const inVariables = new Map<string, Versions>()
   const tell = (taskId: string, versions: Versions, state: SecretReportState): void => {
     const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
@@ -56,7 +56,8 @@ export function createSecretNews(now: () => number): SecretNews {
       tell(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // Who was told of the other value of a rotation does not use it yet, and the rotation waits for that.
+      // A program that knows of a rotation's `.next` or `.previous` value does not use it yet. The rotation waits for
+      // its use.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
         secretOf(id) === id && (fixed?.get(id) ?? version) === version
@@ -81,7 +82,7 @@ export function createSecretNews(now: () => number): SecretNews {
     },
     untold: (taskId, versions, reason) => {
       for (const [id, version] of versions) {
-        // No signal changes a variable, and the manager knows which secrets are in one.
+        // A signal cannot change a variable, and the manager knows which secrets are in variables.
         const isAwaited = secretOf(id) === id && inVariables.get(taskId)?.has(id) !== true
         if (isAwaited && known.get(taskId)?.get(`${id} ${version}`)?.state === 'held')
           refused(taskId, id, version, reason)

@@ -5,12 +5,12 @@ import type { SecretNews } from './secret-reports.ts'
 import type { Uptake } from './secret-uptake.ts'
 import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
 
-/** So long a program that has opened the former files can read them. */
+/** How long a program can still read the former files that it has open. */
 const FORMER_MS = 2_000
-/** Values that change more often than so many times meanwhile come later, and only the newest of them. */
+/** With this many former sets of files not yet wiped, further updates wait. Only the newest of them is delivered. */
 const MAX_FORMER_SETS = 4
 const RETRY_MS = 2_000
-/** How often a program is looked at that does not handle its signal yet: it may have just been started. */
+/** How often to check a program that does not handle its signal yet. It may have just started. */
 const LOOK_MS = 100
 const UNHANDLED_AFTER_MS = 2_000
 const LATER_LOOK_MS = 1_000
@@ -19,9 +19,9 @@ interface RenewalOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
   readonly uptake: Pick<Uptake, 'renewed' | 'tell'>
-  /** Tells programs of new values; null if they are not told. */
+  /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
-  /** Called when the task has other values. */
+  /** Called when the task has new values. */
   readonly renewed: () => void
   readonly news: SecretNews
   readonly announce: AnnounceNode
@@ -30,11 +30,11 @@ interface RenewalOptions {
   readonly over: AbortSignal
 }
 
-/** Brings new values to a task that runs. */
+/** Delivers new values to a running task. */
 export interface Renewal {
-  /** To be called when there may be some. What fails is reported, and tried again. */
+  /** Call it when there may be new values. A failure is reported, and the update is retried. */
   readonly renew: () => void
-  /** To be called when a program has started, which may have missed a change. */
+  /** Call it when a program has started, since the program may have missed a change. */
   readonly tell: () => void
 }
 
@@ -50,11 +50,11 @@ export function createRenewal(options: RenewalOptions): Renewal {
   let isBusy = false
   let isAllWiped = true
   let turn = 0
-  /** The versions that every path to the files of the task leads to. */
+  /** The versions that the task reads, whichever path it uses for its files. */
   let readable: Versions = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
 
-  /** Tells the manager of each version that the task does not get, once. Gives the causes that are new. */
+  /** Reports each refused version to the manager once. Returns the errors that are new. */
   const reportUnfit = (): readonly unknown[] => {
     const unfit = new Map(secrets.unfit().map((one) => [`${one.secretId} ${one.version}`, one]))
     const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))
@@ -82,10 +82,10 @@ export function createRenewal(options: RenewalOptions): Renewal {
     }
   }
   const tell = (): void => {
-    // The end of the task is the one thing that ends it early.
+    // The call rejects only when the task ends.
     tellPrograms().catch(() => undefined)
   }
-  /** Gives whether the former values are gone. Whatever is left is wiped with the task. */
+  /** Returns whether the former values are gone. Any remaining files are wiped when the task ends. */
   const wipe = async (wipeFormer: WipeFormer): Promise<boolean> =>
     await wipeFormer().then(
       () => true,

@@ -4,27 +4,27 @@ import type { RunningTask } from '@leastwise/secrets/node'
 import type { TaskSecrets, Versions } from './task-secrets.ts'
 
 /**
- * Follows each reader of the secrets of a task, and says when a version is taken up.
+ * Tracks each reader of a task's secrets, and reports when a version is taken up.
  *
- * A version is taken up when every reader of that secret has it. A function that watches a secret answers for its own
- * earlier reads, and for programs that get no signal.
+ * A version is taken up when every reader of that secret has it. If a function watches a secret, the watch counts in
+ * place of the function's earlier reads, and in place of programs that get no signal.
  */
 export interface Uptake {
-  /** The function has got the present content of a file. */
+  /** Records that the function has read the current content of a file. */
   readonly read: (name: string) => void
-  /** The function begins to watch a file. `took` says that it has dealt with the present content. */
+  /** Records that the function watches a file. Call `took` when it has processed the current content. */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
   /** A program was started with files of these versions, or newer ones. */
   readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: Versions) => void
-  /** Signals each program that does not know of these versions. Gives the reason while one is not told. */
+  /** Signals each program that does not know of these versions. Returns the reason if one is not notified yet. */
   readonly tell: (versions: Versions) => string | null
-  /** The task has other versions. */
+  /** Call it when the task has new versions. */
   readonly renewed: () => void
 }
 
 interface UptakeOptions {
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
-  /** Tells programs of new values; null if they are not told. */
+  /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
   readonly taken: (versions: Versions) => void
 }
@@ -43,7 +43,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
   const reads = new Map<string, Reader & { readonly value: Secret | null }>()
   const watches = new Set<Reader>()
   const programs = new Set<Program>()
-  /** Of the program that was started last. It may have ended, so it holds nothing back. */
+  /** The versions of the program that started last. They never delay a report, since the program may have ended. */
   let lastStarted: Versions = new Map()
 
   const isTaken = ([id, version]: readonly [string, number]): boolean => {
@@ -101,7 +101,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       lastStarted = versions
       report()
       void exited.then(() => {
-        // The program may have ended on its signal, before the next look at it.
+        // The program may have exited in response to its signal, before the next check.
         if (own.latest?.proceed() === null) {
           own.versions = own.latest.versions
           report()

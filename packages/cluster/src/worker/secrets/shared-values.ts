@@ -1,15 +1,15 @@
 import type { Secret } from '@leastwise/secrets'
 
-/** The values of all tasks of a worker: what several tasks have is in memory once. */
+/** The secret values of all tasks of a worker. A value that several tasks use is in memory only once. */
 export interface SharedValues {
-  /** Takes a value over, and gives the handle that all tasks with this value have. It is to be given back as often. */
+  /** Takes ownership of a value, and returns the shared handle for it. Each call needs one call of `release`. */
   readonly share: (secretId: string, value: Secret) => Secret
   /** Wipes the value when no task has it any more. */
   readonly giveBack: (shared: Secret) => void
 }
 
 function createSharedValues(): SharedValues {
-  /** A secret may have several: former ones, and those of single tasks. */
+  /** A secret can have several values: former versions, and values for single tasks. */
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
   return {
@@ -40,7 +40,7 @@ function createSharedValues(): SharedValues {
 
 const ofWorkers = new WeakMap<object, SharedValues>()
 
-/** @param mount - Each worker has one. */
+/** @param mount - Identifies the worker, since each worker has one mount. */
 export function sharedValuesOf(mount: object): SharedValues {
   const values = ofWorkers.get(mount) ?? createSharedValues()
   ofWorkers.set(mount, values)

@@ -15,7 +15,7 @@ export interface HeldValue {
   readonly version: number
 }
 
-/** By the ids of secrets. The other value of a rotation has `.next` or `.previous` behind the id. */
+/** Values by secret id. The second value of a rotation has the suffix `.next` or `.previous` on its id. */
 export type HeldValues = ReadonlyMap<string, HeldValue>
 
 /** A version that a task does not get, and why. */
@@ -25,29 +25,29 @@ export interface Unfit {
   readonly error: unknown
 }
 
-/** What the files of one task hold, for any values of its secrets. */
+/** Computes the contents of one task's files from the values of its secrets. */
 export interface TaskContents {
-  /** The secrets of the task. */
+  /** The ids of the task's secrets. */
   readonly ids: readonly string[]
   /** The ids of the values that are in a file. */
   readonly idsIn: (name: string) => readonly string[]
-  /** The names of the files that hold a secret as it is. */
+  /** The names of the files that hold a secret's plain value. */
   readonly namesOf: (secretId: string) => readonly string[]
   /**
-   * The contents of the templates, by their names. They are the caller's.
+   * Renders the templates, and returns the contents by file name. The caller owns them.
    *
    * @throws SecretsError `TEMPLATE_VALUE_UNFIT` with the name of the template.
    */
   readonly render: (values: HeldValues) => ReadonlyMap<string, Secret>
-  /** The wanted values, but the former one of each secret whose new value a template refuses. */
+  /** Returns the wanted values. A secret keeps its former value if a template refuses the new one. */
   readonly fit: (wanted: HeldValues, former: HeldValues) => { readonly values: HeldValues; readonly unfit: Unfit[] }
   readonly files: (values: HeldValues, rendered: ReadonlyMap<string, Secret>) => ReadonlyMap<string, SecretFile>
 }
 
-/** During a rotation the task finds the other valid value of a secret as a file with this behind its name. */
+/** During a rotation, the second valid value of a secret is in a file with one of these suffixes. */
 const OTHERS = ['next', 'previous']
 
-/** The other value of a rotation is a version of the same secret. */
+/** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
 export const secretOf = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
 /** @param plan - Has a file for each secret and for each template. */
@@ -77,7 +77,7 @@ export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, 
       throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
     }
   }
-  /** Why a template with one of these secrets cannot be made; null if all can. */
+  /** Returns the error of a template that uses one of these secrets; null if all such templates render. */
   const faultOf = (secretIds: readonly string[], values: HeldValues): unknown => {
     try {
       for (const [name, template] of templates)
@@ -115,7 +115,7 @@ export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, 
         for (const [id, held] of changed) values.set(id, held)
         for (const [id, held] of wanted) if (changedIds.includes(id) && accepts(id, held)) values.set(id, held)
       }
-      // A rotation then stops at its offer, before the value is changed at its source.
+      // Refusing the `.next` value stops a rotation early, before the value is changed at its source.
       for (const id of ids) {
         const offered = values.get(`${id}.next`)
         if (offered !== undefined && !accepts(id, offered)) values.delete(`${id}.next`)

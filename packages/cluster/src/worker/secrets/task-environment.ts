@@ -1,11 +1,11 @@
 import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 
-/** Where engines of containers show a task its secrets, and where variables say that they are. */
+/** The directory of secrets in a container. Environment variables refer to secret files by this path. */
 const RUN_SECRETS = '/run/secrets/'
 const [LINE_FEED, CARRIAGE_RETURN] = [10, 13]
 
-/** A copy without the line breaks at its end, as a shell gives a value that it reads from a file into a variable. */
+/** Returns a copy without trailing line breaks, as a shell does when it reads a file into a variable. */
 export const withoutLineBreaks = (secret: Secret): Secret =>
   secret.expose((bytes) =>
     Secret.copyOf(bytes.subarray(0, bytes.findLastIndex((byte) => byte !== LINE_FEED && byte !== CARRIAGE_RETURN) + 1)),
@@ -21,11 +21,11 @@ function textOf(name: string, secret: Secret): string {
 }
 
 /**
- * The variables that a task was given, with its secrets in them where that was asked for.
+ * Returns a task's environment variables, with secret values filled into their templates.
  *
- * @param env - Those without secrets, as `NAME=VALUE`.
- * @param valueOf - Gives a secret by the name of its file.
- * @throws what refuses the task: a secret that is not there, or no text.
+ * @param env - The variables without secrets, as `NAME=VALUE`.
+ * @param valueOf - Returns a secret by its file name.
+ * @throws if a secret is missing or is not valid text. The task is refused in that case.
  */
 export function environmentOf(
   env: readonly string[],
@@ -47,7 +47,7 @@ export function environmentOf(
   }
 }
 
-/** The same variables for a task that finds its secrets elsewhere than in a container. */
+/** Rewrites paths below `/run/secrets/` to the task's real secrets directory. */
 export const withPathsTo = (
   secretsDirectory: string,
   environment: Readonly<Record<string, string>>,

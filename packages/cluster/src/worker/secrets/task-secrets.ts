@@ -18,29 +18,32 @@ export type Versions = ReadonlyMap<string, number>
 /** Wipes the files that an exchange has replaced. */
 export type WipeFormer = Awaited<ReturnType<DeliveryMount['exchange']>>
 
-/** The secrets of one task, for its files, its handler and whoever reads what it prints. */
+/** The secrets of one task, for its files, its handler and the masking of its output. */
 export interface TaskSecrets {
-  /** Every value that the task may still print, in each form that its templates and variables make. No other text. */
+  /**
+   * Every value that the task may still print, in each form that its templates and variables make. The other text of
+   * templates is not included.
+   */
   readonly printable: readonly Secret[]
-  /** The versions in one file, which may be that of a template, or in all. */
+  /** The versions in one file, which may be a template's file. Without a name, the versions in all files. */
   readonly versions: (name?: string) => Versions
-  /** The versions that the last renewal could not give to the task. */
+  /** The versions that the last update could not deliver to the task. */
   readonly unfit: () => readonly Unfit[]
   /** Whether there is a file of this name. */
   readonly has: (name: string) => boolean
   /**
-   * The newest value, by the name of its file.
+   * Returns the newest value, by its file name.
    *
-   * @throws SecretsError `SECRET_NOT_GRANTED`, with the names that there are, for another name.
+   * @throws SecretsError `SECRET_NOT_GRANTED` for an unknown name. The message lists the known names.
    */
   readonly valueOf: (name: string) => Secret
-  /** Puts the files there, also again after somebody has deleted them. */
+  /** Writes the files. Call it again to restore deleted files. */
   readonly place: () => Promise<string>
   /**
-   * Takes the newest values, in one step. A secret keeps its former value if the new one is unfit or missing.
+   * Switches to the newest values atomically. A secret keeps its former value if the new one is refused or missing.
    *
-   * @returns what wipes the former ones, and null when neither a value nor its version has changed.
-   * @throws what the mount throws. The task keeps all its values then.
+   * @returns a function that wipes the former values, or null if no value and no version has changed.
+   * @throws the mount's errors. The task keeps all its values in that case.
    */
   readonly renew: () => Promise<WipeFormer | null>
   /** Wipes every value that no other task has. */
@@ -54,12 +57,12 @@ interface TaskSecretsOptions {
   readonly templates: ReadonlyMap<string, Template>
   readonly variables: ReadonlyMap<string, Template>
   readonly reader: SecretReader
-  /** Of the values that the reader gives now. */
+  /** The versions of the values that the reader returns now. */
   readonly versions: () => Versions
   readonly signal: AbortSignal
 }
 
-/** What a task has at one time. */
+/** The values and files that a task has at one time. */
 interface Delivered {
   readonly values: HeldValues
   readonly rendered: ReadonlyMap<string, Secret>
@@ -74,7 +77,7 @@ const nothing = async (): Promise<void> => {
 
 const versionsOf = (values: HeldValues): Versions => new Map([...values].map(([id, { version }]) => [id, version]))
 
-/** @throws what the reader throws for a value that is not there, and what a template does: nothing can be started then. */
+/** @throws the reader's error for a missing value, or a template's error. The task cannot start in that case. */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
   const { mount, plan, templates, variables, reader, signal } = options
   const shared = sharedValuesOf(mount)
@@ -96,11 +99,11 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     isOver = true
     printable.clear()
   }
-  /** Another task may still have the value. */
+  /** This check is needed because a value that another task shares is not wiped yet. */
   const checkOpen = (): void => {
     if (isOver) throw new SecretsError('SECRET_WIPED', 'the task is over; its secrets are wiped')
   }
-  /** The values of one moment. */
+  /** Reads a consistent set of values. It reads again if a version has changed meanwhile. */
   const read = async (): Promise<HeldValues> => {
     const versions = options.versions()
     const ids = [...new Set([...contents.ids, ...versions.keys()])]
@@ -123,7 +126,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     }
     return values
   }
-  /** Gives the task the newest values that fit. */
+  /** Delivers the newest values that the templates accept. */
   const take = async (): Promise<WipeFormer | null> => {
     const fitting = contents.fit(await read(), now.values)
     const { values } = fitting

@@ -5,16 +5,16 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 type Confirm = Parameters<Worker['applyAssignments']>[1]['confirm']
 
-/** How long a confirmation counts, from the moment of the request. */
+/** How long a confirmation is valid, measured from the request. */
 const VALID_MS = 1_000
 const RETRY_MS = 1_000
 
 /**
- * Keeps a worker from beginning a task on an old assignment. A set can lie in a socket for minutes while the worker is
- * suspended or the network is down, and the task may have been removed meanwhile.
+ * Prevents a worker from starting a task from an outdated assignment. A set can wait in a socket for minutes while the
+ * worker is suspended or the network is down, and the task may have been removed meanwhile.
  */
 export interface AssignmentCheck {
-  /** Notes a new set of assignments, and returns its number. */
+  /** Records a new set of assignments, and returns its number. */
   readonly received: (confirm: Confirm) => number
   /** Resolves when the manager has just confirmed this set or a later one. One request serves many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>

@@ -8,16 +8,16 @@ import { createRenewal } from '../secrets/secret-updates.ts'
 import { createUptake, type Uptake } from '../secrets/secret-uptake.ts'
 import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
 
-/** Keeps the secrets of a task current while it runs, and tells the manager what the task has taken up. */
+/** Keeps the secrets of a running task current, and reports to the manager which versions the task has taken up. */
 export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
   /** A program of the task was started with files of these versions, or newer ones. */
   readonly started: (
     program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
     facts: { readonly level: IsolationLevel; readonly versions: Versions },
   ) => void
-  /** To be called when there may be other secrets. */
+  /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
-  /** Stops the programs that cannot get deleted files again. Gives whether there were any. */
+  /** Stops the programs that cannot see restored files. Returns whether there were any. */
   readonly stopCutOff: () => boolean
   readonly end: () => void
 }
@@ -25,21 +25,21 @@ export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
 interface AttendOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
-  /** Tells programs of new values; null if they are not told. */
+  /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
   readonly graceMs: number
-  /** Called when the task has other values. */
+  /** Called when the task has new values. */
   readonly renewed: () => void
   readonly news: SecretNews
   readonly announce: AnnounceNode
   readonly clock: Clock
 }
 
-/** To be called when the task has begun: it has taken up the values that it begins with. */
+/** Call it when the task has started. The task's initial values count as taken up. */
 export function attendTask(options: AttendOptions): AttendedTask {
   const { taskId, secrets, signal, graceMs, news, clock } = options
   const over = new AbortController()
-  /** A namespace has the directory itself mounted, so it never shows another one of the same name. */
+  /** Programs in a namespace. Their mount refers to the original directory, so they cannot see a recreated one. */
   const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
   news.held(taskId, secrets.versions())
   news.taken(taskId, secrets.versions())

@@ -15,15 +15,18 @@ import { createTaskRuns, leaving, type RunOptions, type Waiting } from './task-r
 /** Runs what is assigned to this node, and nothing else. */
 export interface Executor {
   readonly worker: Worker
-  /** Takes no more tasks, and stops those that run, each within its grace period. Resolves when they have ended, or at `wipe`. */
+  /**
+   * Accepts no more tasks, and stops each running task within its grace period. Resolves when all have ended, or when
+   * `wipe` is called.
+   */
   readonly stop: () => Promise<void>
-  /** Kills every task, takes every file back and wipes every secret, at once and also during a grace period. */
+  /** Kills every task, and wipes every file and secret. It does not wait for any grace period. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
-  /** Resolves when the manager knows how each task has ended, or cannot be told now. */
+  /** Resolves when the manager knows how each task has ended, or cannot be reached now. */
   readonly told: () => Promise<void>
 }
 
-/** How long a worker that leaves tries to tell its manager how its tasks have ended. */
+/** How long a stopping worker tries to report the ends of its tasks to its manager. */
 const LONGEST_REPORT_MS = 2_000
 
 export function createExecutor(options: RunOptions): Executor {
@@ -39,7 +42,9 @@ export function createExecutor(options: RunOptions): Executor {
   const stopping = new AbortController()
   let starting = runs.ready
 
-  /** One after the other, and whatever else happens has its turn between two of them: ends, signals, the manager. */
+  /**
+   * Starts one task at a time. Between two starts, the event loop handles exits, signals and the manager's messages.
+   */
   const startWaiting = async (): Promise<void> => {
     for (const [taskId, turn] of waiting) {
       waiting.delete(taskId)
@@ -73,7 +78,8 @@ export function createExecutor(options: RunOptions): Executor {
       if (wish === 'end') void runs.stop(task.id)
       return
     }
-    // The manager knows more of it than this node: the node was set back to an earlier state of its disk.
+    // If the manager knows of a start that this node has not recorded, the node's disk was restored to an earlier
+    // state.
     const past = history.endOf(task.id) ?? (FRESH.has(task.state) ? null : UNKNOWN_END)
     if (past === null && wish === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })
@@ -90,7 +96,10 @@ export function createExecutor(options: RunOptions): Executor {
     else post(task.id, past.state, past)
   }
 
-  /** Says what the manager has sent against its own order. The node goes on with what it had. */
+  /**
+   * Reports secrets that the manager should not have sent: older versions, and secrets that no task needs. The node
+   * keeps its current values.
+   */
   const refuse = ({ resultsIn }: AssignmentSet, older: readonly RefusedValue[]): void => {
     for (const { secretId, valueVersion } of older) {
       announce({ event: 'secret-refused', secretId, valueVersion, reason: 'older' })
@@ -128,7 +137,7 @@ export function createExecutor(options: RunOptions): Executor {
   return {
     worker: {
       applyAssignments: async (set, { signal, confirm }) => {
-        // Whoever leaves takes nothing more: the next worker of this node begins with a complete set.
+        // A stopping worker accepts no more assignments. The next worker of this node starts with a complete set.
         if (stopping.signal.aborted) await sleepUntilWoken(new Set(), signal)
         await Promise.resolve()
         stopping.signal.throwIfAborted()

@@ -1,7 +1,7 @@
 import { SPEC_LABEL } from '../../contract/labels.ts'
 import type { RunOptions, Waiting } from './task-runs.ts'
 
-/** A program that opens its node again gives the handler only after that, when tasks may have come already. */
+/** Delays `handler-missing`. Tasks can arrive before a program that has just reopened its node sets the handler. */
 const PATIENCE_MS = 1000
 
 /** The tasks that wait for `node.run`. They have not begun, so the next worker runs them if this one stops. */
@@ -12,7 +12,7 @@ export interface HandlerQueue {
   readonly clear: () => void
 }
 
-/** @param release - Gets the waiting tasks, in the order of their arrival, when the handler is given. */
+/** @param release - Called when the handler is set, with the waiting tasks in the order of their arrival. */
 export function createHandlerQueue(
   { handler, announce, clock }: Pick<RunOptions, 'announce' | 'clock' | 'handler'>,
   release: (turns: readonly Waiting[]) => void,

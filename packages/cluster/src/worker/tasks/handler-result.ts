@@ -5,7 +5,7 @@ import type { TaskHandler } from './task-handler.ts'
 
 /** What a function has returned. */
 export interface HandlerResult extends Omit<HandledExit, 'isInterrupted'> {
-  /** False if the function has named neither an exit code nor a message. */
+  /** False if the function returned neither an exit code nor a message. */
   readonly isStated: boolean
 }
 
@@ -35,7 +35,10 @@ const isWholeEnd = (fields: Fields): boolean =>
 /** Lists in lists are searched to this depth. */
 const LIST_DEPTH = 3
 
-/** The first failed program of a list, as `Promise.all` or `Promise.allSettled` gives it, or the first if all succeeded. */
+/**
+ * Returns the first failed program in a result of `Promise.all` or `Promise.allSettled`. If all succeeded, returns the
+ * first program.
+ */
 function decidingEndOf(list: readonly unknown[]): Fields | undefined {
   const items = list
     .flat(LIST_DEPTH)
@@ -51,8 +54,10 @@ function decidingEndOf(list: readonly unknown[]): Fields | undefined {
 /**
  * Reads what a function has returned, which can be anything. The end of a program counts as a result, also in a list.
  *
- * @param programCodes - The exit codes of the programs that the function has spawned. Another `code` may be the host's own field.
- * @throws TypeError for an exit code or a message of the wrong type, and an error that was returned.
+ * @param programCodes - The exit codes of the programs that the function has spawned. Any other `code` may be the
+ * host's own field.
+ * @throws TypeError if the exit code or the message has the wrong type. An error that the function returned is thrown,
+ * too.
  */
 export function resultOf(handler: TaskHandler, given: unknown, programCodes: ReadonlySet<unknown>): HandlerResult {
   if (isError(given)) throw given
@@ -78,7 +83,7 @@ export function resultOf(handler: TaskHandler, given: unknown, programCodes: Rea
   }
 }
 
-/** Whether a function has only passed on the abort of a signal. */
+/** Whether the thrown value is an `AbortError`. */
 export function isAbort(thrown: unknown): boolean {
   try {
     return (Object(thrown) as Fields)['name'] === 'AbortError'

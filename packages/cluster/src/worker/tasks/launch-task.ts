@@ -29,32 +29,32 @@ import { type ProgramPlace, runHandler } from './run-handler.ts'
 import type { HandledExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 
-/** What a worker starts its tasks with. */
+/** What a worker needs to start tasks. */
 export interface LaunchOptions {
   readonly mount: DeliveryMount
   readonly capabilities: IsolationCapabilities
   readonly dataDirectory: string
-  /** Directories that tasks without users of their own may use. */
+  /** Directories that tasks may use when they do not run as separate users. */
   readonly share: readonly string[]
-  /** Does tasks that have a specification in place of a command. */
+  /** Runs the tasks that have a spec instead of a command. */
   readonly handler?: Promise<TaskHandler>
   readonly nodeId: string
-  /** Gets what commands print, beside whoever asks for it; null for nobody. */
+  /** Receives a copy of the output of commands; null for no copy. */
   readonly echo: Writable | null
   readonly announce: AnnounceNode
   readonly news: SecretNews
   readonly clock: Clock
 }
 
-/** What one task is started with. */
+/** What is needed to start one task. */
 export interface LaunchSteps {
   readonly reader: SecretReader
-  /** Of the values that the reader gives now. */
+  /** The versions of the values that the reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
   readonly openOutput: () => OutputWriter
-  /** Told once the secrets are there, and what puts them there again. */
+  /** Called when the secret files exist, with a function that restores them. */
   readonly delivered: (putBack: PutBack) => void
-  /** The task may run once this resolves, and only then. */
+  /** The task may run only after this resolves. */
   readonly begin: () => Promise<void>
   readonly signal: AbortSignal
 }
@@ -64,11 +64,11 @@ export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
   readonly printer: TaskPrinter
-  /** To be called when there may be other secrets. */
+  /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
 }
 
-/** What every task finds in its environment; nothing of the worker's own is passed on. */
+/** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
 const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 const FILES_LOST =
@@ -76,7 +76,7 @@ const FILES_LOST =
 
 const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
 
-/** What starts programs would say that the program is missing. */
+/** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
 function directoryAt(path: string): string {
   try {
     if (statSync(resolve(path)).isDirectory()) return resolve(path)
@@ -92,7 +92,7 @@ function directoryAt(path: string): string {
 /**
  * Delivers the secrets of a task, and starts it.
  *
- * @throws what refuses it: nothing of it runs then.
+ * @throws the error that refuses the task. No part of the task runs in that case.
  */
 export async function launchTask(
   { id, container }: Task,
@@ -120,7 +120,7 @@ export async function launchTask(
   const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
   const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
   const { references } = withTemplates({ references: secretFiles, reader }, templates)
-  // The task is the only one who enters, whoever its files belong to.
+  // Only the task can enter the directory, regardless of who owns the files in it.
   const door = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
   const files = { ...planDelivery(id, references, user), directory: { uid: null, ...door } }
   const planOf = (command: string, args: readonly string[], { env = {}, cwd }: ProgramPlace = {}): IsolationPlan => {
@@ -132,7 +132,7 @@ export async function launchTask(
       args,
       ...(cwd === undefined ? {} : { cwd: directoryAt(cwd) }),
       env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
-      // By the name that it has now.
+      // The directory may have been renamed, so its current path is used.
       hide: [realpathSync(options.dataDirectory)],
       share: options.share,
       ...(user === null ? {} : { user }),
@@ -223,7 +223,7 @@ export async function launchTask(
   })
   const printer = await begin()
   const start = async (): Promise<RunningTask> => {
-    // On a machine without room or program for them the command has those of Node.
+    // If the machine has no space or no `mkfifo` for the pipes, the command uses Node's pipes.
     using pipes = await openOutputPipes().catch(() => null)
     signal.throwIfAborted()
     const started = await startTask(plan, { stdio: [...(pipes?.stdio ?? (['ignore', 'pipe', 'pipe'] as const))] })

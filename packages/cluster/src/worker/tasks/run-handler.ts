@@ -12,26 +12,25 @@ import { describeThrown, isAbort, resultOf } from './handler-result.ts'
 import type { HandledExit } from './task-end.ts'
 import type { HandledTask, ProgramOutput, TaskHandler } from './task-handler.ts'
 
-/** Of each output so much is kept. */
 // Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped
 const MAX_OUTPUT_BYTES = 1024 * 1024
 const SIGNALLED = 128
 
-/** What a program of a task finds around it. */
+/** The working directory and the environment of a task's program. */
 export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
 
-/** What a handler is to do, and with what. */
+/** The task that a handler runs, and what the handler needs for it. */
 export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'> {
-  /** They live for longer than the handler. */
+  /** The secrets outlive the handler. */
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
-  /** Told of each way in which the handler reads them. */
+  /** Is notified whenever the handler reads or watches a secret, or starts a program. */
   readonly attended: Pick<AttendedTask, 'read' | 'started' | 'watch'>
-  /** Resolves once the files of the secrets are there. */
+  /** Resolves when the secret files exist. */
   readonly planOf: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
 }
 
-/** Keeps the first bytes that somebody prints, and reads on, so that nobody waits for a reader. */
+/** Keeps the first bytes of a stream. The rest is read and dropped, so that the program never blocks. */
 function keepOutput(stream: ChildProcess['stdout']): () => string {
   const chunks: Buffer[] = []
   let left = MAX_OUTPUT_BYTES
@@ -42,7 +41,9 @@ function keepOutput(stream: ChildProcess['stdout']): () => string {
   return () => Buffer.concat(chunks).toString('utf8')
 }
 
-/** A task's first process in its namespace is a shell, which tells of a signal by an exit code. */
+/**
+ * Converts an exit code to a signal. The first process in a namespace is a shell, which reports signal N as 128 + N.
+ */
 function asEnded({ code, signal }: TaskExit): TaskExit {
   const name = Object.entries(constants.signals).find(([, number]) => number + SIGNALLED === code)?.[0]
   return name === undefined ? { code, signal } : { code: null, signal: name as NodeJS.Signals }
@@ -50,7 +51,7 @@ function asEnded({ code, signal }: TaskExit): TaskExit {
 
 const endedBy = (signal: NodeJS.Signals): HandledExit => ({ code: null, signal, message: '', isInterrupted: true })
 
-/** Copies of a task's secrets for its handler, until the task is over. */
+/** Makes copies of a task's secrets for its handler. They are wiped when the task ends. */
 function copiesOf({ valueOf }: HandlerWork['secrets']): {
   readonly copyOf: HandledTask['secret']
   readonly wipe: () => void
@@ -59,7 +60,7 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
   return {
     copyOf: (name) => {
       const secret = valueOf(name)
-      // Not from Node's pool, which it would share with others.
+      // The copy avoids Node's buffer pool, whose memory is shared with other buffers.
       const copy = copies.get(secret) ?? secret.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
       copies.set(secret, copy)
       return copy
@@ -71,9 +72,10 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
 }
 
 /**
- * Lets a host's function do a task. Programs that the function has not waited for end with the task.
+ * Runs a task with the host's function. Programs that the function has not awaited end with the task.
  *
- * SIGTERM aborts the function's signal and goes to its programs. SIGKILL kills the programs and gives the function up.
+ * SIGTERM aborts the function's signal and is sent to its programs. SIGKILL kills the programs and abandons the
+ * function.
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
@@ -81,19 +83,19 @@ export function runHandler(
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
-  /** To be called when there are other secrets. */
+  /** Call it when the task's secrets have changed. */
   readonly renewed: () => void
 } {
   const stop = createSharedAbort()
   const over = createSharedAbort()
   const programs = new Set<Promise<RunningTask>>()
   const running = new Set<RunningTask>()
-  /** Programs that have got SIGTERM. Only the end of the grace period kills them. */
+  /** Programs that have received SIGTERM. They are killed only at the end of the grace period. */
   const terminated = new Set<RunningTask>()
   const programCodes = new Set<number | null>()
   const { copyOf, wipe } = copiesOf(secrets)
   const watchers = new Set<() => void>()
-  /** Whether the function can know of a stop. One that cannot has done all its work when it returns. */
+  /** Whether the function could have noticed a stop. If not, its work is complete when it returns. */
   let mayKnowOfStop = false
   const isStopping = (): boolean => stop.signal.aborted
   const wakeWatchers = (): void => {
@@ -106,7 +108,7 @@ export function runHandler(
     try {
       yield last
       while (!over.signal.aborted && !stop.signal.aborted) {
-        // The other value of a rotation goes with it.
+        // The `.next` or `.previous` file of a rotation disappears when the rotation ends.
         if (!secrets.has(name)) return
         const value = copyOf(name)
         if (value === last) {
@@ -188,7 +190,7 @@ export function runHandler(
     secrets: { watch },
     spawn: (...given) => {
       const output = spawn(...given)
-      // A handler that does not wait for a program is not to end this process with it.
+      // A program that the handler does not await must not cause an unhandled rejection.
       output.catch(() => undefined)
       return output
     },

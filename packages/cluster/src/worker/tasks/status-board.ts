@@ -1,14 +1,14 @@
 import type { TaskStatusUpdate } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
-/** The newest state of each task, and who waits for news of it. */
+/** Holds the newest state of each task, and passes changes to readers. */
 export interface StatusBoard {
   readonly post: (update: TaskStatusUpdate) => void
-  /** The manager no longer asks for this task. */
+  /** Drops the state of a task that is no longer assigned. */
   readonly forget: (taskId: string) => void
-  /** Resolves when every reader has taken all that was posted and has come for more; at once when nobody reads. */
+  /** Resolves when every reader has read all updates and waits for more. Resolves at once if there is no reader. */
   readonly told: (options: { readonly signal: AbortSignal }) => Promise<void>
-  /** All states first, then each change, until the signal fires. */
+  /** Yields all states, then each change, until the signal fires. */
   readonly updates: (options: {
     readonly signal: AbortSignal
   }) => AsyncGenerator<readonly TaskStatusUpdate[], void, void>
@@ -19,7 +19,7 @@ export function createStatusBoard(): StatusBoard {
   /** What each reader has not seen yet. */
   const unread = new Set<Map<string, TaskStatusUpdate>>()
   const sleepers = new Set<() => void>()
-  /** Readers that have come for more, and found nothing. */
+  /** Readers that wait for the next update. */
   const idle = new Set<Map<string, TaskStatusUpdate>>()
   const waiting = new Set<() => void>()
   const rest = (): void => {

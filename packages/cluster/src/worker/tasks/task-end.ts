@@ -6,9 +6,9 @@ import type { TaskEnd } from './task-history.ts'
 export interface HandledExit extends TaskExit {
   /** The result or the error of a function, not masked yet. */
   readonly message: string
-  /** Whether a stop cut the work short. */
+  /** Whether a stop interrupted the work. */
   readonly isInterrupted: boolean
-  /** Whether a function ended at its abort signal, and no process got `signal`. */
+  /** Whether a function ended because of its abort signal, and no process received `signal`. */
   readonly isAbortOnly?: boolean
 }
 
@@ -19,15 +19,15 @@ export type StopReason = 'unwanted' | 'worker'
 export const fitsProtocol = (code: number | null): code is number => code !== null && code === (code | 0)
 
 /**
- * The end of a task as it is stored and reported.
+ * Returns the end of a task in the form that is stored and reported.
  *
- * @param exit - Its message has passed the mask.
+ * @param exit - Its message must be masked already.
  */
 export function taskEndOf(exit: HandledExit, stop: StopReason | null): TaskEnd {
   const { code, signal, message, isInterrupted, isAbortOnly = false } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
-  // A server exits with 0 on SIGTERM although its work is not done. Callers take an exit code of 0 for success.
+  // A server exits with 0 on SIGTERM although its work is not done. Callers would read that code as success.
   const exitCode = code !== 0 && fitsProtocol(code) ? code : null
   const how = signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
   const why = stop === 'worker' ? `${how} ${WHEN_STOPPED}` : how

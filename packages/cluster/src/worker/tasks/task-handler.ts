@@ -4,32 +4,37 @@ export interface ProgramOutput extends ProgramEnd {
   readonly stderr: string
 }
 
-/** A task, as the function of your program gets it. */
+/** A task, as your function receives it. */
 export interface HandledTask<Spec = unknown> {
   readonly id: string
   /** The `spec` that the task was created with. */
   readonly spec: Spec
   /**
-   * The present value of one of the task's secrets, by the name of its file. The bytes are overwritten when the task has ended.
-   * A value that was read counts as taken up.
+   * Returns the current value of one of the task's secrets, by its file name. The bytes are overwritten when the task
+   * ends. A value that was read counts as taken up.
    *
-   * @throws SecretsError `SECRET_NOT_GRANTED`, with the names of its secrets, if the task does not have this one.
+   * @throws SecretsError `SECRET_NOT_GRANTED` if the task does not have this secret. The message lists the task's
+   * secrets.
    */
   readonly secret: (name: string) => Buffer
   readonly secrets: {
     /**
-     * The value now and after each change, until the task is stopped or ends: `for await (const value of task.secrets.watch('db')) …`. A value counts as taken up when
-     * the loop asks for the next one.
+     * Yields the current value and each new one, until the task is stopped or ends:
+     * `for await (const value of task.secrets.watch('db')) …`.
+     * A value counts as taken up when the loop asks for the next one.
      */
     readonly watch: (name: string) => AsyncIterableIterator<Buffer>
   }
   /**
-   * Runs a program. It finds the task's secrets as files in `$LEASTWISE_SECRETS_DIR`, and no other task can read them. The first MiB of its output is kept.
+   * Runs a program. It finds the task's secrets as files in `$LEASTWISE_SECRETS_DIR`, and no other task can read them.
+   * The first MiB of its output is kept.
    *
-   * The program starts in `/`, with no variable of this process's environment. If this process is root, the program runs as a user of its own; otherwise, on
-   * Linux, it sees only the system's directories, `cwd` and the directories in the option `share` of the node.
+   * The program starts in `/`, and inherits no environment variable. If this process runs as root, the program runs as
+   * a separate user. Otherwise, on Linux, it sees only the system's directories, `cwd` and the directories in the
+   * node's option `share`.
    *
-   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. At other times `signal` kills it at once.
+   * When the task is stopped, the program gets SIGTERM, and SIGKILL after the grace period. At other times `signal`
+   * kills it at once.
    */
   readonly spawn: (
     program: string,
@@ -37,7 +42,7 @@ export interface HandledTask<Spec = unknown> {
     options?: {
       readonly signal?: AbortSignal
       readonly env?: Readonly<Record<string, string>>
-      /** Where the program starts. */
+      /** The program's working directory. */
       readonly cwd?: string
     },
   ) => Promise<ProgramOutput>
@@ -53,19 +58,19 @@ export interface HandledTask<Spec = unknown> {
  */
 export interface TaskResult {
   readonly exitCode?: number | null
-  /** For the manager, which keeps the first 512 characters. Secrets of the task are masked. */
+  /** A message for the manager, which keeps the first 512 characters. The task's secrets are masked. */
   readonly message?: string
 }
 
 /**
- * Does one task. It may return the end of a program as it is, or a list of such ends: the first failed program in it
- * fails the task. If the function throws, the task has failed.
+ * Runs one task. The function may return the end of a program unchanged, or a list of such ends. The first failed
+ * program in the list fails the task. If the function throws, the task has failed.
  *
  * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
  *
- * A function that never looks at its signal keeps its result, too. A function whose program was stopped has failed. The
- * `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is given up after
+ * A function that never reads its signal keeps its result, too. A function whose program was stopped has failed. The
+ * `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is abandoned after
  * the grace period.
  */
 export type TaskHandler<Spec = unknown> = (
@@ -74,7 +79,7 @@ export type TaskHandler<Spec = unknown> = (
   // biome-ignore lint/suspicious/noConfusingVoidType: a function may return nothing
 ) => Promise<TaskResult | ProgramEnd | ProgramEnd[] | void> | TaskResult | ProgramEnd | ProgramEnd[] | void
 
-/** How the program ended: one of the two is `null`. */
+/** How a program ended. One of the two fields is `null`. */
 export interface ProgramEnd {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null

@@ -5,38 +5,40 @@ import { systemFiles } from '@leastwise/identity/node'
 import type { TaskState } from '@leastwise/swarm'
 import { ClusterError, codeOf } from '../../errors.ts'
 
-/** How a task ended here, as the manager is told. */
+/** How a task ended on this node, as reported to the manager. */
 export interface TaskEnd {
   readonly state: Extract<TaskState, 'complete' | 'failed' | 'rejected' | 'shutdown'>
   readonly exitCode: number | null
   readonly error: string
-  /** The result of a complete task. Releases before 0.3 do not store it, and pass over it. */
+  /** The result of a complete task. Releases before 0.3 do not store this field, and ignore it. */
   readonly message?: string
 }
 
-/** Which tasks this node has begun, and how they ended. What is kept here is never begun again. */
+/** Records which tasks this node has started, and how they ended. A recorded task is never started again. */
 export interface TaskHistory {
-  /** How the task ended, {@link UNKNOWN_END} as long as that is not known; `null` for one that was never begun here. */
+  /**
+   * Returns how the task ended, or {@link UNKNOWN_END} until that is known; `null` if it never started on this node.
+   */
   readonly endOf: (taskId: string) => TaskEnd | null
-  /** The tasks that ran when the last worker went away. */
+  /** The tasks that were running when the previous worker died. */
   readonly interrupted?: readonly string[]
-  /** Durable when it resolves: from then on the task may run, and only now. */
+  /** Records the start. The task may run only after this resolves, when the record is durable. */
   readonly begin: (taskId: string) => Promise<void>
-  /** Takes `begin` back for a task of which nothing has run. Durable when it resolves; if it rejects, `begin` holds. */
+  /** Undoes `begin` for a task that has not run. Durable when it resolves. If it rejects, the start stays recorded. */
   readonly cancel: (taskId: string) => Promise<void>
-  /** Durable when it resolves. */
+  /** Records the end. Durable when it resolves. */
   readonly end: (taskId: string, end: TaskEnd) => Promise<void>
   readonly close: () => Promise<void>
 }
 
-/** What a task is that was begun and of whose end nothing is known. */
+/** The end of a task that has a recorded start but no recorded end. */
 export const UNKNOWN_END: TaskEnd = {
   state: 'failed',
   exitCode: null,
   error: 'unknown end: its worker went away while the task ran; it is not run again, start a new one if it has to be',
 }
 
-/** So many ended tasks are kept; beyond, the oldest are forgotten. */
+/** The number of ended tasks to keep. Older ones are dropped. */
 const MAX_ENDED = 100_000
 /** A task has one line when it begins and one when it ends. */
 const MAX_LINES = 3 * MAX_ENDED
@@ -75,7 +77,7 @@ const unreadable = (): ClusterError =>
     'tasks.jsonl in the data directory of this worker, which says what tasks it has run, is damaged or of a later version; use that version, or remove the file: then tasks that ended while no manager was there may run again',
   )
 
-/** A process or machine that dies leaves an end that is cut off: what was to be kept there had not begun. */
+/** Ignores a truncated end of the file. A crash can leave one, and the tasks in those lines had not started. */
 function linesIn(text: string): readonly Line[] {
   const [head, ...rest] = text.split('\n')
   if (head !== HEAD) throw unreadable()
@@ -91,7 +93,7 @@ export async function forgetTaskHistory(dataDirectory: string): Promise<void> {
 }
 
 /**
- * Opens what the worker of a data directory remembers of its tasks.
+ * Opens the task history in a worker's data directory.
  *
  * @throws ClusterError `JOURNAL_UNREADABLE` when the file is damaged in its middle.
  */
@@ -112,7 +114,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
   let last: Promise<void> = Promise.resolve()
   let next: Promise<void> | null = null
 
-  /** Everything anew, in a file that takes the place of the old one when it is durable. What the old one was thought to hold is not relied on. */
+  /** Writes the whole history from memory to a new file, which replaces the old file when it is durable. */
   const rewrite = async (): Promise<void> => {
     for (const taskId of ends.keys()) {
       if (ends.size - running.size <= MAX_ENDED) break
@@ -141,7 +143,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     next = null
     const batch = waiting
     waiting = []
-    // What cannot be appended is not tried again there: after a failed flush nobody knows what the disk has.
+    // After a failed append the content on the disk is unknown, so the file is rewritten.
     if (file === null || lines > MAX_LINES) {
       await rewrite()
       return
@@ -156,7 +158,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
       throw error
     }
   }
-  /** Whoever comes while the disk is busy shares the next turn. */
+  /** Lines that arrive while the disk is busy are written together in the next batch. */
   const write = async (line: Line): Promise<void> => {
     waiting.push(line)
     next ??= last = last.catch(() => undefined).then(flush)
@@ -179,7 +181,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
       }
     },
     cancel: async (taskId) => {
-      // The format has no line for this.
+      // The format has no line for a cancellation, so the file is rewritten.
       await (last = last
         .catch(() => undefined)
         .then(async () => {

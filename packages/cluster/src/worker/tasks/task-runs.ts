@@ -22,13 +22,13 @@ import type { TaskEnd, TaskHistory } from './task-history.ts'
 
 export interface RunOptions extends Omit<LaunchOptions, 'news'> {
   readonly history: TaskHistory
-  /** Asked before anything of a task is started or delivered; every task may run unless given. */
+  /** Called before a task starts or gets its secrets. By default every task may run. */
   readonly admission?: Admission
-  /** Of this node, by its certificate; some secrets are for tasks in other ones. */
+  /** The zone in this node's certificate. A task is refused if its secrets are limited to another zone. */
   readonly zone?: string | undefined
 }
 
-/** The parts of a worker that its assignments use too. */
+/** The parts that this module shares with the executor. */
 interface WorkerParts {
   readonly hold: Hold<HeldTask>
   readonly board: StatusBoard
@@ -37,7 +37,7 @@ interface WorkerParts {
   readonly news: SecretNews
 }
 
-/** A task whose turn has not come, and the number of the set that brought it. */
+/** A task that waits to start, and the number of its assignment set. */
 export interface Waiting {
   readonly task: Task
   readonly setNumber: number
@@ -45,40 +45,40 @@ export interface Waiting {
 
 /** The tasks of a worker, from their start to their reported end. */
 export interface TaskRuns {
-  /** Resolves when the files that an earlier worker left are wiped. */
+  /** Resolves when the files of the previous worker are wiped. */
   readonly ready: Promise<void>
   readonly post: (taskId: string, state: TaskState, facts?: Partial<TaskEnd> & { readonly pid?: number }) => void
-  /** Settles when the task runs, or will not. */
+  /** Settles when the task is running, or when it is certain that the task will not run. */
   readonly start: (turn: Waiting) => Promise<void>
   /** Whether the task was started, and its end is not reported yet. */
   readonly has: (taskId: string) => boolean
-  /** To be called when the task may have new secrets. */
+  /** Call it when the task may have new secrets. */
   readonly renew: (taskId: string) => void
   /** Stops a task that the manager no longer wants. Resolves at its end. */
   readonly stop: (taskId: string) => Promise<void>
   /** Stops every task within its grace period. */
   readonly stopAll: () => Promise<void>
-  /** Kills every task, and wipes every file and secret. Returns how many are left. */
+  /** Kills every task, and wipes every file and secret. Returns how many secrets and task directories remain. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
   /** Wipes the files of a task that an earlier worker has run, and reports that. */
   readonly takeBackFormer: (taskId: string) => void
 }
 
-/** A task from the moment in which it is started. */
+/** The state of a task after `start`. */
 interface Started {
   readonly id: string
   readonly graceMs: number
   /** Fires when the task is stopped before it runs, or killed by `wipe`. No file is delivered to it after that. */
   readonly cancelled: AbortController
   stopReason: StopReason | null
-  /** Whether there may be new secrets that came before the task ran. */
+  /** Whether new secrets may have arrived before the task was running. */
   hasNews: boolean
   /** Null before the task runs, and after its exit. */
   launched: LaunchedTask | null
   readonly ended: Promise<void>
 }
 
-/** How long a worker that leaves waits for tasks that it has killed before it forgets the rest. */
+/** How long a stopping worker waits for the tasks that it has killed. */
 const LONGEST_END_MS = 10_000
 
 export const leaving = (): Error => new Error('this node gives up its tasks')
@@ -107,18 +107,18 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     hold.release(taskId)
   }
 
-  /** The receipts of an earlier worker may not have reached the manager, or may never have been made. */
+  /** The wipe receipts of the previous worker may not have reached the manager, or may never have been created. */
   const takeBackFormer = (taskId: string): void => {
     void files.takeBack(taskId, () => {
       news.wipedAll(taskId)
     })
   }
-  // Some of them may have been removed meanwhile, and are not assigned any more.
+  // Some interrupted tasks may have been removed since, so no assignment would trigger this wipe.
   for (const taskId of history.interrupted ?? []) takeBackFormer(taskId)
 
   const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
-    // Files of its last run, and with them any later attempt to wipe these.
+    // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
     await files.takeBack(id)
     await options.admission?.(task)
     checkSecretReach(task, options.zone)
@@ -139,7 +139,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
             throw describeSystemError(error, options.dataDirectory)
           })
           try {
-            // Only a disk that has stalled makes this ask again.
+            // This sends a second request only if the disk has stalled.
             await check.confirmed(setNumber, signal)
             signal.throwIfAborted()
           } catch (error) {
@@ -153,7 +153,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     )
   }
 
-  /** An end is stored before it is reported, so that no manager hears of an end which this node may forget. */
+  /** An end is stored before it is reported, so that a manager never knows of an end that this node could lose. */
   const store = async (taskId: string, end: TaskEnd): Promise<void> => {
     await history.end(taskId, end).catch((error: unknown) => {
       announce({
@@ -236,7 +236,8 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     const isFirst = !isStopping
     isStopping = true
     for (const run of started.values()) {
-      // The manager gives this node no more tasks, and those who wait for this one allow for its grace period.
+      // The manager then assigns no more tasks to this node, and callers that wait for this task allow for its grace
+      // period.
       if (isFirst && run.launched !== null)
         post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPS })
       stop(run, 'worker')
@@ -261,7 +262,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     },
     stopAll: async () => {
       const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
-      // A process that survives SIGKILL must not keep the worker.
+      // A process that survives SIGKILL must not block the worker's stop.
       using limit = deadlineOf(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + LONGEST_END_MS, clock)
       // The timers of an injected clock may not keep the process alive.
       const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)

@@ -30,11 +30,11 @@ const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
 const textOf = ({ code, subject }: Denial): string =>
   `${code}: ${REASONS[code] ?? 'what was signed does not count now'}${subject === null ? '' : ` (${subject})`}`
 
-/** A variable with secrets, as its user wrote it. */
+/** Formats a variable with secrets as the user wrote it. */
 const textOfVariable = ([name, value]: readonly [string, Template]): string =>
   `${name}=${value.map((part) => (typeof part === 'string' ? part : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`)).join('')}`
 
-/** The rights that a worker gives a task beside its command. One that is not listed here would not be checked. */
+/** The rights that a task gets in addition to its command. A right that is missing here is not checked. */
 const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
   environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(textOfVariable)],
   // The program finds a secret by the name of its file.
