@@ -19,27 +19,34 @@ import { typedCredential } from '../system/typed-text.ts'
 
 /** Options of {@link openJournal}. */
 export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, NoInfer<Event>> {
-  /** A directory of the journal's own. Its last part is made when it is missing. */
+  /** A directory for this journal alone. It is created if it is missing, but its parent must exist. */
   readonly directory: string
   /** The state before the first event. */
   readonly initial: State
-  /** The state after one more event. It may change `state` in place. It runs several times for one event, so it must depend on its arguments alone. */
+  /**
+   * Returns the state after one more event. It may change `state` in place. It runs several times for one event, so it
+   * must depend only on its arguments.
+   */
   readonly evolve: (state: State, event: Event) => State
   /** Needed once the journal is locked. */
   readonly unlockKey?: string
 }
 
 /**
- * An application's events, encrypted at rest. Events and state are plain data: numbers, texts, bytes, dates, big integers, and arrays, objects, maps and sets of
- * them.
+ * An application's events, encrypted at rest. Events and state are plain data: numbers, strings, bytes, dates, big
+ * integers, and arrays, objects, maps and sets of them.
  */
 export interface Journal<State, Event> extends AsyncDisposable {
   /** The state after all durable events. Only read it: a change to it is never stored. */
   readonly state: State
-  /** The event is durable when this resolves, and part of the state. Events that are appended together share a write. If `evolve` throws, this rejects with the same error, and nothing has changed. */
+  /**
+   * Resolves when the event is durable and part of the state. Events that are appended together share a write. If
+   * `evolve` throws, the call rejects with the same error, and nothing has changed.
+   */
   readonly append: (event: Event) => Promise<void>
   /**
-   * Encrypts the journal under this key, in place of an earlier one. Keep it in a safe place first: nothing else opens the journal.
+   * Encrypts the journal with this key, which replaces any earlier key. Store the key safely first: nothing else opens
+   * the journal.
    *
    * @see {@link createUnlockKey}
    */
@@ -61,7 +68,7 @@ const OPTIONS = {
 } as const
 const OWNER = 'journal'
 
-/** Reads the key and wipes its bytes; what is left wraps and opens. */
+/** Returns the wrapper for an unlock key, and wipes the parsed key. */
 function wrapperFor(unlockKey: string) {
   using key = parseUnlockKey(typedCredential('unlock key', unlockKey))
   return lockWith(key)
@@ -69,7 +76,7 @@ function wrapperFor(unlockKey: string) {
 
 const codeIs = (error: unknown, code: RaftLogErrorCode): boolean => error instanceof RaftLogError && error.code === code
 
-/** A key for a journal that lies open is a mistake that would otherwise be called a wrong key. */
+/** Reports a key for an unlocked journal as `NOT_LOCKED`. The log would report a wrong key. */
 async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
   if (log === null) return
@@ -77,10 +84,13 @@ async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
   throw new ClusterError('NOT_LOCKED', 'the journal is not locked; open it without an unlock key, then lock it')
 }
 
-/** A file that is there while a journal is being made. */
+/** A marker file that exists while a journal is being created. */
 const CREATING = 'creating'
 
-/** Opens the log. It is made only where no journal has been, so that one which has lost files does not open empty. */
+/**
+ * Opens the log. A log is created only if no journal existed here, so a journal that has lost files does not open
+ * empty.
+ */
 async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
   const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATING)]
   const options = { directory: folder, clusterId: OWNER, logId: OWNER, keys: fileKeyStore(keys), wrapper }
@@ -165,7 +175,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
         return forReaders(store.state()).value as State
       },
       append: (event) => {
-        // Thrown, since a rejection that `evolve` cannot await would end the process.
+        // This throws synchronously, because `evolve` cannot await a rejection, which would then end the process.
         own.checkNotEvolving('journal.append')
         return append(event)
       },

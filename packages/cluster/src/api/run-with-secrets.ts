@@ -15,15 +15,18 @@ import type { ProgramEnd } from '../worker/tasks/task-handler.ts'
 
 /** Options of {@link runWithSecrets}. */
 export interface RunWithSecretsOptions {
-  /** The whole environment of the program; by default that of this process. */
+  /** The program's whole environment. The default is the environment of this process. */
   readonly env?: NodeJS.ProcessEnv
-  /** Where the program starts; by default where this process is. */
+  /** The program's working directory. The default is that of this process. */
   readonly cwd?: string
-  /** Stops the program by SIGTERM, and by SIGKILL after the grace period. The call rejects once the program has ended. */
+  /**
+   * Stops the program with SIGTERM, and with SIGKILL after the grace period. The call rejects once the program has
+   * ended.
+   */
   readonly signal?: AbortSignal
-  /** The grace period. Ten seconds unless given, at most one hour; 0 kills at once. */
+  /** The grace period. The default is ten seconds, and the maximum one hour. 0 kills at once. */
   readonly stopGraceMs?: number
-  /** See the symbol. */
+  /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
   readonly [dangerouslyWriteSecretsToDisk]?: true
 }
 
@@ -40,9 +43,10 @@ const abortError = ({ reason }: AbortSignal): Error =>
   Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
 
 /**
- * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, by the names in `secrets`. The files are in memory only, and only the
- * user of this process can read them. They are removed when the program ends. If this process was killed, the next one removes them. The program has this
- * process's user, terminal and output.
+ * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, under the names in
+ * `secrets`. The files are in memory only, and only the user of this process can read them. They are removed when the
+ * program ends. If this process is killed, the next one removes them. The program inherits this process's user,
+ * terminal and output.
  *
  * @throws SecretsError `NOT_TMPFS` if this machine has no directory that is in memory only.
  */
@@ -57,7 +61,7 @@ export async function runWithSecrets(
     stopGraceMs = DEFAULT_STOP_GRACE_MS,
     signal = new AbortController().signal,
   } = knownOptions('runWithSecrets', options, OPTIONS)
-  // JavaScript may give a text, as for a shell.
+  // A JavaScript caller may pass one string, as for a shell.
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
     throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")

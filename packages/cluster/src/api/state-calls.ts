@@ -16,7 +16,7 @@ interface Decider {
   readonly decide: (state: unknown, command: unknown) => unknown
 }
 
-/** By the names of their states. */
+/** Deciders by the names of their states. */
 export type Deciders = ReadonlyMap<string, Decider>
 
 /** @throws TypeError for a decider that lacks a function, or whose initial state cannot be copied. */
@@ -31,7 +31,7 @@ export function decidersOf(given: Readonly<Record<string, unknown>> = {}): Decid
   return new Map(Object.entries(given).map(([name, decider]) => [name, deciderOf(name, decider)]))
 }
 
-/** The calls of a host for its own states. */
+/** The methods by which a host uses its own states. */
 export interface StateCalls {
   readonly state: (name: string) => unknown
   readonly commit: (name: string, command: unknown) => Promise<unknown>
@@ -43,13 +43,13 @@ interface StateParts extends Pick<Serving, 'events' | 'store'> {
 
 type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
 
-/** Gives the command as it is now, also if the caller changes it before it is decided. */
+/** Captures the command as it is now, since the caller may change it before it is decided. */
 function keep(command: unknown): () => unknown {
   const text = typeof command === 'object' ? textOrNull(command) : null
   return () => (text === null || textOrNull(command) === text ? command : decodeState(text))
 }
 
-/** The bytes that the other states leave to this one. */
+/** Returns how many bytes this state may use beside the other states. */
 const roomFor = (name: string, states: HostStates): number =>
   [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
 
@@ -59,7 +59,7 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
     rules,
     name: `the state ${name}`,
     onNotKept: () => {
-      // Not from here: a listener may commit.
+      // The event is announced later, because a listener may commit.
       if (!hasWarned)
         queueMicrotask(() => {
           events.announce({ event: 'background-failed', code: 'STATE_NOT_KEPT' })
@@ -99,7 +99,10 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
       return { value: copyTop(value) }
     }).then(({ value }) => value)
 
-  /** Events of other managers are applied as they come, so that a snapshot made here holds the state in their place. */
+  /**
+   * Applies the events of other managers as they arrive, so that a snapshot made here holds the state instead of the
+   * events.
+   */
   const follow = async (): Promise<void> => {
     for await (const { host } of store.watch({ signal: closed })) {
       const history = historyIn(host, name)
@@ -119,7 +122,7 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
       let after = historyIn(store.state().host, name)
       await store.commit(({ host }) => {
         const before = historyIn(host, name)
-        // A shared log plans again whenever another manager has written anything.
+        // A shared log calls this function again whenever another manager has written an entry.
         if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }
         const { outcome } = last
         if ('refusal' in outcome) throw outcome.refusal
@@ -147,7 +150,7 @@ export function stateCalls(deciders: Deciders, parts: StateParts): StateCalls {
   }
   const commit = async (name: string, given: unknown): Promise<unknown> => {
     const [state, command] = [stateOf(name), keep(given)]
-    // A commit that `decide` makes comes after the one that is being decided.
+    // A commit from inside `decide` runs after the commit that is being decided.
     if (isDeciding) await Promise.resolve()
     parts.closed.throwIfAborted()
     return await state.commit(command, deciding)
@@ -155,7 +158,7 @@ export function stateCalls(deciders: Deciders, parts: StateParts): StateCalls {
   return {
     state: (name) => stateOf(name).state(),
     commit: (name, command) => {
-      // Thrown, since a rejection that `evolve` cannot await would end the process.
+      // This throws synchronously, because `evolve` cannot await a rejection, which would then end the process.
       for (const { own } of states.values()) own.checkNotEvolving('commit')
       return commit(name, command)
     },

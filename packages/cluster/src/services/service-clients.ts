@@ -17,12 +17,12 @@ import { ClusterError } from '../errors.ts'
 import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
-/** What each client of one callee uses. */
+/** The parts that all clients of one callee share. */
 interface Caller {
   readonly hot: HotTls
   readonly servername: `swarm-${Role}`
   readonly agent: Agent
-  /** By the module that made them. */
+  /** The shared dispatchers, by the `undici` module that created them. */
   readonly dispatchers: WeakMap<
     object,
     ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
@@ -37,17 +37,19 @@ interface Named {
 
 type Target = Omit<HotGrpcOptions, 'servername'>
 
-/** What agents of Node have, and their types do not say. */
+/** A method of Node's agents that their types do not declare. */
 interface AskedAgent {
   addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
 }
 
-/** How an agent tells a request that it gets no connection. */
+/** The method by which an agent tells a request that it gets no connection. */
 interface WaitingRequest {
   onSocket: (socket: undefined, error: Error) => void
 }
 
-/** In TLS 1.3 a client hears of its refusal by the end of the connection alone. */
+/**
+ * Gives an early hang-up the code `PEER_HUNG_UP`. In TLS 1.3, a refused client sees only that the connection closes.
+ */
 function nameHangUp(request: ClientRequest): void {
   let isAnswered = false
   request.once('response', () => {
@@ -58,7 +60,7 @@ function nameHangUp(request: ClientRequest): void {
   })
   request.prependOnceListener('error', (error: NodeJS.ErrnoException) => {
     if (isAnswered || request.reusedSocket || (error.code !== 'ECONNRESET' && error.code !== 'EPIPE')) return
-    // Node gives the same code when the program itself has given up the request, as after a timeout.
+    // Node uses the same code when the program itself has aborted the request, for example after a timeout.
     if (error.syscall === undefined && request.socket?.readableEnded !== true) return
     error.code = 'PEER_HUNG_UP'
     error.message =
@@ -66,7 +68,7 @@ function nameHangUp(request: ClientRequest): void {
   })
 }
 
-/** TLS itself refuses a node of another role, by its name. Here its error gets the code that one of another zone has. */
+/** TLS refuses a node of another role by its server name. That error gets the same code as a wrong zone. */
 function nameWrongRole(hot: HotTls, role: Role): void {
   const { dial } = hot
   Object.assign(hot, {
@@ -79,7 +81,7 @@ function nameWrongRole(hot: HotTls, role: Role): void {
   })
 }
 
-/** The options that say who we are and whom we trust. The identity of the node decides that. */
+/** The options for identity and trust. They come from the node's identity, so callers cannot set them. */
 const OF_IDENTITY = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
 
 function checkSettings(call: string, name: string, settings: unknown): void {
@@ -91,14 +93,14 @@ function checkSettings(call: string, name: string, settings: unknown): void {
 /**
  * The clients of {@link ServiceTls}.
  *
- * @param guardedBy - Gives the identity for connections whose peer `check` does not refuse.
- * @param ended - Why no requests are made any more; null as long as they are.
+ * @param guardedBy - Returns the TLS for connections whose peer passes `check`.
+ * @param ended - Returns the error for all further requests; null while requests are allowed.
  */
 export function createServiceClients(
   guardedBy: (check: (peer: PeerIdentity | null) => void) => HotTls,
   ended: () => Error | null,
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
-  /** One for each callee, however often it is asked for. */
+  /** One entry for each callee. */
   const callers = new Map<string, Caller>()
 
   const agentOf = (hot: HotTls, options: HotAgentOptions): Agent => {
@@ -130,7 +132,7 @@ export function createServiceClients(
           else done(reason, null)
         },
       })
-    // `undici` gives these to its own connector only.
+    // `undici` passes these options only to its own connector.
     const { allowH2, autoSelectFamily, autoSelectFamilyAttemptTimeout, connectTimeout, socketPath } = options
     const connect = { autoSelectFamily, autoSelectFamilyAttemptTimeout, timeout: connectTimeout, path: socketPath }
     return hotDispatcher(hot, open, {

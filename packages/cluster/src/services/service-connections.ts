@@ -18,12 +18,14 @@ export function viewOf(peer: PeerIdentity | null): Peer | null {
   return zone === undefined ? { nodeId, role } : { nodeId, role, zone }
 }
 
-/** `drain`: the connection was valid when it began, and only a renewal or a planned rotation has outdated it. */
+/**
+ * `drain` means that the connection was valid at its start, and is outdated only by a renewal or a planned rotation.
+ */
 export type Verdict = 'drain' | 'stay'
 
-/** Judges one connection. What a method throws ends the connection. */
+/** Verifies one connection. If a method throws, the connection is closed. */
 export interface Judge {
-  /** Proves who is there; null for a peer without a certificate. */
+  /** Authenticates the peer. Returns null for a peer without a certificate. */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
   /** Called after the handshake, and again when trust, members or evictions change. */
   readonly judge: (socket: TLSSocket, peer: PeerIdentity) => Verdict
@@ -32,35 +34,38 @@ export interface Judge {
 /** Called when a connection begins, before its handshake. */
 export type Door = () => Judge
 
-/** Tells of a connection that was refused or cut. */
+/** Reports a connection that was refused or cut. */
 export type Refuse = (error: unknown, address: string, found: PeerIdentity | null) => void
 
 /** The TLS of one server or callee. */
 export interface Guarded {
   readonly hot: HotTls
-  /** As {@link HotTls.serve}. The function that it returns also forgets this TLS. */
+  /** Like {@link HotTls.serve}. The returned function also unregisters this TLS. */
   readonly serve: (server: Server) => () => void
 }
 
 /** All connections between services that one node or manager has. */
 export interface ServiceConnections {
-  /** One for each rule, so that no connection is ever judged by another one's. `check` throws to refuse a peer. */
+  /**
+   * Creates a separate TLS for each `check`, so that a connection is checked only by its own rule. `check` throws to
+   * refuse a peer.
+   */
   readonly guardedBy: (check: (peer: PeerIdentity | null) => void, refused: Refuse) => Guarded
-  /** Takes the socket, or the proxy behind which HTTP/2 hides it. */
+  /** Accepts a socket, or the proxy that HTTP/2 puts in its place. */
   readonly peerOn: (socket: object | undefined) => Peer | null
   /** A new certificate drains the connections of the former one. */
   readonly update: (identity: TlsIdentity) => void
-  /** Judges every open connection again. Returns how many were cut. */
+  /** Verifies every open connection again. Returns how many were cut. */
   readonly recheck: () => number
   /** Cuts all connections. From now on every request fails with this error, and every caller is refused. */
   readonly end: (reason: Error) => void
-  /** The reason that was given to `end`; null before. */
+  /** The reason that was passed to `end`; null before that call. */
   readonly ended: () => Error | null
 }
 
 /**
- * An evicted node leaves its peers this long to cut their connections with it, in milliseconds. They hear of the eviction
- * at about the same time, and a connection that was closed before gives them no event.
+ * How long an evicted node waits before it cuts its connections. Its peers learn of the eviction at about the same time
+ * and should cut first, since they announce no event for a connection that is already closed.
  */
 const PEERS_FIRST_MS = 2000
 
@@ -68,10 +73,11 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
   let identity = first
   let ended: Error | null = null
   const all = new Set<OwnedHotTls>()
-  /** The connections of nodes. Each function judges its connection again, and returns true when it has cut it. */
+  /** The connections with nodes. Each function verifies its connection again, and returns true if it has cut it. */
   const open = new Map<TLSSocket, () => boolean>()
   const anonymous = new Set<TLSSocket>()
-  // On the socket itself, which the proxy of HTTP/2 shows. Each identity knows only the peers that it has admitted.
+  // The peer is stored on the socket, so it is visible through the HTTP/2 proxy. Each identity has its own symbol, so
+  // it sees only the peers that it has admitted.
   const place = Symbol('peer')
 
   const guardedBy: ServiceConnections['guardedBy'] = (check, refused) => {
@@ -92,7 +98,7 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
       })
     }
     const admit = (socket: TLSSocket): void => {
-      // A server has seen the TCP socket below this one.
+      // On a server, the connection was registered by the underlying TCP socket.
       const rules = begun.get(socket) ?? begun.get(Reflect.get(socket, '_parent') as object) ?? door()
       const address = socket.remoteAddress ?? ''
       let peer: PeerIdentity | null = null
@@ -153,17 +159,17 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
   }
 }
 
-/** Trusted roots, and what belongs to them, as they change. */
+/** The trusted roots and related data, which can change. */
 export interface ChangingTrust<Trust> {
-  /** The same object for as long as trust stays the same. */
+  /** Returns the same object until the trust changes. */
   readonly present: () => Trust
-  /** True when the last root that left did so by a planned rotation. False when its key was exposed. */
+  /** True if the last root was removed by a planned rotation. False if its key was exposed. */
   readonly formerRootsDrain: () => boolean
 }
 
 /**
- * Verifies one connection by the present trust. After a planned rotation it falls back to the last trust that the
- * connection began or passed with, and the verdict is `drain`.
+ * Verifies one connection against the current trust. After a planned rotation it falls back to the last trust under
+ * which the connection started or passed, and the verdict is `drain`.
  */
 export function trustOfConnection<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
   let known = present()

@@ -15,7 +15,9 @@ export function createGrpcService(
     readonly peerOf: (connection: Connection) => Peer | null
   },
 ): GrpcService {
-  /** The open connections by the certificate of their peer, which is all that gRPC shows of them to its handlers. */
+  /**
+   * The open connections, by the fingerprint of the peer's certificate. gRPC handlers see nothing else of a connection.
+   */
   const connections = new Map<string, Set<TLSSocket>>()
   const remember = (socket: TLSSocket): void => {
     const shown = (socket.getPeerCertificate() as { fingerprint256?: string }).fingerprint256
@@ -39,7 +41,8 @@ export function createGrpcService(
       const server: Server = createServer(tls.serverOptions(['h2']), (socket) => {
         if (socket.destroyed) return
         remember(socket)
-        // TLS is there already. Each connection has its own injector, since gRPC drains no single connection of one.
+        // The socket already has TLS. Each connection gets its own injector, because an injector cannot drain a single
+        // connection.
         const injector = service.createConnectionInjector(grpc.ServerCredentials.createInsecure() as never)
         const finish = (): void => {
           if (finishers.delete(finish)) injector.destroy()
@@ -50,7 +53,7 @@ export function createGrpcService(
       })
       const hot = tls.serve(server, options)
       const close = server.close.bind(server)
-      // Clients of gRPC keep their connections open, for which the server would wait.
+      // gRPC clients keep their connections open, and `close` would wait for them.
       server.close = (closed) => {
         for (const finish of finishers) finish()
         return close(closed)

@@ -16,18 +16,21 @@ import {
 import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
 
-/** {@link ServiceTls}, and what its owner tells it. */
+/** {@link ServiceTls}, with the methods by which its node or manager controls it. */
 export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'recheck' | 'update'> {
   readonly tls: ServiceTls
 }
 
 const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
 
-/** The servers that {@link ServiceTls.serve} has opened, for whichever identity. */
+/** The servers that {@link ServiceTls.serve} has opened, under any identity. */
 const openServers = new WeakSet<Server>()
 const forgottenServers = new WeakSet<Server>()
 
-/** Node asks this in each handshake, before it looks for a certificate. It is how a server is seen that nobody has opened. */
+/**
+ * Warns about a server for which `serve` was never called. Node calls this function in each handshake, before it
+ * selects a certificate.
+ */
 function warnIfForgotten(this: unknown, _name: string, done: (error: null) => void): void {
   const { server } = this as { readonly server?: Server }
   if (server !== undefined && !openServers.has(server) && !forgottenServers.has(server)) {
@@ -37,7 +40,7 @@ function warnIfForgotten(this: unknown, _name: string, done: (error: null) => vo
   done(null)
 }
 
-/** OpenSSL puts addresses and source lines into its messages; its `reason` is the part for people. */
+/** Uses OpenSSL's readable `reason`, because its full messages contain memory addresses and source lines. */
 const handshakeFailure = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: codeOf(error) })
 
@@ -68,7 +71,7 @@ export function createServiceTls(
     }
 
   const own = {
-    // Without a certificate, which comes with `serve`: a server that is forgotten there answers nobody.
+    // The certificate is added by `serve`, so a server without that call accepts no caller.
     serverOptions: (protocols: readonly AlpnProtocol[] = OVER_HTTPS): TlsOptions => {
       checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of texts')
       return {
@@ -90,7 +93,7 @@ export function createServiceTls(
       const leave = guarded.serve(server)
       openServers.add(server)
       const failed = (error: Error, socket: TLSSocket): void => {
-        // Whoever only looks whether the port is open goes away by himself.
+        // A reset is not reported, because a port check closes the connection in this way.
         if (codeOf(error) !== 'ECONNRESET') refused(handshakeFailure(error), socket.remoteAddress ?? '', null)
       }
       server.on('tlsClientError', failed)
@@ -98,7 +101,7 @@ export function createServiceTls(
         leave()
         server.off('tlsClientError', failed)
         openServers.delete(server)
-        // If it listens again, nobody looks at its connections: so it has no certificate either.
+        // The certificate is removed, because connections would not be checked if the server listened again.
         server.setSecureContext(contextSettingsOf(server))
       })
       return guarded.hot

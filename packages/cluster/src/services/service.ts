@@ -6,7 +6,7 @@ import type { AnnounceNode } from '../contract/events.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { ServiceTls } from './service-types.ts'
 
-/** Each request that is under way has one. */
+/** Each request in progress uses one connection. */
 const CONNECTIONS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }
 
 function answer(response: ServerResponse, status: number, body: unknown): void {
@@ -15,9 +15,9 @@ function answer(response: ServerResponse, status: number, body: unknown): void {
 }
 
 /**
- * A service of this node for the other nodes of its cluster: it says who asks. A host has its own in its place.
+ * Serves a minimal endpoint that tells other nodes their own id and role. A host runs its own services instead.
  *
- * @returns what ends it.
+ * @returns a function that stops the server.
  */
 export async function serveNodes(
   where: Address,

@@ -11,7 +11,7 @@ import { sourceFailed } from './source-failed.ts'
 /** Options of {@link ageSource}. */
 export interface AgeSourceOptions {
   readonly directory: string
-  /** Written by `age-keygen`. It is read anew each time. */
+  /** A file from `age-keygen`. It is read again for each request. */
   readonly identityFile: string
 }
 
@@ -20,7 +20,7 @@ const MAX_FILE_BYTES: number = 2 * MAX_SECRET_BYTES
 
 const ARMOR = /^\s*-----BEGIN AGE ENCRYPTED FILE-----\s*([A-Za-z0-9+/=\s]+?)\s*-----END AGE ENCRYPTED FILE-----\s*$/
 
-/** As `age --armor` writes it, or without. */
+/** Decodes the output of `age --armor`. A binary file is returned unchanged. */
 function unarmored(file: Uint8Array): Uint8Array {
   const body = ARMOR.exec(Buffer.from(file).toString('latin1'))?.[1]
   return body === undefined ? file : Uint8Array.from(Buffer.from(body, 'base64'))
@@ -47,7 +47,8 @@ async function decrypt(file: Secret, identities: readonly string[]): Promise<Err
 }
 
 /**
- * Files that `age` has encrypted. A path is that of a file in the directory, such as `db.age`. It needs the package `age-encryption`, version 0.3.
+ * Reads files that `age` has encrypted. A path names a file in the directory, such as `db.age`. This source needs the
+ * package `age-encryption`, version 0.3.
  *
  * @throws TypeError for an option that does not exist.
  */

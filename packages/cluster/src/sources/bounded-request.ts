@@ -4,14 +4,14 @@ import { patientConnect } from '@leastwise/identity/node'
 import { codeOf } from '../errors.ts'
 import { sourceFailed } from './source-failed.ts'
 
-/** What a server says. */
+/** The response of a server. */
 export interface Answer {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
 }
 
-/** Sends a request without a body that may be repeated. It goes to the URL and follows no redirect. */
+/** Sends a request that has no body and is safe to repeat. It follows no redirect. */
 export type BoundedRequest = (
   url: URL,
   options: {
@@ -22,16 +22,16 @@ export type BoundedRequest = (
   },
 ) => Promise<Answer>
 
-/** Busy connections have no limit here: requests that hang would fill it. The manager limits its requests. */
+/** Active connections have no limit here, because hanging requests would use it up. The manager limits its requests. */
 const MAX_IDLE_CONNECTIONS = 4
 
-/** @param serverRoots - PEM; the roots that Node trusts unless given. */
+/** @param serverRoots - In PEM. The default is the roots that Node trusts. */
 export function boundedRequest(serverRoots: string | undefined): BoundedRequest {
   const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
   const plain = new PlainAgent(pool)
   const secure = new Agent({
     ...{ ...pool, ...patientConnect, minVersion: 'TLSv1.2' },
-    // Whatever the environment says.
+    // Overrides `NODE_TLS_REJECT_UNAUTHORIZED`.
     rejectUnauthorized: true,
     ...(serverRoots === undefined ? {} : { ca: serverRoots }),
   })
@@ -46,7 +46,7 @@ export function boundedRequest(serverRoots: string | undefined): BoundedRequest 
       let isAnswered = false
       asked.on('error', (error) => {
         if (signal.aborted) reject(signal.reason as Error)
-        // The server has closed an idle connection just now. Each repeat uses up one such connection.
+        // The server has just closed an idle connection. Each retry uses up one such connection, so the retries end.
         else if (asked.reusedSocket && !isAnswered && codeOf(error) === 'ECONNRESET') resolve(send(url, options))
         else reject(error)
       })

@@ -7,8 +7,8 @@ import { decodeText } from '../system/typed-text.ts'
 const MAX_BYTES = 64 * 1024
 
 /**
- * The text of a token file or an identity file. A running manager reads it again and again, so a pipe or a device is
- * refused: it would block the whole process.
+ * Reads a token file or an identity file. A running manager reads it repeatedly, so a pipe or a device is refused: it
+ * would block the whole process.
  *
  * @throws ClusterError `USAGE`
  */

@@ -5,9 +5,10 @@ import { groupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 
 /**
- * The files of a directory, byte for byte: a secret that Kubernetes has mounted, or plain files. A path is that of a file in it.
+ * Reads the files of a directory, byte for byte: a secret that Kubernetes has mounted, or plain files. A path names a
+ * file in the directory.
  *
- * @throws TypeError if it is no path.
+ * @throws TypeError if `directory` is not a path.
  */
 export function directorySource(directory: string): ReadingSource {
   checkArgument('directorySource', 'directory', directory, 'the path of a directory')

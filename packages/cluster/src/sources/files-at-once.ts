@@ -7,17 +7,17 @@ import { unreadable } from '../system/read-file.ts'
 import { wipeAll } from './grouped-source.ts'
 import { sourceFailed } from './source-failed.ts'
 
-/** Of one name in a directory, in bytes. */
+/** The maximum length of a file name. */
 const MAX_NAME_BYTES = 255
-/** Linux follows no more links in one path. */
+/** Linux follows at most this many links in one path. */
 const MAX_LINKS = 40
-/** So many files are open at a time. */
+/** How many files are open at a time. */
 const OPEN_FILES = 32
-/** A file that changes during so many attempts is taken as it is, so that it does not hold back the others. */
+/** A file that still changes after this many attempts is used as it is, so that it does not delay the others. */
 const CAREFUL_ATTEMPTS = 4
 const MAX_ATTEMPTS = 32
 
-/** The target of each path that was looked at; null for a path that is no link. */
+/** The link target of each visited path; null for a path that is not a link. */
 type Links = Map<string, Promise<string | null>>
 
 const targetOf = async (path: string): Promise<string | null> => await readlink(path).catch(() => null)
@@ -47,7 +47,7 @@ async function hasMoved(links: Links): Promise<boolean> {
   return false
 }
 
-/** Changes with each write to the file. */
+/** Returns a string that changes with each write to the file. */
 const stampOf = async (file: string): Promise<string> =>
   await stat(file, { bigint: true }).then(
     ({ ino, size, ctimeNs }) => `${ino} ${size} ${ctimeNs}`,
@@ -72,12 +72,12 @@ async function inBatches<Item, Result>(
   return results
 }
 
-/** The same string for each path that leads to one file, also after the kubelet has swapped `..data`. */
+/** Returns the same string for each path that leads to one file, even after the kubelet has swapped `..data`. */
 export async function locateFile(directory: string, path: string): Promise<string> {
   const file = await followLinks(join(resolve(directory), path), new Map())
   const names = file.split(sep).filter((name) => name !== '' && !name.startsWith('..'))
   const location = `file:///${names.join('/')}`
-  // File systems of macOS ignore case and the form of accents.
+  // File systems of macOS ignore case and Unicode normalization.
   return process.platform === 'darwin' ? location.normalize().toLowerCase() : location
 }
 

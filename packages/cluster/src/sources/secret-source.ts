@@ -1,20 +1,20 @@
 import type { Secret, SecretReader } from '@leastwise/secrets'
 
-/** A value that ends at its source unless it is renewed there. */
+/** A value that expires at its source unless it is renewed there. */
 export interface Lease {
-  /** 1 to 4,096 bytes of plain text. It is kept in the manager's log and is no secret. */
+  /** 1 to 4,096 bytes of plain text. It is stored in the manager's log, and must not be secret. */
   readonly id: string
   /** The receiver disposes it. */
   readonly value: Secret
-  /** From now on. */
+  /** The remaining lifetime, in milliseconds. */
   readonly lifetimeMs: number
 }
 
-/** What any source may offer. */
+/** Optional methods of any source. */
 export interface SourceOffers {
   /**
-   * Names the place of a value, such as the real path of a file. All spellings of a path give the same string, also in
-   * different sources. The limits of a secret hold for each path with its location.
+   * Returns the location of a value, such as the real path of a file. All spellings of a path give the same string,
+   * even in different sources. The limits of a secret apply to every path with the same location.
    */
   readonly locate?: (path: string, options: { readonly signal: AbortSignal }) => Promise<string>
   /**
@@ -29,8 +29,8 @@ export interface ReadingSource extends SecretReader, SourceOffers {
   /** Names the group of paths that change together, such as the fields of one secret in Vault. It needs `readGroup`. */
   readonly groupOf?: (path: string) => string
   /**
-   * Reads paths of one group as they were at one instant. It gives one result for each path, in order: the value, or the
-   * error that `read` would throw. It throws an error that concerns all paths.
+   * Reads paths of one group as they were at one instant. It returns one result for each path, in order: the value, or
+   * the error that `read` would throw. An error that affects all paths is thrown.
    */
   readonly readGroup?: (
     paths: readonly string[],
@@ -39,28 +39,29 @@ export interface ReadingSource extends SecretReader, SourceOffers {
 }
 
 /**
- * A place outside of the cluster that makes a value for each request, such as an account of a database, and can end it.
+ * A place outside of the cluster that creates a value for each request, such as a database account, and can revoke it.
  *
  * Each lease is renewed at half of its lifetime, and again after a failure. When the source gives it no more time, the
  * secret gets a new lease while the old one is still valid. A lease is revoked when its secret is removed, or within 30
  * seconds after the end of its task.
  */
 export interface LeasingSource extends SourceOffers {
-  /** Throws as `read` of a {@link SecretSource} does. */
+  /** Creates a lease. Throws the same errors as `read` of a {@link SecretSource}. */
   readonly lease: (path: string, options: { readonly signal: AbortSignal }) => Promise<Lease>
-  /** Gives the lifetime from now on, or null for a lease that has ended. */
+  /** Returns the remaining lifetime in milliseconds, or null if the lease has ended. */
   readonly renew: (id: string, options: { readonly signal: AbortSignal }) => Promise<number | null>
-  /** Also for one that has ended. */
+  /** Revokes a lease. It must also succeed for a lease that has ended. */
   readonly revoke: (id: string, options: { readonly signal: AbortSignal }) => Promise<void>
 }
 
 /**
- * A place outside of the cluster that has values of secrets.
+ * A place outside of the cluster that provides the values of secrets.
  *
- * `read` throws `SECRET_UNKNOWN` if there is nothing at the path, `SECRET_NOT_GRANTED` if this manager may not read it, and any other error if the source does not answer.
+ * `read` throws `SECRET_UNKNOWN` if there is nothing at the path, `SECRET_NOT_GRANTED` if this manager may not read it,
+ * and any other error if the source does not answer.
  *
- * An error with a number `retryAfterMs` says that the source is busy: the manager asks it nothing for that long. With 0
- * the manager chooses the pause.
+ * An error with a number `retryAfterMs` means that the source is busy. The manager then sends no request for that long.
+ * With 0, the manager chooses the pause.
  *
  * Optional members:
  *

@@ -4,10 +4,10 @@ import { sourceFailed } from './source-failed.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** An answer of Vault. No message repeats any of it, since it may hold a value. */
+/** An answer from Vault. No message quotes it, since it may hold a value. */
 export interface VaultAnswer {
   readonly status: number
-  /** Null if the body is no JSON object. */
+  /** Null if the body is not a JSON object. */
   readonly json: Fields | null
   /** From `Retry-After`; null without a valid one. */
   readonly retryAfterMs: number | null
@@ -23,7 +23,7 @@ export type AskVault = (
 const isObject = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** The member at a path of names; undefined if there is none. */
+/** Returns the nested field at a path of names; undefined if there is none. */
 export const memberAt = (value: unknown, ...names: readonly string[]): unknown =>
   names.reduce((at, name) => (isObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), value)
 
@@ -99,7 +99,7 @@ function deletionIn({ json }: VaultAnswer): string | null {
   return 'the newest version of the secret in Vault was deleted; undelete it, or write a new version'
 }
 
-/** The fields of the secret that a read has answered with. */
+/** Returns the secret's fields from the answer to a read. */
 export function fieldsIn(answer: VaultAnswer): Fields {
   const { status, json } = answer
   if (isRefusal(answer))

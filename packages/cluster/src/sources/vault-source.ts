@@ -19,23 +19,23 @@ import { vaultToken } from './vault-token.ts'
 
 /** Options of {@link vaultSource}. */
 export interface VaultSourceOptions {
-  /** `https://HOST:PORT`. Without TLS only on this machine, such as a Vault Agent. */
+  /** `https://HOST:PORT`. Plain HTTP is allowed only on this machine, for example to a Vault Agent. */
   readonly address: string
-  /** Where the engine is mounted; `secret` unless given. */
+  /** The mount path of the engine. The default is `secret`. */
   readonly mount?: string
   readonly namespace?: string
-  /** PEM of the roots for the server's certificate; those that Node trusts unless given. */
+  /** The roots for the server's certificate, in PEM. The default is the roots that Node trusts. */
   readonly serverRoots?: string
-  /** A manager renews it for as long as Vault allows. */
+  /** The Vault token. A manager renews it for as long as Vault allows. */
   readonly token?: string
-  /** In place of `token`: a file that holds only the token. A change of the file counts at once. */
+  /** Instead of `token`: a file that holds only the token. A change of the file takes effect at once. */
   readonly tokenFile?: string
 }
 
-/** A value of the largest size in JSON, where each byte may take six, and others beside it. */
+/** Room for a value of the largest size, which JSON may escape to six times its size, and for other fields. */
 const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 
-/** Only there a token may go without TLS. */
+/** The only hosts to which a token may be sent without TLS. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 
 function addressIn(text: string): URL {
@@ -49,10 +49,11 @@ function addressIn(text: string): URL {
   return url
 }
 
-/** The parts of a path, each safe in a URL; null when it cannot be one. */
+/** Encodes each segment of a path for a URL. Returns null for an invalid path. */
 function partsOf(path: string): string | null {
   const parts = path.split('/')
-  // Vault takes none that ends in a dot, and a URL would climb by them. Of characters that print nothing it takes only the space.
+  // Vault refuses a segment that ends in a dot, and `..` would leave the path in a URL. The space is the only invisible
+  // character that Vault accepts.
   if (parts.some((part) => part === '' || part.endsWith('.') || /(?! )[\p{C}\p{Z}]/u.test(part))) return null
   return parts.map(encodeURIComponent).join('/')
 }
@@ -61,8 +62,8 @@ function partsOf(path: string): string | null {
 const secretIn = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
 
 /**
- * The key-value engine, version 2, of a Vault or an OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`, and the
- * field a string.
+ * Reads from the key-value engine, version 2, of Vault or OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`.
+ * The field must be a string.
  *
  * The manager renews a `token` at the start, and then at half of its lifetime. It does the same with a `tokenFile`, and
  * takes a new token from that file within a second. Without either, a Vault Agent on the same machine supplies the
@@ -99,7 +100,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const request = boundedRequest(serverRoots)
   const ask: AskVault = async (method, path, { token: own, signal }) => {
     const headers = {
-      // Agents and proxies may ask for it, so that no page in a browser can speak to them.
+      // Vault agents and proxies may require this header, so that web pages cannot send requests to them.
       'x-vault-request': 'true',
       ...(own === null ? {} : { 'x-vault-token': own }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
@@ -124,7 +125,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   }
 
   let isVersion2 = false
-  /** An engine of version 1 answers as if the secret were missing or forbidden. Only its mount tells the difference. */
+  /** An engine of version 1 answers as if the secret were missing or forbidden. Only its mount shows the difference. */
   const checkEngine = async (signal: AbortSignal): Promise<void> => {
     const answer = await get(`sys/internal/ui/mounts/${engine}`, signal).catch(() => null)
     signal.throwIfAborted()

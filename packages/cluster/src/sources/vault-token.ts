@@ -5,18 +5,18 @@ import { type AskVault, isRefusal, memberAt, serverFault } from './vault-answers
 
 /** The token with which a source reads Vault. */
 export interface VaultToken {
-  /** Null without a token: an agent adds its own. */
+  /** Returns null if there is no token. A Vault Agent then adds its own. */
   readonly current: () => Promise<string | null>
   readonly renew: NonNullable<SourceOffers['renewAccess']>
 }
 
-/** What a header can hold. */
+/** The characters that an HTTP header can hold. */
 const TOKEN = /^[\x21-\x7e]+$/
 
-/** So often a token file is read: its new token may have a short life. */
+/** How often a token file is read. A new token in it may have a short lifetime. */
 const LOOK_EVERY_MS = 1_000
 const SHORTEST_PAUSE_MS = 250
-/** A policy may come to allow the renewal. */
+/** A refused renewal is retried, because a changed policy may allow it. */
 const REFUSED_PAUSE_MS = 30_000
 const LONGEST_PAUSE_MS = 3_600_000
 
@@ -25,7 +25,7 @@ function validated(token: string): string {
   throw sourceFailed('the source has no valid token for Vault; give the token alone, as Vault printed it')
 }
 
-/** The one line of a token file that is no comment, without quotes around it; null for an empty file. */
+/** Returns the only line of a token file that is not a comment, without surrounding quotes; null for an empty file. */
 function tokenIn(text: string): string | null {
   const [line, ...more] = text
     .split(/[\r\n]+/)
@@ -48,16 +48,16 @@ export function vaultToken(
     return last
   }
 
-  /** Renews a token, and gives the time until its next renewal. */
+  /** Renews a token, and returns the time until its next renewal. */
   const extend = async (own: string, signal: AbortSignal): Promise<number> => {
     const answer = await ask('POST', 'auth/token/renew-self', { token: own, signal })
     if (isRefusal(answer)) return REFUSED_PAUSE_MS
-    // The token is not renewable, as a root token or a batch token.
+    // The token is not renewable, for example a root token or a batch token.
     if (answer.status === 400 || answer.status === 404) return LONGEST_PAUSE_MS
     if (answer.status !== 200) throw serverFault(answer)
     const seconds = memberAt(answer.json, 'auth', 'lease_duration')
     if (typeof seconds !== 'number' || seconds <= 0) return REFUSED_PAUSE_MS
-    // Half of its time is left for an outage.
+    // Renewing at half of the lifetime leaves the other half for an outage.
     return Math.min(Math.max((seconds * 1000) / 2, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
   }
 
@@ -67,7 +67,7 @@ export function vaultToken(
     renew: async ({ signal, now }) => {
       const [own, at] = [await current(), now()]
       if (own === null) return LONGEST_PAUSE_MS
-      // A clock that was set back does not say how much time is left.
+      // After the clock was set back, the remaining time is unknown, so the token is renewed.
       if (renewed?.token !== own || at >= renewed.dueAt || at < renewed.at)
         renewed = { token: own, at, dueAt: at + (await extend(own, signal)) }
       return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : LOOK_EVERY_MS)

@@ -148,7 +148,7 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
   }
 }
 
-/** Gives the {@link Follow} of a state whose changes wake `sleepers`. */
+/** Returns the {@link Follow} of a state whose changes wake `sleepers`. */
 export function createFollow<State>(state: () => State, sleepers: Set<() => void>): Follow<State> {
   const crowds = new Map<Concerned<State>, Crowd<State>>()
   return (concerned, follower, begin = null) => {

@@ -5,7 +5,7 @@ import { createWaker, createWatch } from '../system/sleepers.ts'
 import { createFollow, type Follow } from './follow.ts'
 import { encodePlain } from './plain-data.ts'
 
-/** A state whose every change is in a sealed log, and the only way to change it: decide, make durable, publish. */
+/** A state whose changes are stored in a sealed log. Each change is decided, made durable, and then published. */
 export interface LogStore<State, Command> {
   /** Returns the durable state. */
   readonly state: () => State
@@ -55,9 +55,9 @@ const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
   bytes >= size && (entries >= ENTRIES_PER_SNAPSHOT || bytes >= BYTES_PER_SNAPSHOT)
 
 /**
- * The events of one commit as an entry.
+ * Encodes the events of one commit as an entry.
  *
- * @throws RaftLogError `ENTRY_TOO_LARGE`, which costs this commit and no other.
+ * @throws RaftLogError `ENTRY_TOO_LARGE`. Only this commit fails.
  */
 export function entryOf<Event>(
   events: readonly Event[],

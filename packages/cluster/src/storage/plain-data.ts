@@ -106,7 +106,7 @@ export function encodePlain(value: unknown): Uint8Array {
   return new TextEncoder().encode(textOf(value))
 }
 
-/** @throws TypeError that names the call, if {@link encodePlain} does not take the value. */
+/** @throws TypeError that names the call, if {@link encodePlain} refuses the value. */
 export function checkPlain(call: string, value: unknown): void {
   try {
     encodePlain(value)
@@ -115,7 +115,7 @@ export function checkPlain(call: string, value: unknown): void {
   }
 }
 
-/** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for anything that {@link encodePlain} did not write. */
+/** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for bytes that {@link encodePlain} did not write. */
 export function decodePlain(bytes: Uint8Array): unknown {
   try {
     const value = fromJson(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as Json)
@@ -128,7 +128,7 @@ export function decodePlain(bytes: Uint8Array): unknown {
   throw unreadable()
 }
 
-/** What a field can hold, by the names that {@link fieldsIn} takes. */
+/** The types that a field can have, by the names that {@link fieldsIn} takes. */
 interface Kinds {
   readonly bigint: bigint
   readonly bytes: Uint8Array
@@ -202,9 +202,9 @@ function endOfText(bytes: Buffer, from: number): number {
 }
 
 /**
- * The items of an array that {@link encodePlain} or {@link writeList} wrote, one after the other.
+ * Yields the items of an array that {@link encodePlain} or {@link writeList} wrote.
  *
- * @throws {@link ClusterError} `JOURNAL_UNREADABLE` at the first that neither wrote.
+ * @throws {@link ClusterError} `JOURNAL_UNREADABLE` at the first invalid item.
  */
 export function* readList(list: Uint8Array): Generator<unknown, void, void> {
   const bytes = Buffer.from(list.buffer, list.byteOffset, list.length)

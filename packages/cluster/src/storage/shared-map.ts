@@ -1,4 +1,4 @@
-/** A leaf, or sixteen branches by four bits of the key's hash. */
+/** A leaf, or sixteen branches that are selected by four bits of the key's hash. */
 type Tree<Value> = ReadonlyMap<string, Value> | readonly (Tree<Value> | null)[]
 
 /** An immutable map. Adding or removing an entry copies one path of the tree and shares the rest. */

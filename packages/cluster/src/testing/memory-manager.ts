@@ -10,14 +10,14 @@ import { openStore } from '../manager/state/store.ts'
 import { wrapperOf } from '../storage/lock-wrapper.ts'
 import { memoryFiles } from './memory-files.ts'
 
-/** What a manager without a directory keeps. */
+/** The state of a manager that has no data directory. */
 export interface ManagerMemory {
   readonly isLocked: () => Promise<boolean>
   /** @param unlockKey - Null without a lock. */
   readonly open: (unlockKey: Uint8Array | null) => Promise<Opened>
 }
 
-/** Closes a log, and gives one that holds the same. */
+/** Closes a log, and returns a new log with the same content. */
 async function reopened(log: SealedLog): Promise<SealedLog> {
   const next = memoryLog()
   const snapshot = await log.loadSnapshot()
@@ -32,7 +32,7 @@ async function reopened(log: SealedLog): Promise<SealedLog> {
 export async function foundInMemory(now: number, options: GenesisOptions): Promise<ManagerMemory> {
   const file = await openKeyFile('/node.key', { files: memoryFiles() })
   let log = memoryLog()
-  /** The log of this manager under its key file: only the key of that changes, since nothing is sealed. */
+  /** The engine for this manager's log. The log is not encrypted, so locking changes only the key of the key file. */
   const engineOf = (keys: ManagerKeys): Engine => ({
     ...fileEngine(log, keys),
     lock: async (wrapper, { identity }) => {
@@ -44,7 +44,7 @@ export async function foundInMemory(now: number, options: GenesisOptions): Promi
     unlock: async () => {
       await keys.keyStore.save(new Uint8Array(1), clearWrapper)
     },
-    // Nothing in memory is ever left unfinished.
+    // In memory, no key change is ever left unfinished.
     background: async ({ issuing, store }) => {
       await issuing.issueAll(unsignedIn(store))
     },

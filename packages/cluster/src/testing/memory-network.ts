@@ -6,7 +6,7 @@ import { type Address, parseAddress } from '../system/address.ts'
 
 /** The connections of one node to its managers. */
 export interface NodeConnections extends Required<LinkOptions> {
-  /** Ends all of them and refuses new ones, until the returned function is called. */
+  /** Closes all connections and refuses new ones, until the returned function is called. */
   readonly cut: () => () => void
 }
 

@@ -15,7 +15,7 @@ import type { SignedPolicy } from '../worker/trust/node-trust.ts'
 import { linksToManagers } from '../worker/trust/signed-managers.ts'
 import type { TestClock } from './test-clock.ts'
 
-/** What a node without a directory remembers. */
+/** The state of a node that has no data directory. */
 export interface NodeMemory {
   credentials: NodeCredentials | null
   evictions: EvictionView | null
@@ -49,17 +49,17 @@ const historyIn = (tasks: Map<string, TaskEnd>): TaskHistory => ({
   },
 })
 
-/** For the programs of tasks, which read secrets from files: made for the first task, and removed with the node. */
+/** The directory for the secret files of task programs. It is created for the first task, and removed with the node. */
 function placeFor(nodeId: string): DeliveryPlace {
   const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
   return {
     mount: openTaskDirectories(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
-    // As this process, whoever that is: a test is to need no rights.
+    // Programs run as the user of this process, so that a test needs no privileges.
     capabilities: WITHOUT_ISOLATION,
   }
 }
 
-/** Opens the home of a node in memory, and joins the first time. */
+/** Opens a node's state in memory. At the first start the node joins. */
 export async function openNodeMemory(
   memory: NodeMemory,
   { managers, token, announce, signal, openLink }: NodeSettings,

@@ -7,15 +7,15 @@ import type { SecretSource } from '../sources/secret-source.ts'
  * for it. A step of the clock would otherwise end the call by its deadline.
  */
 export interface SourceCalls {
-  /** The same sources, with their calls counted. */
+  /** Wraps the sources, so that their calls are tracked. */
   readonly watch: (sources: Sources) => Sources
-  /** Resolves when each call has ended, or has been waited for long enough. */
+  /** Resolves when each call has ended or has exceeded its waiting time. */
   readonly settled: () => Promise<void>
 }
 
-/** Real time. A call that takes longer hangs, or waits for the test clock. */
+/** How long to wait for a call, in real time. A slower call hangs, or waits for the test clock. */
 const PATIENCE_MS = 2000
-/** For a call like one that was given up before. */
+/** The waiting time for a call whose previous attempt with the same arguments was too slow. */
 const SHORT_PATIENCE_MS = 20
 
 const CALLS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const

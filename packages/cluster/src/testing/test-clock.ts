@@ -3,7 +3,7 @@ import type { Clock } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { HEARTBEAT_PERIOD_MS, HEARTBEAT_SPREAD_MS } from '@leastwise/swarm'
 
-/** The system's clock, which can be put forward. */
+/** The system clock, with an offset that a test can increase. */
 export interface TestClock extends Clock {
   /** `sleep` for the program under test. It ends exactly at its time, and keeps no process alive. */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
@@ -27,21 +27,21 @@ interface Sleeper {
   timer?: NodeJS.Timeout
 }
 
-/** Shorter waits are heartbeats, polls and pauses between two tries. */
+/** Shorter waits are heartbeats, polls and pauses before a retry. */
 const LONG_MS = 20_000
 /** One `advance` stops exactly at this many long waits. */
 const EXACT_STOPS = 100
 /**
- * A year has six million heartbeats, so the clock cannot stop at each wait. A step may pass over this share of the time
- * that has been advanced so far. The waits in a step end in their order, but all heartbeats come first: the manager
- * would otherwise find them missing.
+ * A year has six million heartbeats, so the clock cannot stop at each wait. One step may skip this fraction of the time
+ * advanced so far. The waits in a step end in order, but all heartbeats come first. Otherwise the manager would report
+ * them as missing.
  */
 const STRIDE = 1 / 4
 
 /** Heartbeats have longer pauses, except for the first one of a session. */
 const LEAST_BEAT_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
 
-/** No timer of Node is longer, and no test. */
+/** The longest timer that Node supports. No test runs that long. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
 const comesLast = ({ kind, ms }: Sleeper): number =>
@@ -66,7 +66,7 @@ export function createTestClock(): TestClock {
   const setTimer = (sleeper: Sleeper): void => {
     clearTimeout(sleeper.timer)
     sleeper.timer = setTimeout(sleeper.wake, Math.max(0, Math.min(sleeper.dueAt - now(), LONGEST_TIMER_MS)))
-    // A process goes on while it waits for the next try of something. Heartbeats and longer waits keep none alive.
+    // A wait before a retry keeps the process alive. Heartbeats and longer waits do not.
     if (sleeper.kind === 'program' || sleeper.ms >= LEAST_BEAT_MS) sleeper.timer.unref()
   }
   const sleep = async (ms: number, signal: AbortSignal, kind: Sleeper['kind']): Promise<void> => {

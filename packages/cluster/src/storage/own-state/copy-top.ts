@@ -1,4 +1,4 @@
-/** A record with more fields is a table, and listing them costs as much as it is large. */
+/** A record with more fields counts as a table and is not copied. Even listing its fields would be expensive. */
 const MAX_FIELDS = 64
 /** A copy of this many entries takes a few hundredths of a millisecond. */
 const MAX_ENTRIES = 2048
@@ -7,8 +7,8 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 
 /**
- * Makes a function that copies the top of a large state at a bounded cost: the fields of a record, and short arrays,
- * maps and sets. Counters and sizes in the copy then stay as they are when `evolve` goes on in place.
+ * Returns a function that copies the top level of a large state at a bounded cost: the fields of a record, and short
+ * arrays, maps and sets. Counters and sizes in the copy do not change when `evolve` later changes the state in place.
  */
 export function createTopCopier(): (state: unknown) => unknown {
   let isTable = false

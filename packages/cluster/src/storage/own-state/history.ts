@@ -5,16 +5,16 @@ import { decodeState, encodeState, type StateText } from './state-text.ts'
 // - `host-kept`, in snapshots only | `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
 //   an object that is in two places
 
-/** The version of a decider that names none. Records of this version do not name it either. */
+/** The default version of a decider. Records of this version have no `version` field. */
 export const FIRST_VERSION = 1
 
-/** What the log holds of a host's own state. */
+/** A record of a host's own state in the log. */
 export type OwnRecord =
   | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
-  /** In snapshots only. `exact` is the text of `state-text.ts`, if `state` has lost details. */
+  /** In snapshots only. `exact` holds the encoding of `state-text.ts` if `state` has lost details. */
   | { readonly type: 'host-kept'; readonly state: unknown; readonly version?: number; readonly exact?: string }
 
-/** What a record takes in a snapshot beside its event or state. */
+/** The overhead of a record in a snapshot, in addition to its event or state. */
 const RECORD_BYTES = 160
 
 export const versionField = (version: number): { readonly version?: number } =>
@@ -55,12 +55,12 @@ export class History {
     return this.#checkpoint
   }
 
-  /** About what {@link records} takes in a snapshot. */
+  /** The approximate size of {@link records} in a snapshot. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** The same event gives the same object again, so a state that was computed before the write is valid after it. */
+  /** Returns the same object for the same event, so a state that was computed before the write stays valid after it. */
   after(record: OwnRecord): History {
     const { version = FIRST_VERSION } = record
     if (record.type === 'host-kept') {
@@ -77,14 +77,17 @@ export class History {
     return next
   }
 
-  /** Replaces the events up to here by the state that they lead to. */
+  /** Replaces the events up to here with the state that they produce. */
   fold(checkpoint: StateText): void {
     this.#checkpoint = checkpoint
     this.#before = null
     this.#bytes = checkpoint.bytes + RECORD_BYTES
   }
 
-  /** The histories after the nearest one that `isStart` accepts, the oldest first. A checkpoint is always a start. */
+  /**
+   * Goes back to the nearest history that `isStart` accepts, or to a checkpoint. Returns it and the later steps, oldest
+   * first.
+   */
   since(isStart: (at: History, next: History | undefined) => boolean): { start: History; steps: readonly History[] } {
     const steps: History[] = []
     const back = (from: History): History => {
@@ -95,7 +98,7 @@ export class History {
     return { start: back(this), steps: steps.reverse() }
   }
 
-  /** The fewest records that lead here. */
+  /** Yields the smallest list of records that rebuilds this history. */
   *records(): Generator<OwnRecord, void, void> {
     const { start, steps } = this.since(() => false)
     if (start.#checkpoint !== null) {

@@ -4,24 +4,24 @@ import { type StateText, textOrNull } from './state-text.ts'
 
 /** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
 export const SMALL_BYTES = 4096
-/** A larger state is copied while a credit lasts. It begins with this, and never has more. */
+/** A larger state is copied only while there is credit. This is the initial and the maximum credit. */
 const MAX_CREDIT_BYTES = 1024 * 1024
 const CREDIT_PER_USE_BYTES = 64
 
-/** Where a loan gets exact copies. */
+/** Provides exact copies of the state to a loan. */
 export interface Lender {
   /** The size of the state when it was last measured. */
   readonly size: () => number
-  /** Null if the state cannot be encoded there, or only by a replay. */
+  /** Returns null if the state at this history cannot be encoded, or would need a replay. */
   readonly encodedAt: (history: History) => StateText | null
 }
 
 /**
- * A replica for code of the host that should only read it: `decide`, or a caller. A change to it reaches no other
+ * A replica for host code that should only read the state: `decide`, or a caller. A change to it affects no other
  * replica and no snapshot.
  *
- * A copy for each use would make each use cost as much as the state is large. So a large state is lent again and again,
- * and only checked now and then. A borrower that was found to change it gets a checked one each time from then on.
+ * Copying for each use would cost time in proportion to the state's size. So a large state is reused, and is checked
+ * for changes only from time to time. After a borrower has changed it once, it is checked at every use.
  */
 export class Loan {
   readonly #replica: Replica

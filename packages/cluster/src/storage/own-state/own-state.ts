@@ -13,10 +13,10 @@ export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 /** A checkpoint is due when `evolve` has run this many times as long as the last checkpoint took. */
 const EVOLVE_PER_CHECKPOINT = 32
 
-/** About how fast a state is encoded. It stands in until the first checkpoint has been measured. */
+/** The estimated encoding speed. It is used until the first checkpoint has been measured. */
 const BYTES_PER_MS = 20_000
 
-/** So many small states that are no checkpoints stay encoded, for the commits that are under way. */
+/** How many small encoded states are cached for commits in progress. Checkpoints do not count. */
 const MAX_REMEMBERED = 1024
 
 /** Options of {@link OwnState}. */
@@ -24,7 +24,7 @@ export interface OwnStateOptions {
   readonly rules: Rules
   /** Names the state in messages. */
   readonly name: string
-  /** Called when a checkpoint could not be stored. The events are kept in its place. */
+  /** Called when a checkpoint could not be stored. The events are kept instead. */
   readonly onNotKept?: () => void
 }
 
@@ -44,15 +44,15 @@ function storedForm(call: string, event: unknown): unknown {
 /**
  * Computes a host's own state from its {@link History}, for a manager or a journal.
  *
- * One replica is seen by `evolve` alone. New events are tried on it, and checkpoints are made of it. All other code of
- * the host gets a {@link Loan}. A checkpoint keeps every detail, so its moment changes the cost and never a result.
+ * Only `evolve` sees the main replica. New events are tried on it, and checkpoints are made from it. All other host
+ * code gets a {@link Loan}. A checkpoint keeps every detail, so its timing affects only the cost, never a result.
  */
 export class OwnState {
   readonly #origin: Origin
   readonly #replica: Replica
   readonly #onNotKept: () => void
   #isEvolving = false
-  /** About the last attempt at a checkpoint. */
+  /** Measurements of the last attempt at a checkpoint. */
   #last: { readonly size: number; readonly historyBytes: number; readonly tookMs: number }
   #evolvedMs = 0
 
@@ -68,7 +68,7 @@ export class OwnState {
     if (this.#isEvolving) throw new TypeError(`${call}: evolve cannot use its own state; only return the next state`)
   }
 
-  /** Makes a function that gives the state after a history to one kind of borrower. */
+  /** Returns a function that provides the state after a history, for one kind of borrower. */
   lend(call: string): (history: History) => { readonly value: unknown; readonly isShared: boolean } {
     const loan = new Loan(new Replica(this.#origin), {
       size: () => this.#last.size,
@@ -78,10 +78,10 @@ export class OwnState {
   }
 
   /**
-   * Tries new events, and gives their records.
+   * Tries new events, and returns their records.
    *
-   * @param room - The most that the history may take in a snapshot afterwards, in bytes.
-   * @throws what `evolve` throws; TypeError for a value that cannot be stored; ClusterError `STATE_TOO_LARGE`.
+   * @param room - The maximum size of the resulting history in a snapshot, in bytes.
+   * @throws the errors of `evolve`; TypeError for a value that cannot be stored; ClusterError `STATE_TOO_LARGE`.
    */
   accept(
     call: string,
@@ -112,7 +112,7 @@ export class OwnState {
           'STATE_TOO_LARGE',
           `${this.#origin.name} would take more than ${room} bytes in the log; remove data from it first`,
         )
-      // In a large state an earlier event may have brought the flaw, and this one is not to blame.
+      // In a large state an earlier event may have caused the flaw. This event is not refused in that case.
       if (flaw !== null && wasStorable) throw new TypeError(`${call}: in the next state, ${flaw}`)
       if (flaw !== null) this.#onNotKept()
       return { records, after }
@@ -176,7 +176,10 @@ export class OwnState {
     else if (this.#isDue(history) && this.#checkpoint(history, MAX_STATE_BYTES) !== null) this.#onNotKept()
   }
 
-  /** A checkpoint costs as much as the state is large. The events since the last one pay for it, in bytes or in time. */
+  /**
+   * The cost of a checkpoint grows with the state. So one is due only after enough events, measured in bytes or in
+   * time.
+   */
   #isDue({ bytes }: History): boolean {
     const { size, historyBytes, tookMs } = this.#last
     return (

@@ -8,7 +8,7 @@ export interface Origin {
   readonly rules: Rules
   /** Names the state in messages. */
   readonly name: string
-  /** Recent encoded states that are no checkpoints: they cannot be stored, or were migrated. The oldest comes first. */
+  /** Recent encoded states, oldest first. They are not checkpoints, because they cannot be stored or were migrated. */
   readonly encoded: Map<History, StateText>
   /** Stored events on which `evolve` has failed, with the error. */
   readonly failed: WeakMap<History, unknown>
@@ -16,7 +16,7 @@ export interface Origin {
 
 const AGAIN = Symbol('again')
 
-/** One live copy of a host's state. `evolve` may change it in place, so it only moves forward, or is built anew. */
+/** One live copy of a host's state. `evolve` may change it in place, so it can only move forward or be rebuilt. */
 export class Replica {
   readonly #origin: Origin
   #held: { readonly at: History; readonly value: unknown } | null = null
@@ -61,7 +61,7 @@ export class Replica {
     }
   }
 
-  /** Applies a new event. It throws what `evolve` throws. */
+  /** Applies a new event. Errors of `evolve` are passed on. */
   tryEvent(before: History, after: History): void {
     const value = this.valueAt(before)
     this.#held = null
@@ -90,7 +90,7 @@ export class Replica {
     if (start.checkpoint === null) return [decodeState(rule.initial.text), rule.version]
     const value = decodeState(start.checkpoint.text)
     if (value !== undefined) return [value, start.version]
-    // Release 0.2 kept what `evolve` returned, also nothing.
+    // Release 0.2 stored any result of `evolve`, even `undefined`.
     const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')
     const recover = rule.recover ?? current.recover
     if (recover === null) throw error
@@ -101,7 +101,7 @@ export class Replica {
     const { rules, encoded, failed } = this.#origin
     const held = this.#held
     this.#held = null
-    // A state that was migrated cannot take further events of the version before.
+    // A migrated state cannot take further events of the previous version.
     const isUsable = (next: History | undefined): boolean =>
       next === undefined || this.#ruleFor(next.version) === rules.current
     const { start, steps } = history.since((at, next) => (at === held?.at || encoded.has(at)) && isUsable(next))

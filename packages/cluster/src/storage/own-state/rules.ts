@@ -16,23 +16,23 @@ import { encodeState, type StateText } from './state-text.ts'
  *   an event that removes the value, or correct `evolve`.
  * - a snapshot has counted events twice: The log cannot tell which. Commit an event that corrects the state.
  *
- * `recover` takes the place of `evolve` for each stored event on which that fails. It gets the state before the event.
- * New events on which `evolve` fails are still refused.
+ * `recover` replaces `evolve` for each stored event on which `evolve` fails. It gets the state before the event. New
+ * events on which `evolve` fails are still refused.
  *
  * ```ts
  * const jobs = { initial, decide, evolve, recover: (state, event, error) => state } // skips the event
  * ```
  *
- * If `evolve` returned nothing and a snapshot has kept that, the state up to there is lost. `recover` then gets
- * `initial` and no event, and returns the state to go on from.
+ * If `evolve` returned nothing and a snapshot has stored that, the state up to that point is lost. `recover` then gets
+ * `initial` and no event, and returns the state from which to continue.
  */
 export interface Versioned<State = unknown, Event = never> {
   /**
-   * 1 unless given. Raise it when you add a kind of event or change the shape of the state. After the first event of a
-   * version, lower versions refuse the state with `STATE_TOO_NEW`, and keep all of its events.
+   * The default is 1. Raise it when you add a kind of event or change the shape of the state. After the first event of
+   * a version, lower versions refuse the state with `STATE_TOO_NEW`, and keep all of its events.
    */
   readonly version?: number
-  /** Converts a state of a lower version. Without it, that state is taken as it is. */
+  /** Converts a state of a lower version. Without this function, that state is used unchanged. */
   readonly migrate?: (state: never, version: number) => State
   /**
    * The decider of the version before. It applies the stored events of its version, and `migrate` converts the result.
@@ -43,13 +43,13 @@ export interface Versioned<State = unknown, Event = never> {
     readonly evolve: (state: never, event: never) => unknown
   }
   /**
-   * Takes the place of `evolve` for a stored event on which that throws or returns nothing. Return `state` to skip the
-   * event. New events on which `evolve` fails are still refused.
+   * Replaces `evolve` for a stored event on which `evolve` throws or returns nothing. Return `state` to skip the event.
+   * New events on which `evolve` fails are still refused.
    */
   readonly recover?: (state: State, event: Event, error: unknown) => State
 }
 
-/** One version of a host's decider. Its functions throw if they get no state from the host. */
+/** One version of a host's decider. Its functions throw if the host's function returns no state. */
 export interface Rule {
   readonly version: number
   readonly initial: StateText
@@ -65,7 +65,7 @@ export interface Rules {
   readonly all: readonly Rule[]
 }
 
-/** A promise that the host has returned by mistake must not end the process when it rejects. */
+/** Also handles the promise's rejection, so that a promise that the host returned by mistake cannot end the process. */
 export function isPromise(value: unknown): boolean {
   if (value instanceof Promise) value.catch(() => undefined)
   return value instanceof Promise

@@ -1,19 +1,19 @@
 /**
  * A host's value as a string from which an exact copy can be made.
  *
- * The form of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null prototype.
- * A state that lost them in a snapshot would go on differently from one that was replayed.
+ * The encoding of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null
+ * prototype. A state that lost them in a snapshot would then behave differently from a replayed one.
  */
 
 /** A value, encoded. */
 export interface StateText {
   /** JSON. Strings, booleans, null and finite numbers stand for themselves. Anything else is an array with a tag first. */
   readonly text: string
-  /** Whether the form of `plain-data.ts` keeps every detail, too. */
+  /** Whether the encoding of `plain-data.ts` keeps every detail, too. */
   readonly isPlain: boolean
-  /** Why the form of `plain-data.ts` cannot hold the value; null if it can. */
+  /** Why `plain-data.ts` cannot encode the value; null if it can. */
   readonly flaw: string | null
-  /** About what the value takes in a snapshot. */
+  /** The approximate size of the value in a snapshot. */
   readonly bytes: number
 }
 
@@ -21,7 +21,7 @@ export interface StateText {
 // Limit (The log): nesting of a host's own event or state | $ levels | `TypeError`
 export const MAX_DEPTH = 500
 
-/** The tags of the plain form are longer by at most this. */
+/** A tag of the plain form is longer by at most this many bytes. */
 const LONGER_TAG = 12
 
 const notKept = (what: string): string => `${what} cannot be kept; give texts, numbers, lists and plain objects`
@@ -92,7 +92,7 @@ class Encoder {
     const prototype: unknown = Object.getPrototypeOf(value)
     if (prototype === Object.prototype) return this.#record('o', value, levels)
     if (prototype === null) return this.#detail(this.#record('bare', value, levels))
-    // An array of another realm, such as one that a test runner makes, is an array all the same.
+    // An array from another realm, such as a test runner's, also counts as an array.
     if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levels)
     this.extra += LONGER_TAG
     if (prototype === Set.prototype) return this.#list('set', value as Set<unknown>, levels)
@@ -117,7 +117,7 @@ class Encoder {
 }
 
 /**
- * @param levels - Values that an earlier release has stored have no limit.
+ * @param levels - The maximum nesting. Values that an earlier release has stored have no limit.
  * @throws TypeError for a value that cannot be copied, such as a function or an instance of a class.
  */
 export function encodeState(value: unknown, levels: number = MAX_DEPTH): StateText {
@@ -127,7 +127,7 @@ export function encodeState(value: unknown, levels: number = MAX_DEPTH): StateTe
   return { text, isPlain, flaw, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extra }
 }
 
-/** The text of a value; null if it cannot be copied. */
+/** Encodes a value; null if it cannot be copied. */
 export function textOrNull(value: unknown): string | null {
   try {
     return encodeState(value).text
@@ -189,5 +189,5 @@ function decode(json: unknown, seen: unknown[]): unknown {
   }
 }
 
-/** A new copy of the value that {@link encodeState} was given. */
+/** Returns a new copy of the value that {@link encodeState} has encoded. */
 export const decodeState = (text: string): unknown => decode(JSON.parse(text), [])
