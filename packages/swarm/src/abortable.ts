@@ -1,9 +1,9 @@
-/** A promise that rejects with the signal's reason, and the way to stop listening. */
+/** A promise that rejects with the signal's reason. Disposing it removes the listener. */
 interface Abortion extends Disposable {
   readonly aborted: Promise<never>
 }
 
-/** Listens to a signal for as long as the scope lives, so that long-lived signals gather no dead listeners. */
+/** Listens to a signal until the result is disposed, so that long-lived signals do not collect unused listeners. */
 export function onAbort(signal: AbortSignal): Abortion {
   let listener: () => void = () => undefined
   const aborted = new Promise<never>((_resolve, reject) => {
@@ -13,7 +13,7 @@ export function onAbort(signal: AbortSignal): Abortion {
     if (signal.aborted) listener()
     else signal.addEventListener('abort', listener, { once: true })
   })
-  // Nobody may be waiting when it happens; that is not an unhandled rejection.
+  // The promise may have no waiter when it rejects. That must not be an unhandled rejection.
   aborted.catch(() => undefined)
   return {
     aborted,
@@ -23,19 +23,19 @@ export function onAbort(signal: AbortSignal): Abortion {
   }
 }
 
-/** Waits for a promise, but no longer than the signal allows. */
+/** Waits for a promise, or throws when the signal aborts. */
 export async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   using abortion = onAbort(signal)
   return await Promise.race([work, abortion.aborted])
 }
 
-/** A signal that aborts with any of its parents, and by hand. */
+/** A signal that aborts with any of its parents, or when `abort` is called. */
 export interface LinkedSignal extends Disposable {
   readonly signal: AbortSignal
   readonly abort: (reason: unknown) => void
 }
 
-/** Joins signals. Disposing unhooks it from its parents. */
+/** Combines signals. Disposing the result removes its listeners from the parents. */
 export function linkSignals(...parents: readonly AbortSignal[]): LinkedSignal {
   const controller = new AbortController()
   const unhook = parents.map((parent) => {
@@ -59,15 +59,15 @@ export function linkSignals(...parents: readonly AbortSignal[]): LinkedSignal {
   }
 }
 
-/** Passes values on until the source ends or the signal aborts, even when the source does not heed the signal. */
+/** Yields values until the source ends or the signal aborts, even if the source ignores the signal. */
 export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, void> {
   const iterator = source[Symbol.asyncIterator]()
   let ended = false
   try {
     for (;;) {
-      // A source that is asked for more after the end may wait for ever.
+      // After the abort, another read from the source might never resolve.
       signal.throwIfAborted()
-      // Each wait is a race of its own: a promise that lasts as long as the stream would hold every value that ever won against it.
+      // Each read has its own race. One abort promise for the whole stream would keep every value in memory.
       const next = await within(iterator.next(), signal)
       if (next.done === true) {
         ended = true
@@ -76,7 +76,7 @@ export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): 
       yield next.value
     }
   } finally {
-    // Not awaited: a source that is stuck in its own wait would hold the caller here.
+    // Not awaited, because a blocked source would also block the caller.
     if (!ended) void Promise.resolve(iterator.return?.()).catch(() => undefined)
   }
 }

@@ -5,16 +5,17 @@ import type { NodeRole } from './node-description.ts'
 import type { Clock } from './ports.ts'
 import { toConnectError } from './wire/status.ts'
 
-/** Who may call a method: everybody, or nodes of these roles. */
+/** Who may call a method: any caller, or nodes with these roles. */
 export type Access = 'anonymous' | readonly NodeRole[]
 
 const ANY_NODE: Access = ['worker', 'manager']
 const MANAGERS: Access = ['manager']
 
 /**
- * Who may call which method; those of Docker as in Docker Swarm. What stands in no row may be called by nobody.
+ * Who may call which method. Docker's methods have the same rules as in Docker Swarm. A method that is not listed is
+ * refused for all callers.
  *
- * Anonymous are only the calls that a node needs before it has an identity.
+ * Only the calls that a node needs before it has an identity are anonymous.
  */
 export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'docker.swarmkit.v1.CA/GetRootCACertificate': 'anonymous',
@@ -36,8 +37,8 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
 }
 
 /**
- * The calls by which a node finds out that it must renew, and renews. They are judged by {@link AccessRules.authorizeRenewal}, so that a node
- * whose role was changed is not locked out with the certificate that it is told to replace.
+ * The calls by which a node learns that it must renew, and renews. {@link AccessRules.authorizeRenewal} authorizes
+ * them, so that a node whose role has changed can still replace its old certificate.
  */
 export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
   'docker.swarmkit.v1.CA/GetRootCACertificate',
@@ -47,24 +48,24 @@ export const RENEWAL_METHODS: ReadonlySet<string> = new Set([
   'docker.swarmkit.v1.Dispatcher/Heartbeat',
 ])
 
-/** Who may call, of those that have a certificate. */
+/** The rules for callers that have a certificate. */
 export interface AccessRules {
-  /** Judges callers with a certificate; throws to refuse. */
+  /** Authorizes a caller with a certificate. Throws to refuse. */
   readonly authorize: Authorizer
-  /** The same for {@link RENEWAL_METHODS}: `mayRenew` of `@leastwise/identity`; `authorize` unless given. */
+  /** Authorizes the {@link RENEWAL_METHODS}. Usually `mayRenew` of `@leastwise/identity`. Default: `authorize`. */
   readonly authorizeRenewal?: Authorizer
 }
 
-/** Where the server leaves who is calling; `null` without a client certificate. */
+/** The context key under which the server stores the caller. The value is `null` without a client certificate. */
 export const callerKey: ContextKey<PeerIdentity | null> = createContextKey<PeerIdentity | null>(null, {
   description: 'the verified caller',
 })
 
 /**
- * Decides on one call.
+ * Checks whether a caller may call a method.
  *
- * A caller that presents a certificate must be in good standing even for an open method: a node that was thrown out is told
- * so wherever it asks.
+ * A caller that presents a certificate must be authorized even for an anonymous method. A removed node thus learns of
+ * its removal from any call.
  *
  * @param method - `package.Service/Method`
  * @throws {@link SwarmError} `CALLER_ANONYMOUS` or `CALLER_ROLE`; or whatever the rules throw.
@@ -83,24 +84,29 @@ export function checkAccess(method: string, caller: PeerIdentity | null, rules: 
     )
 }
 
-/** Where the server leaves the address, `host:port`, at which the caller's connection has reached it; `null` when it is not known. */
+/**
+ * The context key for the address, `host:port`, on which the caller's connection arrived. The value is `null` if
+ * unknown.
+ */
 export const reachedKey: ContextKey<string | null> = createContextKey<string | null>(null, {
   description: 'the address that the caller has dialled',
 })
 
 /**
- * Where the server leaves the way to end a call whose caller does not read: for him a refusal would wait behind the answer for ever, and both in memory.
+ * The context key for a function that resets a call whose caller does not read. An error would wait behind the unread
+ * answer forever, and both would stay in memory.
  */
 export const cutKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
-  description: 'ends the call although nobody reads its answer',
+  description: 'ends a call whose caller does not read the answer',
 })
 
 /**
- * Whether the server calls `return` of an answer as soon as its call is over, also while it waits for a message. Without that an answer follows the signal of its call, which takes memory for as
- * long as it lasts.
+ * The context key that says whether the server calls `return` on an answer as soon as the call ends, even while the
+ * answer waits for a message. Otherwise the answer must listen to the call's signal, which uses memory until the call
+ * ends.
  */
 export const returnsKey: ContextKey<boolean> = createContextKey<boolean>(false, {
-  description: 'the server returns what it iterates',
+  description: 'the server calls return on an answer when its call ends',
 })
 
 async function* translated<T>(messages: AsyncIterable<T>): AsyncGenerator<T, void, void> {
@@ -111,7 +117,7 @@ async function* translated<T>(messages: AsyncIterable<T>): AsyncGenerator<T, voi
   }
 }
 
-/** A connection may be older than the end of the certificate that it was opened with. */
+/** Refuses an expired caller. A connection can outlive the certificate that it was opened with. */
 function checkTime(caller: PeerIdentity | null, now: number): void {
   if (caller !== null && now > caller.notAfter)
     throw new IdentityError(
@@ -120,7 +126,7 @@ function checkTime(caller: PeerIdentity | null, now: number): void {
     )
 }
 
-/** A caller may keep the one message of a call back until he has lost his rights. */
+/** Checks access again for each message. A caller could delay its message until it has lost its rights. */
 async function* judgedAfter<T>(messages: AsyncIterable<T>, judge: () => void): AsyncGenerator<T, void, void> {
   for await (const message of messages) {
     judge()
@@ -128,15 +134,15 @@ async function* judgedAfter<T>(messages: AsyncIterable<T>, judge: () => void): A
   }
 }
 
-/** Decides whether a caller may have what he asks for now; throws to refuse. */
+/** Checks whether a caller may call a method now. Throws to refuse. */
 export type Gate = (service: string, method: string, caller: PeerIdentity | null) => void
 
 const gates = new WeakMap<Interceptor, Gate>()
 
-/** What an interceptor made by {@link accessInterceptor} decides by; undefined for any other. */
+/** Returns the gate of an interceptor from {@link accessInterceptor}, or undefined for any other interceptor. */
 export const gateOf = (interceptor: Interceptor): Gate | undefined => gates.get(interceptor)
 
-/** The one gate in front of every handler: access first, and every error translated on the way out. */
+/** Creates the interceptor that runs before every handler. It checks access, and converts all errors for the wire. */
 export function accessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
   const gate: Gate = (service, method, caller) => {
     checkTime(caller, rules.clock.now())
@@ -160,7 +166,7 @@ export function accessInterceptor(rules: AccessRules & { readonly clock: Pick<Cl
   return interceptor
 }
 
-/** The caller of a method that the table keeps closed to anonymous callers. */
+/** Returns the caller of a method that is closed to anonymous callers. */
 export function callerOf(context: HandlerContext): PeerIdentity {
   const caller = context.values.get(callerKey)
   if (caller === null)

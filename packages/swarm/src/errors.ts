@@ -16,15 +16,20 @@ export const SWARM_ERROR_CODES = [
   'CONNECTIONS_TOO_MANY',
   // The join token is only for nodes in FIPS mode. Cause: A cluster of Docker that requires FIPS. Remedy: Start Node with `--force-fips`, or join another cluster.
   'FIPS_REQUIRED',
-  // The manager does not accept the join token. It tells a stranger no more. Cause: The token is unknown, expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
+  // The manager does not accept the join token. It gives an anonymous caller no reason. Cause: The token is unknown,
+  // expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
   'JOIN_TOKEN_REJECTED',
   // The manager refused the call, or another service answers there. Cause: The manager's output says why. Remedy: Look at its output, or check the address.
   'MANAGER_REFUSED',
   // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. Remedy: Check these. A node goes on trying.
   'MANAGER_UNREACHABLE',
-  // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or somebody has the key of the CA. Remedy: See `leastwise trust managers` and [content trust](../guides/content-trust.md#the-managers).
+  // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or
+  // an attacker has the key of the CA. Remedy: See `leastwise trust managers` and [content
+  // trust](../guides/content-trust.md#the-managers).
   'MANAGER_UNSIGNED',
-  // The server at this address does not prove to be a manager of the cluster. Cause: The address is wrong, the node was off for a year while the root was rotated, or somebody answers in the manager's place. Remedy: Check the address. Let a node that was off join with a new token. Otherwise suspect the network.
+  // The server at this address does not prove to be a manager of the cluster. Cause: The address is wrong, the node was
+  // off for a year while the root was rotated, or another server answers in the manager's place. Remedy: Check the
+  // address. Let a node that was off join with a new token. Otherwise suspect the network.
   'MANAGER_UNTRUSTED',
   // A message of the manager is not in the format of the protocol. Cause: The server is not a manager. Remedy: Check the address.
   'MESSAGE_MALFORMED',
@@ -63,13 +68,13 @@ export const SWARM_ERROR_CODES = [
 ] as const
 
 /**
- * The closed vocabulary of refusals on the node protocol.
+ * The error codes of the node protocol.
  *
- * The same words travel in the `leastwise-code` trailer of an answer, so that both sides of a call see one code.
+ * An answer carries the code in its `leastwise-code` trailer, so both sides of a call see the same code.
  */
 export type SwarmErrorCode = (typeof SWARM_ERROR_CODES)[number]
 
-/** A refusal by this package. Decide on `code`, not on the message; the message holds no token, key or input. */
+/** An error of this package. Check `code`, not the message. The message contains no token, key or input. */
 export class SwarmError extends Error {
   override readonly name = 'SwarmError'
   readonly code: SwarmErrorCode

@@ -10,7 +10,10 @@ export interface NodePlugin {
   readonly name: string
 }
 
-/** Which trust root a node uses and who issued its certificate (its own word; judge by the certificate it presents). */
+/**
+ * A node's trust root and the issuer of its certificate, as the node claims them. Trust only the certificate that it
+ * presents.
+ */
 export interface NodeTlsInfo {
   /** PEM. */
   readonly trustRoot: Uint8Array
@@ -20,7 +23,7 @@ export interface NodeTlsInfo {
   readonly issuerPublicKey: Uint8Array
 }
 
-/** What a node tells of itself when it registers. All of it is the node's own word. */
+/** What a node reports about itself when it registers. None of it is verified. */
 export interface NodeDescription {
   readonly hostname: string
   readonly architecture: string

@@ -9,11 +9,11 @@ export type SecretReportState =
   /** The node has not accepted it. */
   | 'refused'
 
-/** What a node says of one version of a secret that one of its tasks has. */
+/** A node's report about one version of a secret in one of its tasks. */
 export interface SecretReport {
   readonly taskId: string
   readonly secretId: string
-  /** Of the value: 1, 2, 3 and so on. */
+  /** The version of the value: 1, 2, 3 and so on. */
   readonly version: number
   readonly state: SecretReportState
   /** Epoch milliseconds, of the node's clock. */

@@ -13,8 +13,8 @@ export interface ManagerPeer {
 }
 
 /**
- * At least one manager: a stock engine that is once told of none forgets all it knew and never comes back, so the type
- * does not allow it.
+ * A list of at least one manager. A stock Docker engine that receives an empty list forgets all managers and never
+ * reconnects, so the type forbids it.
  */
 export type ManagerList = readonly [ManagerPeer, ...ManagerPeer[]]
 
@@ -25,7 +25,7 @@ export interface NetworkKey {
   readonly lamportTime: bigint
 }
 
-/** What a node is told on its session stream, at the start and again at each change. */
+/** What a node receives on its session stream, at the start and again at each change. */
 export interface SessionUpdate {
   /** `rotate` asks the node to renew its certificate now. */
   readonly certificate: IssuanceState
@@ -35,6 +35,6 @@ export interface SessionUpdate {
   readonly trustBundle: Uint8Array
   /** Left out when the host runs no network layer. */
   readonly networkKeys?: readonly NetworkKey[]
-  /** True after a planned root rotation: open connections under the former root drain. Otherwise a node cuts them. */
+  /** True after a planned root rotation: open connections under the former root drain. Otherwise a node closes them. */
   readonly formerRootsDrain?: boolean
 }

@@ -1,19 +1,22 @@
-/** Something that a task has printed. */
+/** A piece of a task's output. */
 export interface TaskOutput {
   readonly taskId: string
   readonly stream: 'stderr' | 'stdout'
-  /** Epoch milliseconds, exact to a microsecond. What a task printed later has a later instant. */
+  /** Epoch milliseconds, with microsecond precision. Later output of a task always has a later time. */
   readonly at: number
   readonly data: Uint8Array
-  /** Left out where nothing is missing. `some`: what was printed just before it is not kept any more. `all`: nothing is known of the task any more; that comes alone, and to no host. */
+  /**
+   * Absent if no output is missing. `some`: the output just before this piece is no longer kept. `all`: the node no
+   * longer knows the task. A piece with `all` comes alone, and is not passed to the host.
+   */
   readonly missed?: 'all' | 'some'
 }
 
-/** What of a task's output somebody wants. */
+/** The part of a task's output that a reader requests. */
 export interface OutputRange {
-  /** Nothing that is older; epoch milliseconds, exact to a microsecond. */
+  /** The earliest time to include, in epoch milliseconds with microsecond precision. */
   readonly since: number
-  /** Whether to go on with what is printed from now on, until the task has ended. */
+  /** Whether to continue with new output until the task has ended. */
   readonly follow: boolean
 }
 
@@ -21,7 +24,7 @@ export interface OutputRange {
 export interface LogSubscription extends OutputRange {
   readonly id: string
   readonly taskIds: readonly string[]
-  /** Nobody reads it any more. */
+  /** True if the reader has stopped. */
   readonly close: boolean
 }
 
@@ -29,6 +32,6 @@ export interface LogSubscription extends OutputRange {
 export interface PublishedLogs {
   readonly subscriptionId: string
   readonly outputs: readonly TaskOutput[]
-  /** There is nothing more. */
+  /** True for the last part. */
   readonly close: boolean
 }

@@ -15,7 +15,7 @@ export type TaskState =
   | 'remove'
   | 'orphaned'
 
-/** How a task wants to see one secret: as a file of this name, owner and mode. */
+/** The file through which a task receives one secret: its name, owner and mode. */
 export interface SecretFile {
   readonly secretId: string
   readonly secretName: string
@@ -46,8 +46,9 @@ export interface ContainerSpec {
   readonly stopGraceMs: number
   readonly secrets: readonly SecretFile[]
   /**
-   * What a manager asked for beyond this, by its names in SwarmKit, such as `read_only`, `capability_drop` or `resources`. Left out when there is nothing. Whoever runs
-   * the task all the same gives it more than it was to have, or less than it needs: refuse it.
+   * The SwarmKit names of other fields that the manager has set, such as `read_only`, `capability_drop` or `resources`.
+   * Absent if there are none. Refuse such a task: it would otherwise get more rights than intended, or less than it
+   * needs.
    */
   readonly unsupported?: readonly string[]
 }
@@ -62,7 +63,7 @@ export interface Task {
   /** `1` and up for a replica, `0` when there is none. */
   readonly slot: number
   readonly container: ContainerSpec
-  /** What the manager last knew. */
+  /** The last state that the manager knows. */
   readonly state: TaskState
   /** What the manager wants; a node starts it at `running` and stops it at `shutdown` and beyond. */
   readonly desiredState: TaskState
@@ -91,7 +92,7 @@ export type AssignedItem =
   | { readonly kind: 'secret'; readonly secret: AssignedSecret }
   | { readonly kind: 'task'; readonly task: Task }
 
-/** One step of an {@link AssignmentSet}. A removal names the thing and carries nothing of it. */
+/** One step of an {@link AssignmentSet}. A removal carries only the kind and the id. */
 export type AssignmentChange =
   | { readonly action: 'update'; readonly item: AssignedItem }
   | { readonly action: 'remove'; readonly item: { readonly kind: 'secret' | 'task'; readonly id: string } }
@@ -99,28 +100,31 @@ export type AssignmentChange =
 /**
  * What a node has to hold and to run: all of it (`complete`) or the difference to the set before (`incremental`).
  *
- * The first set of a stream is complete with `appliesTo` `''`; each later one names in `appliesTo` the `resultsIn` of the one
- * before. Secrets stand before the tasks that need them, and secrets that go after those tasks; an agent sees to that
- * itself when a manager sends them otherwise.
+ * The first set of a stream is complete with `appliesTo` `''`; each later one names in `appliesTo` the `resultsIn` of
+ * the one before. New secrets come before the tasks that need them, and removed secrets after those tasks. An agent
+ * restores this order if a manager sends another.
  */
 export interface AssignmentSet {
   readonly kind: 'complete' | 'incremental'
   readonly appliesTo: string
   readonly resultsIn: string
   readonly changes: readonly AssignmentChange[]
-  /** What was sent and cannot be read, so that it stands in no change; left out when there is nothing. An agent reports such tasks as rejected by itself. */
+  /**
+   * The items that could not be read, so no update contains them. Absent if there are none. The agent itself reports
+   * such tasks as rejected.
+   */
   readonly unreadable?: readonly UnreadableItem[]
 }
 
 /** A task or a secret that a manager sent and this package cannot read: it has no container, for example. */
 export interface UnreadableItem {
   readonly kind: 'secret' | 'task'
-  /** As it was sent; may be no id at all. */
+  /** The id as it was sent. It may be invalid. */
   readonly id: string
   readonly reason: string
 }
 
-/** What a node says of one of its tasks. */
+/** A node's report about one of its tasks. */
 export interface TaskStatusUpdate {
   readonly taskId: string
   readonly state: TaskState

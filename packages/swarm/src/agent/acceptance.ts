@@ -20,7 +20,7 @@ export interface CertificateExpectation {
   readonly publicKey: Uint8Array
   readonly nodeId: string
   readonly bundle: TrustBundle
-  /** `null` when any will do: the first certificate tells. */
+  /** `null` accepts any cluster. A joining node learns its cluster from the first certificate. */
   readonly clusterId: string | null
   readonly role: NodeRole | null
   /** Epoch milliseconds. */
@@ -28,7 +28,7 @@ export interface CertificateExpectation {
   readonly verifier: SignatureVerifier
 }
 
-/** A certificate that passed. */
+/** A certificate that has passed validation. */
 export type AcceptedCertificate = Omit<NodeCredentials, 'privateKey' | 'trustBundle'>
 
 const unacceptable = (why: string, cause?: unknown): SwarmError =>
@@ -37,8 +37,8 @@ const unacceptable = (why: string, cause?: unknown): SwarmError =>
   })
 
 /**
- * Judges the certificate that a manager has issued: right key, right node, vouched for by the trust bundle, of the right
- * cluster and role. A node that took anything else would talk under a foreign name, or not at all.
+ * Validates the certificate that a manager has issued. It must chain to the trust bundle, and have the expected key,
+ * node id, cluster and role. With any other certificate, the node would use another node's name or could not connect.
  *
  * @throws {@link SwarmError} `CERTIFICATE_UNACCEPTABLE`
  */
@@ -72,8 +72,8 @@ export async function acceptCertificate(
 }
 
 /**
- * Judges a trust bundle that a manager pushes: taken only when every root is sound and the node's own certificate chains
- * to one of them, so that a push can extend trust but not replace it with somebody else's.
+ * Validates a trust bundle that a manager pushes. Every root must be valid, and the node's own certificate must chain
+ * to one of them. A push can thus add roots, but cannot replace them with unrelated ones.
  *
  * @throws {@link SwarmError} `TRUST_BUNDLE_UNRELATED`
  */
@@ -91,7 +91,7 @@ export async function acceptTrustBundle(
   } catch (error) {
     throw new SwarmError(
       'TRUST_BUNDLE_UNRELATED',
-      'pushed trust bundle does not vouch for this node, the old one stays',
+      'pushed trust bundle does not verify the certificate of this node, the old one stays',
       { cause: error },
     )
   }

@@ -7,7 +7,10 @@ export interface ManagerAddress {
   readonly port: number
 }
 
-/** Names as machines have them, and not as the rules for them are: Compose makes underscores, Kubernetes a dot at the end, mDNS letters of all languages. */
+/**
+ * Accepts the host names that occur in practice, not only valid DNS names. Compose uses underscores, Kubernetes adds a
+ * trailing dot, and mDNS allows letters of all languages.
+ */
 const SHAPE =
   /^(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):([1-9][0-9]{0,4})$/u
 
@@ -18,7 +21,7 @@ const SHAPE =
  */
 export function parseManagerAddress(text: string): ManagerAddress {
   const [, ipv6, name, digits] = SHAPE.exec(text) ?? []
-  // The dot at the end of a whole name is of use to DNS alone: neither TLS nor a file of hosts knows it.
+  // Only DNS uses the trailing dot of a fully qualified name. TLS and the hosts file do not accept it.
   const host = ipv6 ?? name?.replace(/\.$/, '')
   const port = Number(digits)
   if (host === undefined || port > 65_535)

@@ -1,7 +1,7 @@
-/** Events on their way from the agent's loops to the caller that iterates. */
+/** Passes events from the agent's loops to the caller that iterates. */
 export interface EventQueue<T> {
   readonly push: (event: T) => void
-  /** Ends the iteration once everything pushed has been taken; with an error, it throws then. */
+  /** Ends the iteration after all pushed events have been read. If a failure is given, the iteration then throws it. */
   readonly close: (failure?: { readonly error: unknown }) => void
   readonly drain: () => AsyncGenerator<T, void, void>
 }

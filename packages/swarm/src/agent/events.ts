@@ -24,11 +24,13 @@ export interface NodeCredentials {
 /** What an agent does with its assignments; the host implements it. */
 export interface Worker {
   /**
-   * Applies one set. Its changes stand in the order to apply them in: new secrets, then tasks, then secrets that go. Sets arrive in order and one at a time; the next waits for this promise. Throwing an error makes the
-   * agent open a fresh stream, which begins with a complete set.
+   * Applies one set. Its changes are in the order in which to apply them: new secrets, then tasks, then removed
+   * secrets. Sets arrive in order and one at a time. The next set waits for this promise. If it rejects, the agent
+   * opens a new stream, which begins with a complete set.
    *
-   * A set may have been on its way for long. `confirm` asks the manager whether the session is still alive, and rejects if
-   * it is not, or if the stream of this set has ended. Call it before a task begins, without holding up the next set.
+   * A set may have been delayed for a long time. `confirm` asks the manager whether the session is still alive. It
+   * rejects if the session or the stream of this set has ended. Call it before a task starts, without delaying the next
+   * set.
    */
   readonly applyAssignments: (
     set: AssignmentSet,
@@ -38,24 +40,28 @@ export interface Worker {
     },
   ) => Promise<void>
   /**
-   * What to report of tasks, for as long as a session lives; the newest state of each running or just ended task first.
-   * Called again for each new session. An update that could not be delivered comes back through a new call, so begin with
-   * the present state of every task that the manager may not know of.
+   * Yields the task statuses to report, until the session ends. It is called again for each new session. The agent does
+   * not keep updates that it could not deliver. So begin with the current state of each running or recently ended task
+   * that the manager may not know.
    */
   readonly taskStatuses: (options: { readonly signal: AbortSignal }) => AsyncIterable<readonly TaskStatusUpdate[]>
   /**
-   * What a task has printed, in its order, for a manager that asks; `null` when nothing is known of the task any more. Give it in parts of some 64 KiB: more is taken only when
-   * somebody reads it. Without this nobody can read what the tasks of this node print.
+   * Yields a task's output in order, when a manager asks for it. Returns `null` if the task is no longer known. Yield
+   * parts of about 64 KiB: the next part is requested only when the reader has consumed the last one. Without this
+   * function, the output of this node's tasks cannot be read.
    */
   readonly taskOutput?: (
     taskId: string,
     options: OutputRange & { readonly signal: AbortSignal },
   ) => AsyncIterable<readonly TaskOutput[]> | null
-  /** What the worker adds here is sent in its order, again after a lost connection, and to managers alone that take it. */
+  /**
+   * The agent sends these reports in order, and again after a lost connection. Only managers that support them get
+   * them.
+   */
   readonly secretReports?: SecretReportQueue
 }
 
-/** What an agent tells its host, as data. */
+/** The events that an agent reports to its host. */
 export type AgentEvent =
   /** The node has a session with this manager. */
   | { readonly type: 'session'; readonly sessionId: string; readonly address: string }
@@ -97,7 +103,7 @@ export type AgentEvent =
   | { readonly type: 'evictions-refused'; readonly code: string; readonly retryInMs: number }
   /** This manager sends no lists of evicted nodes. Managers of Docker never do. */
   | { readonly type: 'evictions-unavailable'; readonly address: string }
-  /** No list of evicted nodes came in time. Until one comes, services of this node refuse everybody. */
+  /** No list of evicted nodes came in time. Until one comes, services of this node refuse all callers. */
   | { readonly type: 'evictions-stale'; readonly since: number }
   /** The node has applied a set of changes to its tasks and secrets. */
   | {
@@ -118,24 +124,24 @@ export type AgentEvent =
   /** The manager refused a report about a task. The node does not send it again. */
   | { readonly type: 'report-refused'; readonly taskId: string; readonly code: string }
 
-/** What an agent needs from its host, apart from the world (clock, randomness). */
+/** What an agent needs from its host, apart from a clock and a random source. */
 export interface AgentOptions {
   readonly credentials: NodeCredentials
-  /** Where to find managers, `host:port`; the session then tells of more. */
+  /** The first addresses of managers, as `host:port`. A session supplies more. */
   readonly managers: readonly [string, ...string[]]
-  /** Asked for others before each new try: managers may have moved to where nobody could tell this node. */
+  /** Called for more addresses before each new attempt. Managers may have moved while this node was not connected. */
   readonly findManagers?: () => readonly string[]
-  /** `tls: null` lets the agent fill in what it knows of its own trust. */
+  /** With `tls: null`, the agent fills in its own trust bundle and issuer. */
   readonly description: NodeDescription
   readonly worker: Worker
   /**
-   * Takes the lists of evictions that managers push, for everything on this node that talks to other nodes. Without it the agent asks for
-   * none.
+   * Stores the eviction lists that managers push, for all code on this node that talks to other nodes. Without it, the
+   * agent requests no lists.
    */
   readonly evictions?: HeldEvictions
   /** Must be durable when the promise resolves; only then are the new credentials used. */
   readonly saveCredentials: (credentials: NodeCredentials) => Promise<void>
-  /** Told the keys of the network layer in each message that has some. */
+  /** Called with the keys of the network layer, for each message that contains some. */
   readonly onNetworkKeys?: (keys: readonly NetworkKey[]) => void
   /** Keeps the list of managers for the next start. */
   readonly saveManagers: (managers: readonly ManagerPeer[]) => Promise<void>

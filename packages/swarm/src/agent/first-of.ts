@@ -1,16 +1,16 @@
 import { linkSignals } from '../abortable.ts'
 
 /**
- * Runs jobs side by side until the first of them ends, well or badly; then stops the others and waits for them.
+ * Runs jobs concurrently until the first one resolves or rejects. It then aborts the others and waits for them.
  *
- * @returns Normally when the first job ended normally; otherwise throws what it threw.
+ * @throws the error of the first job, if that job rejected.
  */
 export async function firstOf(
   signal: AbortSignal,
   jobs: readonly ((signal: AbortSignal) => Promise<void>)[],
 ): Promise<void> {
   using scope = linkSignals(signal)
-  // The waits of all jobs on one signal would pass the ten listeners after which Node warns of a leak.
+  // Each job gets its own signal. One shared signal would exceed the ten listeners at which Node warns of a leak.
   const running = jobs.map(async (job) => {
     await job(linkSignals(scope.signal).signal)
   })

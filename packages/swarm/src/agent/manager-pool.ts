@@ -1,25 +1,31 @@
 import type { ManagerPeer } from '../session-update.ts'
 
-/** Score of a manager after nothing but good or bad experience; it moves half the way at each one, as Docker's nodes do. */
+/**
+ * The limit of a manager's score. Each success moves the score halfway to this value, and each failure halfway to its
+ * negative, as in Docker's nodes.
+ */
 const FULL_SCORE = 10
 
-/** Most that an address has when the managers cease to name it: it is tried when theirs have failed twice. */
+/**
+ * The highest score of an address that the managers no longer list. It is tried after the listed ones have failed
+ * twice.
+ */
 const UNNAMED_SCORE = -3
 
-/** Which managers a node knows, and how it fared with them. */
+/** The managers that a node knows, with a score for each. */
 export interface ManagerPool {
-  /** The address to try next; `unit` in [0, 1) decides among equals. */
+  /** Returns the address to try next. `unit`, in [0, 1), chooses among equal scores. */
   readonly pick: (unit: number) => string
   readonly observe: (address: string, experience: 'bad' | 'good') => void
-  /** Knows these as well from now on, and never forgets them. */
+  /** Adds addresses that are never forgotten. */
   readonly add: (addresses: readonly string[]) => void
-  /** Takes over a new list; an empty one changes nothing. False when it is the one before. */
+  /** Replaces the list of managers. Returns false, and changes nothing, if the new list is empty or unchanged. */
   readonly replace: (managers: readonly ManagerPeer[]) => boolean
 }
 
 /**
- * A pool that knows these addresses, and never forgets them: behind address translation they may be the only ones that this node can reach, whatever
- * the managers say of themselves.
+ * Creates a pool that never forgets its initial addresses. Behind NAT they may be the only addresses that this node can
+ * reach, whichever addresses the managers advertise.
  */
 export function createManagerPool(first: readonly [string, ...string[]]): ManagerPool {
   let given: readonly string[] = first

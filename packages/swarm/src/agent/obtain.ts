@@ -5,14 +5,14 @@ import type { IssuanceState } from '../session-update.ts'
 import { codeOf } from '../wire/status.ts'
 import { statusPollBackoff, unitOf } from './backoff.ts'
 
-/** One answer to "is my certificate there". */
+/** A manager's answer to a certificate status request. */
 export interface IssuanceAnswer {
   readonly state: IssuanceState | null
   readonly csr: Uint8Array
   readonly certificate: Uint8Array
 }
 
-/** What a manager is asked for on the way to a certificate. Both reject with coded errors. */
+/** The two calls that obtain a certificate from a manager. Both reject with coded errors. */
 export interface IssuingManager {
   readonly issue: (options: { readonly signal: AbortSignal }) => Promise<string>
   readonly status: (nodeId: string, options: { readonly signal: AbortSignal }) => Promise<IssuanceAnswer>
@@ -27,14 +27,14 @@ export interface ObtainOptions {
   readonly signal: AbortSignal
 }
 
-/** So many finished answers for another CSR are taken as the answer to an earlier request; then it is no accident. */
+/** An answer for another CSR may belong to an earlier request. After this many such answers, the request fails. */
 const MAX_FOREIGN_ANSWERS = 5
 
 /**
- * Asks for a certificate and waits until it is there.
+ * Requests a certificate and waits until it is issued.
  *
- * The answer counts only with this very CSR beside it: otherwise a node could be handed an earlier certificate, or one for
- * somebody else's key.
+ * An answer is accepted only if it contains exactly this CSR. Otherwise a node could receive an earlier certificate, or
+ * a certificate for another key.
  *
  * @throws {@link SwarmError} `CERTIFICATE_FAILED` when the manager gave up, `CERTIFICATE_UNACCEPTABLE` when it keeps answering
  * for another CSR.
@@ -47,14 +47,14 @@ export async function obtainCertificate(
   let foreign = 0
   for (let attempt = 1; ; attempt += 1) {
     const answer = await manager.status(nodeId, { signal }).catch((error: unknown) => {
-      // A poll that ran into its deadline is the ordinary case of a certificate that is not there yet.
+      // A poll normally times out while the certificate is not issued yet.
       if (codeOf(error) !== 'MANAGER_UNREACHABLE' || attempt >= MAX_POLLS) throw error
       return null
     })
     if (answer !== null && equalBytes(answer.csr, csr)) {
       if (answer.state === 'failed')
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
-      // Told to rotate already, the node still needs this one to do so.
+      // In the state `rotate`, the node still needs this certificate to request the next one.
       if ((answer.state === 'issued' || answer.state === 'rotate') && answer.certificate.length > 0)
         return { nodeId, certificate: answer.certificate }
     } else if (answer?.state === 'issued') {
@@ -69,5 +69,5 @@ export async function obtainCertificate(
   }
 }
 
-/** Polls that may fail before the manager counts as gone; each waits some seconds. */
+/** From this poll on, a timeout counts as an unreachable manager. Each poll waits some seconds. */
 const MAX_POLLS = 24

@@ -1,26 +1,27 @@
-/** As long as Docker's nodes wait, in milliseconds. */
+/** The first timeout, in milliseconds. Docker's nodes use the same. */
 const FIRST_MS = 5000
 
-/** In milliseconds. */
+/** The longest timeout, in milliseconds. */
 const MOST_MS = 60_000
 
 /**
- * How long a node waits for a manager that it knows to answer, in milliseconds: for the handshake of a renewal, and for
- * the session that replaces a live one. The manager keeps a session that long without a heartbeat.
+ * How long a node waits for a manager that is known to respond, in milliseconds. It applies to the handshake of a
+ * renewal, and to a session that replaces a live one. The manager keeps a session that long without a heartbeat.
  */
 export const KNOWN_MANAGER_MS = 15_000
 
 /** How long a node waits for a manager to begin its session. */
 export interface Patience {
-  /** For the next try, in milliseconds. */
+  /** Returns the timeout for the next attempt, in milliseconds. */
   readonly take: () => number
-  /** A session has begun. */
+  /** Resets the timeout, after a session has started. */
   readonly rewarded: () => void
 }
 
 /**
- * Twice as long at each try without a session: a manager that hangs is left soon, and one to which thousands of nodes come back at once is not asked again and again by all
- * of them, which would cost it more than to answer.
+ * Creates a timeout that doubles with each failed attempt. A node thus leaves a hanging manager soon. But when
+ * thousands of nodes reconnect at once, they do not retry constantly, which would cost the manager more than answering
+ * them.
  */
 export function createPatience(): Patience {
   let nextMs = FIRST_MS

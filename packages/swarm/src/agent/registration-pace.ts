@@ -1,16 +1,17 @@
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../manager/sessions.ts'
 
-/** When a node has registered of late. Instants are epoch milliseconds of its own clock. */
+/** The times of a node's recent registrations, in epoch milliseconds of its own clock. */
 export interface RegistrationPace {
-  /** Notes that a manager has taken a registration, when its answer is here. */
+  /** Records a registration that a manager has accepted. Call it when the answer arrives. */
   readonly note: (now: number) => void
-  /** How long to wait until a manager takes the next one, in milliseconds, at most {@link REGISTRATION_WINDOW_MS}. */
+  /** How long to wait until a manager accepts the next one, in milliseconds, at most {@link REGISTRATION_WINDOW_MS}. */
   readonly pauseMs: (now: number) => number
 }
 
 /**
- * Keeps a node that has something new to report within the manager's limit ({@link MAX_REGISTRATIONS}): refused, it would have lost the session that it
- * has, and be without one for seconds. A root rotation alone makes a node register three times.
+ * Keeps a node's registrations within the manager's limit ({@link MAX_REGISTRATIONS}). After a refused registration,
+ * the node would lose its current session and have none for some seconds. One root rotation alone makes a node register
+ * three times.
  */
 export function createRegistrationPace(): RegistrationPace {
   const latest: number[] = []

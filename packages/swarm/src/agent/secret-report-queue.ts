@@ -2,16 +2,16 @@ import { createTrigger } from '@leastwise/identity'
 import type { SecretReport } from '../secret-report.ts'
 import { MAX_SECRET_REPORTS } from '../wire/limits.ts'
 
-/** Reports that wait for a manager. When there are more, the oldest are given up. */
+/** The largest number of reports that wait for a manager. Beyond it, the oldest are dropped. */
 export const MAX_WAITING_REPORTS = 10_000
 
-/** What a node has to say of its secrets, in its order, until a manager has taken it. */
+/** Holds a node's secret reports, in order, until a manager has received them. */
 export interface SecretReportQueue {
   /** Called by the worker. */
   readonly add: (reports: readonly SecretReport[]) => void
-  /** Called by the agent: the next that fit into one message, as soon as there are any. */
+  /** Called by the agent. Waits for reports, and returns as many as fit into one message. */
   readonly take: (options: { readonly signal: AbortSignal }) => Promise<readonly SecretReport[]>
-  /** Called by the agent for what no manager has taken: it comes first the next time. */
+  /** Called by the agent for reports that were not delivered. They go to the front of the queue. */
   readonly giveBack: (reports: readonly SecretReport[]) => void
 }
 

@@ -11,7 +11,7 @@ import { sameReport, tlsReportOf } from './tls-report.ts'
 //   before the certificate that the manager has shown expires. They connect first, and then wait 15 s for the answer.
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
 
-/** After a renewal a session goes on for this time, and up to twice as long; managers give it half a minute. */
+/** After a renewal, a session continues for one to two times this long. Managers allow half a minute. */
 const MOVE_MS = 7000
 
 /** Options of {@link planMove}. */
@@ -29,7 +29,7 @@ export interface MoveOptions {
 /** When a session has to move to a new connection. */
 export interface Move {
   readonly due: (signal: AbortSignal) => Promise<void>
-  /** Makes it due now. */
+  /** Makes the move due now. */
   readonly request: () => void
 }
 
@@ -43,7 +43,8 @@ export function planMove({ current, doubted, certified, registrations, clock, ra
     const pauseMs = Math.max(drawUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
     await clock.sleep(pauseMs, { signal })
   }
-  // A connection keeps the certificate that it began with, which a manager takes for a short time beside the next one. Reports that are on their way arrive before.
+  // A connection keeps the certificate that it started with. A manager accepts that certificate for a short time after
+  // the renewal. The delay lets reports that are in flight arrive before the move.
   const renewed = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === began.certificateChain) await certified.wake({ signal })
     const moveAt = clock.now() + MOVE_MS + drawUpTo(MOVE_MS, random)

@@ -1,18 +1,23 @@
 import type { RandomSource } from '../ports.ts'
 import { unitOf } from './backoff.ts'
 
-/** An agent whose trust has changed registers anew within this time, in milliseconds: a new bundle reaches all nodes in the same moment. */
+/**
+ * An agent whose trust has changed registers again at a random moment within this time, in milliseconds. A new bundle
+ * reaches all nodes at once.
+ */
 export const REGISTRATION_SPREAD_MS = 2000
 
-/** An even draw of more than nothing and up to `mostMs`, both in milliseconds. */
+/** Returns a uniform random duration in (0, `mostMs`], in milliseconds. */
 export const drawUpTo = (mostMs: number, random: RandomSource): number => mostMs * (1 - unitOf(random))
 
 /**
- * Pauses between the heart-beats of one session. Docker's nodes beat at once and then by the period that the manager tells, so that all who came back in
- * the same moment, after a restart of the manager, go on in step, and its half second either way takes minutes to part them. Here the pause after the
- * first beat is drawn from the whole period: from then on the beats of all nodes together are even.
+ * Chooses the pauses between the heartbeats of one session. The first pause is a random part of the period, so the
+ * heartbeats of all nodes are spread evenly.
  *
- * @returns The pause after the next beat, in milliseconds, for the period that the manager has told with it.
+ * Docker's nodes send a heartbeat at once, and then one in each period. Nodes that reconnect together after a manager's
+ * restart thus stay synchronized. The manager's jitter of half a second needs minutes to separate them.
+ *
+ * @returns A function from the period in a heartbeat's answer to the pause after it, in milliseconds.
  */
 export function createBeatPauses(random: RandomSource): (periodMs: number) => number {
   let first = true

@@ -3,15 +3,16 @@ import { linkSignals } from '../abortable.ts'
 /** One of several sessions that follow each other. */
 export interface Successor {
   /**
-   * Lasts until it fails. When it has begun, and before it uses what the one before it uses as well, it waits for `takeOver`, which ends that one.
-   * `formerEnd` resolves when the one before it has ended; it is null for the first one.
+   * Runs the session until it fails. After it has started, it must await `takeOver`, which ends the previous session.
+   * Only then may it use what both sessions share. `formerEnd` resolves when the previous session has ended. It is null
+   * for the first session.
    */
   readonly last: (options: {
     readonly signal: AbortSignal
     readonly takeOver: () => Promise<void>
     readonly formerEnd: Promise<void> | null
   }) => Promise<void>
-  /** Resolves when the next one is due. */
+  /** Resolves when the next session is due. */
   readonly due: (signal: AbortSignal) => Promise<void>
 }
 
@@ -20,7 +21,7 @@ interface Failure {
 }
 
 interface Running {
-  /** Resolves when it has begun, or with why it has not. */
+  /** Resolves with null when the session has started, or with the failure that prevented it. */
   readonly begun: Promise<Failure | null>
   readonly over: Promise<void>
   readonly failure: () => Failure | null
@@ -59,11 +60,12 @@ function start({ last }: Successor, former: Running | null, parent: AbortSignal)
 }
 
 /**
- * Keeps one session after another. Each goes on until the next one has begun, so that whoever has to wait in a line for the next one is not without one meanwhile.
+ * Runs one session after another. Each session continues until the next has started, so a node keeps a session while it
+ * waits in the manager's queue.
  *
- * @param next - Prepares the next one, with what is so at that time.
- * @param pause - Waits after one that failed while the one before it goes on.
- * @throws what ended a session that had no successor yet.
+ * @param next - Prepares the next session from the current state.
+ * @param pause - Waits after a session has failed to start, while the previous one continues.
+ * @throws the error that ended a session before its successor had started.
  */
 export async function inSuccession(
   signal: AbortSignal,
@@ -71,7 +73,7 @@ export async function inSuccession(
   pause: (error: unknown, signal: AbortSignal) => Promise<void>,
 ): Promise<never> {
   let current: Running | null = null
-  /** Ends early with the session. */
+  /** Runs `wait`, and stops it early if the session ends. */
   const during = async (session: Running, wait: (signal: AbortSignal) => Promise<void>): Promise<void> => {
     using waiting = linkSignals(signal)
     const waited = wait(waiting.signal)

@@ -14,8 +14,8 @@ export function sameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolea
 }
 
 /**
- * What a node reports of its trust: the bundle that it holds and who issued its certificate. A manager reads from it how far a change
- * of the root has come.
+ * Returns what a node reports about its trust: its bundle, and the issuer of its certificate. A manager uses it to
+ * track the progress of a root rotation.
  *
  * @returns `null` when the issuer is neither in the chain nor in the bundle.
  */

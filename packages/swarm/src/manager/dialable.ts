@@ -7,16 +7,16 @@ import type { ManagerList, ManagerPeer } from '../session-update.ts'
 
 const UNDIALABLE = /^(.*):(\d+)$/
 
-/** Whether nobody can dial an address: that of all interfaces at once, or one whose port the system was to choose. */
+/** Whether an address cannot be dialed, because it stands for all interfaces or has port 0. */
 export function isUndialable(address: string): boolean {
   const [, host = '', port = ''] = UNDIALABLE.exec(address) ?? []
   return Number(port) === 0 || classifyAddress(host.replace(/^\[(.*)\]$/, '$1')) === 'unspecified'
 }
 
 /**
- * The managers as a node can dial them.
+ * Returns the managers with addresses that a node can dial.
  *
- * @param reached - Where its own connection has reached this manager: that stands in for addresses that nobody can dial.
+ * @param reached - The address on which the node's connection arrived. It replaces addresses that cannot be dialed.
  */
 export function dialable(managers: ManagerList, reached: string | null): ManagerList {
   if (reached === null) return managers

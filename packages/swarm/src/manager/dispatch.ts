@@ -22,14 +22,17 @@ import type { SwarmManager } from './port.ts'
 import { ServerStream, SoleStreams } from './server-stream.ts'
 import { hearEnd, type Session, type SessionRegistry } from './sessions.ts'
 
-/** Between two complete sets of assignments in one session, in milliseconds: each costs the manager a copy of all secrets of the node. */
+/**
+ * The pause between two complete assignment sets in one session, in milliseconds. For each set, the manager copies all
+ * secrets of the node.
+ */
 // Limit (Connections to a manager): complete sets of assignments for a node | one a second | the next one waits
 const COMPLETE_SET_PAUSE_MS = 1000
 
-/** How often a session is looked at that another holder of the identity may claim, in milliseconds. */
+/** How often a session is checked while a second holder of the identity may claim it, in milliseconds. */
 const RIVAL_LOOK_MS = 250
 
-/** Module functions, so that what a stream keeps of them holds nothing of its request. */
+/** These functions are at module level, so that a stream which keeps them does not keep its request in memory. */
 const updatesFor =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
   (update: SessionUpdate): readonly SessionMessage[] => [
@@ -48,12 +51,14 @@ export interface DispatchOptions {
   readonly sessions: SessionRegistry
 }
 
-/** Periods between two heartbeats, whole milliseconds: some thousand at a time. */
+/**
+ * The size of the cache of heartbeat answers. Periods are whole milliseconds, so some thousand are in use at a time.
+ */
 const MAX_PERIODS = 4096
 
 type HeartbeatAnswer = Readonly<{ period: ReturnType<typeof durationOf> }>
 
-/** Gives the same answer for the same period. It cannot change, so a server encodes it once. */
+/** Returns the same frozen answer for the same period, so that a server encodes it only once. */
 function heartbeatAnswers(): (periodMs: number) => HeartbeatAnswer {
   const answers = new Map<number, HeartbeatAnswer>()
   return (periodMs) => {
@@ -81,7 +86,7 @@ export function dispatcherService(
     sessionStreams.end(nodeId, reason)
     assignmentStreams.end(nodeId, reason)
   }
-  /** Of the sessions that are known here, when their node was last sent a complete set. */
+  /** For each tracked session, the time when its node was last sent a complete set. */
   const lastSetAt = new WeakMap<Session, number>()
   const known = (live: Session): Session => {
     if (!lastSetAt.has(live)) {
@@ -104,7 +109,7 @@ export function dispatcherService(
     new ServerStream(context, (stream) => {
       const { nodeId } = callerOf(context)
       const description = decodeDescription(request.description)
-      // A node that lost the stream, or has something else to say of itself, goes on with the session that it has.
+      // A node that has lost the stream, or has a new description, continues its current session.
       const live = resumed(nodeId, request.sessionId) ?? sessions.register(nodeId, clock.now(), request.sessionId)
       stream.replace(sessionStreams, nodeId)
       nodes.add(known(live))
@@ -118,7 +123,7 @@ export function dispatcherService(
     new ServerStream(context, async (stream) => {
       const live = known(sessionOf(context, sessionId))
       stream.replace(assignmentStreams, live.nodeId)
-      // Two holders of one identity are told apart before either is given anything.
+      // Send nothing while the identity may have a second holder.
       while (live.rival?.(clock.now()) === 'possible') await clock.sleep(RIVAL_LOOK_MS, stream)
       const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_SET_PAUSE_MS
       const wait = Math.min(earliest - clock.now(), COMPLETE_SET_PAUSE_MS)

@@ -13,14 +13,17 @@ import { TRUST_DIGEST_HEADER } from '../wire/trust-digest-header.ts'
 import type { SwarmManager } from './port.ts'
 
 /**
- * How long a refused renewal is held back, in milliseconds. A stock engine past 80 % of its certificate's life repeats a
- * refused renewal without any pause; 4 s is as long as its own deadline of 5 s lets the answer still arrive.
+ * How long the refusal of a renewal is delayed, in milliseconds. After 80 % of its certificate's lifetime, a stock
+ * Docker engine repeats a refused renewal without a pause. With a delay of 4 s, the answer still arrives within its
+ * deadline of 5 s.
  */
 export const RENEWAL_REFUSAL_DELAY_MS = 4000
 
 const DIGEST = /^[0-9a-f]{64}$/
 
-/** Refusals that end a matter at once: the caller is out, waiting would only keep its connection. */
+/**
+ * These refusals are sent at once. The caller is no longer authorized, and a delay would only keep its connection open.
+ */
 const FINAL: ReadonlySet<string> = new Set(['NODE_EVICTED', 'PEER_EVICTED', 'PEER_UNKNOWN', 'PEER_WRONG_ROLE'])
 
 function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
@@ -46,7 +49,7 @@ export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
       return { certificate: manager.trustBundle(wanted !== null && DIGEST.test(wanted) ? wanted : null) }
     },
     getUnlockKey: () => {
-      // Nobody but the operator holds it, so there is nothing to give; stock nodes read this as "no key".
+      // Only the operator has the key. Stock Docker nodes read this error as "no key".
       throw new SwarmError('UNLOCK_KEY_NOT_KEPT', 'the unlock key is not kept in the cluster, ask its operator')
     },
   }
@@ -84,7 +87,7 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     nodeCertificateStatus: async (request, context) => {
       const caller = context.values.get(callerKey)
       const nodeId = idField(request.nodeId, 'caller', 'node id')
-      // A node that has an identity asks about itself; about others it learns as much as about nodes that do not exist.
+      // A node with an identity may ask only about itself. For any other node it gets the answer for an unknown node.
       const status =
         caller !== null && caller.nodeId !== nodeId
           ? null

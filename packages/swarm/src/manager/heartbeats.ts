@@ -7,19 +7,21 @@ import type { Session, SessionRegistry } from './sessions.ts'
 // - heartbeats | `Heartbeat` answers with the time to the next one: 5 s give or take 0.5 s, and more if the manager has
 //   over 10,000 nodes. After three periods without one the session ends with NOT_FOUND.
 
-/** Between two looks at all sessions while nodes go down one after the other, in milliseconds. */
+/**
+ * The shortest pause between two checks of all sessions, in milliseconds. It matters when many nodes go down in a row.
+ */
 const SHORTEST_SLEEP_MS = 100
 
 const lost = (): SwarmError => new SwarmError('SESSION_UNKNOWN', 'heartbeats stopped, open a new session')
 
-/** The sessions that nodes listen to. */
+/** The sessions whose node has an open session stream. */
 export interface ConnectedNodes {
   readonly add: (session: Session) => void
-  /** The node has gone, and its session with it. */
+  /** Ends the session of a node that has disconnected. */
   readonly leave: (nodeId: string) => void
 }
 
-/** Ends sessions with the streams that they belong to, and once their heartbeats stop: for that all of them have one sleep. */
+/** Ends a session when its stream ends or its heartbeats stop. All sessions share one timer. */
 export function connectedNodes(
   { presence }: Pick<SwarmManager, 'presence'>,
   { clock, sessions }: { readonly clock: Clock; readonly sessions: SessionRegistry },
@@ -27,7 +29,7 @@ export function connectedNodes(
   const connected = new Map<string, Session>()
   let sleep: { readonly until: number; readonly stop: AbortController } | null = null
 
-  /** Gives when to look again. */
+  /** Ends the overdue sessions, and returns the time of the next check. */
   const look = (now: number): number => {
     let next = Infinity
     for (const session of connected.values()) {
@@ -44,7 +46,7 @@ export function connectedNodes(
       try {
         until = Math.max(until, look(now) + 1)
       } catch {
-        // Whatever a host does when it is told of one node, the others are looked at in a moment.
+        // The host's `presence` callback threw for one node. The other sessions are checked after the shortest pause.
       }
       if (connected.size === 0) break
       const stop = new AbortController()

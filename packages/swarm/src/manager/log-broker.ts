@@ -7,45 +7,48 @@ import { malformed } from '../wire/fields.ts'
 import { codeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
-/** So many read from one node at a time: each takes one of the calls that a node may have open. */
+/** The limit on concurrent readers of one node. Each reader uses one of the calls that the node may have open. */
 // Limit (Secrets and tasks): readers of the output of one node's tasks | $ | `OUTPUT_UNREACHABLE`
 export const MAX_LOG_READERS = 32
 
-/** So long a node may be away that has lost its session, or has not opened one yet, in milliseconds. */
+/** How long a reader waits for a node that has lost its session or has not opened one yet, in milliseconds. */
 export const LOG_NODE_WAIT_MS = 5_000
 
 const LOOK_MS = 250
 const MAX_TRIES = 3
-/** Between the instants of two outputs of a task, in milliseconds. */
+/** The smallest difference between the times of two outputs of a task, in milliseconds. */
 const TICK_MS = 0.001
 
-/** Reads what tasks print, on demand, from the nodes on which they run. Nothing of it is kept here. */
+/** Reads the output of tasks on demand, from the nodes on which they run. It stores none of the output. */
 export interface LogBroker {
   /**
-   * What one task has printed and its node still has; with `follow` also what it prints from then on. The node is asked for more only when more is taken. A node that comes back within
-   * {@link LOG_NODE_WAIT_MS} goes on where it was. Stock engines do not end what is followed: abort it once the task has ended.
+   * Yields the output of one task that its node still has. With `follow` it also yields new output. The node is asked
+   * for more only when the reader consumes it. If the node reconnects within {@link LOG_NODE_WAIT_MS}, reading
+   * continues where it stopped. Stock Docker engines never end a followed stream, so abort it when the task has ended.
    *
-   * @throws {@link SwarmError} `OUTPUT_FORGOTTEN` when the node knows nothing of the task any more, `OUTPUT_UNREACHABLE` when it does not answer, or too many read from it.
+   * @throws {@link SwarmError} `OUTPUT_FORGOTTEN` if the node no longer knows the task. `OUTPUT_UNREACHABLE` if the
+   * node does not answer, or has too many readers.
    */
   readonly read: (
     task: { readonly nodeId: string; readonly taskId: string },
     options: Partial<OutputRange> & Waiting,
   ) => AsyncGenerator<TaskOutput, void, void>
-  /** What a node is to publish, until the iteration is ended. */
+  /** Yields the subscriptions for a node, until the iteration is stopped. */
   readonly subscriptions: (nodeId: string) => AsyncIterableIterator<LogSubscription, void, void>
   /**
-   * Takes what a node publishes, at the pace of whoever reads it; resolves when nobody wants more.
+   * Receives the output that a node publishes, at the reader's pace. Resolves when the reader has finished.
    *
-   * @throws {@link SwarmError} `REQUEST_MALFORMED` for a subscription that this node does not have, or a task that was not asked for.
+   * @throws {@link SwarmError} `REQUEST_MALFORMED` for a subscription that this node does not have, or a task that was
+   * not asked for.
    */
   readonly publish: (nodeId: string, logs: AsyncIterable<PublishedLogs>) => Promise<void>
 }
 
 const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-/** A node that listens, and hears nothing most of the time. */
+/** The subscription stream of one node. It is idle most of the time. */
 class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
-  /** To be ended when the node listens no more. */
+  /** These readers are aborted when the node stops listening. */
   readonly readers = new Set<LinkedSignal>()
   readonly #untold: LogSubscription[] = []
   readonly #onEnd: (listener: Listener) => void
@@ -84,10 +87,10 @@ class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
   }
 }
 
-/** One subscription, from the question to the last part of its answer. */
+/** One subscription, from its request to the last part of its answer. */
 interface Reading {
   readonly nodeId: string
-  /** Given once; settles when nobody reads it any more. */
+  /** Can be called once. It settles when the reader has finished. */
   take: ((logs: AsyncIterable<PublishedLogs>) => Promise<void>) | null
 }
 
@@ -98,7 +101,7 @@ async function* followedBy<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<
   for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value
 }
 
-/** Makes a broker: the host reads with it, and `createSwarmRoutes` serves it to the nodes. */
+/** Creates a log broker. The host reads output with it, and `createSwarmRoutes` serves it to the nodes. */
 export function createLogBroker({
   clock,
   random,
@@ -118,7 +121,7 @@ export function createLogBroker({
     throw unreachable('the node of the task is not connected, or of a version that does not give what its tasks print')
   }
 
-  /** Registers a subscription; gives what the node publishes for it, and the way to end that. */
+  /** Registers a subscription. Returns the output that the node publishes for it, and functions that end it. */
   const expect = (id: string, nodeId: string) => {
     let settle = { resolve: (): void => undefined, reject: (_error: unknown): void => undefined }
     const over = new Promise<void>((resolve, reject) => {

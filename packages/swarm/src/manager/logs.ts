@@ -28,7 +28,7 @@ async function* read(nodeId: string, messages: AsyncIterable<PublishLogsMessage>
 
 const subscribed = (subscription: LogSubscription): readonly SubscriptionMessage[] => [encodeSubscription(subscription)]
 
-/** Asks nodes for what their tasks print, and takes it. */
+/** Sends log subscriptions to nodes, and receives the output of their tasks. */
 export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerService> {
   const streams = new SoleStreams('log subscriptions')
   return {
@@ -46,7 +46,7 @@ export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerS
   }
 }
 
-/** Gives another manager what the tasks of a node print that is connected here. */
+/** Gives another manager the task output of a node that is connected to this manager. */
 export function logsService(logs: LogBroker): ServiceImpl<typeof Logs> {
   return {
     read: (request, context) =>

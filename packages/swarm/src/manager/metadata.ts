@@ -7,7 +7,7 @@ import { ServerStream, SoleStreams } from './server-stream.ts'
 
 const said = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
 
-/** Passes on what the operators have signed. */
+/** Serves the metadata that the operators have signed. */
 export function metadataService(metadata: MetadataPort): ServiceImpl<typeof Metadata> {
   const streams = new SoleStreams('metadata')
   return {

@@ -7,7 +7,8 @@ import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 /**
  * Options of calls that wait.
  *
- * A stream makes its signal when it is asked for, and holds some 1 KB for it from then on. An iterator does without it when its `return` also ends a `next` that is still waiting.
+ * A stream creates its signal on first use, which costs about 1 KB of memory. An iterator does not need the signal if
+ * its `return` also ends a pending `next`.
  */
 export interface Waiting {
   readonly signal: AbortSignal
@@ -34,10 +35,10 @@ export interface RenewRequest {
   readonly csr: Uint8Array
 }
 
-/** A node whose certificate has expired asks for the next one. Nothing of it is proven yet. */
+/** A node whose certificate has expired asks for the next one. No field is verified yet. */
 export interface RecoverRequest {
   readonly nodeId: string
-  /** Of the expired certificate, as the caller says. */
+  /** The serial number of the expired certificate, as the caller claims it. */
   readonly serial: string
   /** PEM, exactly as received. */
   readonly csr: Uint8Array
@@ -46,38 +47,45 @@ export interface RecoverRequest {
 }
 
 /**
- * What a host must know to give nodes their identity again; `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of
+ * What a host implements to recover the identity of expired nodes. `createRecoveryChallenges`, `proveRecovery` and
+ * `planRecovery` of
  * `@leastwise/identity` do the work.
  */
 export interface RecoveryPort {
-  /** A fresh challenge. Asked by anybody: it must cost nothing that lasts. */
+  /** Returns a new challenge. Any caller can ask for one, so it must use no lasting resources. */
   readonly challenge: () => Uint8Array
   /**
-   * Judges the proof and starts issuing. Must be idempotent for the same CSR: answers get lost. Reject with any code of recovery of
-   * `@leastwise/identity`, `RECOVERY_AWAITS_APPROVAL` among them.
+   * Verifies the proof and starts issuing. Must be idempotent for the same CSR, because answers can get lost. Reject
+   * with a recovery code of `@leastwise/identity`, such as `RECOVERY_AWAITS_APPROVAL`.
    */
   readonly recover: (request: RecoverRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
 }
 
-/** What a host must know to push evictions to its nodes; `createEvictionPublisher` of `@leastwise/identity` is one. */
+/**
+ * What a host implements to push evictions to its nodes. `createEvictionPublisher` of `@leastwise/identity` does so.
+ */
 export interface EvictionsPort {
   /**
-   * Signed lists for one node, until the signal fires: what it lacks since number `known`, then each newer list at once, and a list
-   * without news before the last one ends; a large one in pieces, one after the other. Ending the iteration ends the stream.
+   * Yields signed lists for one node until the signal aborts. First come the changes since list number `known`, then
+   * each newer list at once. An unchanged list is sent before the last one expires. A large list comes in consecutive
+   * parts. Ending the iteration ends the stream.
    */
   readonly lists: (known: number, options: Waiting) => AsyncIterable<Uint8Array>
 }
 
-/** What a host must know to pass on to its nodes what the operators have signed. */
+/** What a host implements to serve operator-signed metadata to its nodes. */
 export interface MetadataPort {
-  /** A file in parts; none when there is no such file. The name comes from a node, and may be anything. */
+  /** Yields a file in parts, or nothing if the file does not exist. The name comes from a node and is not trusted. */
   readonly read: (name: string, options: Waiting) => AsyncIterable<Uint8Array>
 }
 
-/** Takes what a node says of the secrets of its tasks. A report may come twice. Ignore what concerns tasks of other nodes. */
+/**
+ * Receives a node's reports about the secrets of its tasks. A report may come twice. Ignore reports about tasks of
+ * other nodes.
+ */
 export type SecretReportsPort = (nodeId: string, reports: readonly SecretReport[], options: Waiting) => Promise<void>
 
-/** Where a node's certificate stands. */
+/** The status of a node's certificate request. */
 export interface CertificateStatus {
   readonly state: IssuanceState
   readonly role: NodeRole
@@ -85,7 +93,7 @@ export interface CertificateStatus {
   readonly csr: Uint8Array
   /** The chain as PEM, leaf first; `null` until issued. */
   readonly certificate: Uint8Array | null
-  /** Why it failed, harmless words only; `null` unless `failed`. */
+  /** The reason for the state `failed`, otherwise `null`. It must contain nothing sensitive. */
   readonly error: string | null
 }
 
@@ -99,18 +107,20 @@ export interface NodeSession {
 export type NodePresence = 'disconnected' | 'down' | 'ready'
 
 /**
- * What a host must know to serve the node protocol; {@link createSwarmRoutes} does the rest.
+ * What a host implements to serve the node protocol; {@link createSwarmRoutes} does the rest.
  *
- * Values are plain domain data. A method refuses by throwing an error with a string `code`: the codes of `@leastwise/tokens`,
- * `@leastwise/identity`, `@leastwise/secrets` and {@link SwarmErrorCode} have their place in one table
+ * Values are plain domain data. A method refuses by throwing an error with a string `code`: the codes of
+ * `@leastwise/tokens`,
+ * `@leastwise/identity`, `@leastwise/secrets` and {@link SwarmErrorCode} are mapped by one table
  * ({@link wireStatusOf}); anything else becomes an internal error without details.
  */
 export interface SwarmManager {
   /**
-   * The trust bundle now in force, PEM, exactly the bytes over which join tokens carry the digest.
+   * Returns the current trust bundle in PEM: exactly the bytes whose digest is in the join tokens.
    *
-   * @param wanted - The digest that the caller's token carries, in lower-case hexadecimal, when it says so ({@link TRUST_DIGEST_HEADER}): of several
-   * bundles that are good at the end of a root rotation, give that one. Absent from a stock engine, which asks again when it was not its own.
+   * @param wanted - The digest in the caller's token, in lower-case hexadecimal, if the caller sends it ({@link
+   * TRUST_DIGEST_HEADER}). At the end of a root rotation several bundles are valid: return the one with this digest. A
+   * stock Docker engine sends no digest, and asks again if it gets another bundle.
    */
   readonly trustBundle: (wanted?: string | null) => Uint8Array
   /**
@@ -119,12 +129,13 @@ export interface SwarmManager {
    */
   readonly enroll: (request: EnrollRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
-   * Starts a renewal; the role comes from the host's record, never from the request. Do not refuse a renewal that is due:
-   * leave it pending, or take your time (a stock engine repeats a refused one at once, without pause).
+   * Starts a renewal. The role comes from the host's record, never from the request. Do not refuse a renewal that is
+   * due, because a stock Docker engine repeats it without a pause. Leave it pending, or answer slowly.
    */
   readonly renew: (request: RenewRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
-   * Waits until the state is final (`issued`, `failed`, `rotate`) and gives it; `null` for an unknown node. Rejects with
+   * Waits until the state is final (`issued`, `failed`, `rotate`) and returns it, or `null` for an unknown node.
+   * Rejects with
    * `signal.reason` when the caller gave up.
    *
    * @param caller - `null` for a node that is only joining.
@@ -145,23 +156,30 @@ export interface SwarmManager {
   ) => AsyncIterable<SessionUpdate>
   /** Sets for one registered node: one complete, then incremental ones. */
   readonly assignments: (session: NodeSession, options: Waiting) => AsyncIterable<AssignmentSet>
-  /** Told when a node could not take what it was sent and asks for it again, with the node's code for it; must not throw. Stock engines do not say so. */
+  /**
+   * Called, with the node's error code, when a node could not apply its assignments and requests them again. Must not
+   * throw. Stock Docker engines do not report this.
+   */
   readonly assignmentsFailed?: (nodeId: string, code: string) => void
-  /** What a node says of its tasks. Ignore updates for tasks of other nodes. */
+  /** Receives a node's task statuses. Ignore updates for tasks of other nodes. */
   readonly taskStatus: (session: NodeSession, updates: readonly TaskStatusUpdate[], options: Waiting) => Promise<void>
-  /** Without it, a node that slept past its expiry has to join again with a token. */
+  /** Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
-  /** Without it, nodes hear of no evictions and refuse nobody among themselves. Stock engines do not ask. */
+  /**
+   * Without it, nodes receive no eviction lists and do not refuse evicted peers. Stock Docker engines do not use it.
+   */
   readonly evictions?: EvictionsPort
-  /** Without it, nodes need another source of what the operators have signed. Stock engines do not ask. */
+  /** Without it, nodes need another source of operator-signed metadata. Stock Docker engines do not use it. */
   readonly metadata?: MetadataPort
-  /** Without it, nobody is told which task has which version of a secret. Stock engines do not say so. */
+  /**
+   * Without it, the host does not learn which task has which version of a secret. Stock Docker engines do not use it.
+   */
   readonly secretReports?: SecretReportsPort
   /**
-   * Told that two live holders of one node's identity take turns, as after a disk was cloned: give neither of them anything new until an operator has
-   * decided. Told again with each heartbeat while their session lasts.
+   * Called when two live holders of one node's identity connect in turns, for example after a disk was cloned. Give
+   * neither of them anything new until an operator has decided. It is called again for each heartbeat of their session.
    */
   readonly rival?: (nodeId: string) => Promise<void>
-  /** Told when a node's presence changes, and when one that is down was last heard; must not throw. */
+  /** Called when a node's presence changes. For `down`, `heardAt` is the time of the last heartbeat. Must not throw. */
   readonly presence?: (nodeId: string, presence: NodePresence, heardAt?: number) => void
 }

@@ -12,7 +12,7 @@ import type { RecoveryPort } from './port.ts'
 // - 3 | The manager checks the signature by the key in its own record, and issues as for a renewal.
 // - 4 | The node fetches the certificate as after joining.
 
-/** A copy of bytes that must be there, up to a limit. */
+/** Validates that a bytes field is present and within its limit, and returns a copy. */
 function bytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
   if (bytes.length === 0) throw malformed('caller', what)
   if (bytes.length > maxBytes)
@@ -20,7 +20,7 @@ function bytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Arr
   return bytes.slice()
 }
 
-/** Identities for nodes that hold nothing but an expired certificate and its key. */
+/** Issues identities to nodes that have only an expired certificate and its key. */
 export function recoveryService(recovery: RecoveryPort): ServiceImpl<typeof Recovery> {
   return {
     challenge: () => ({ challenge: recovery.challenge() }),

@@ -28,16 +28,16 @@ export interface SwarmRoutesOptions {
   readonly clock: Clock
   readonly sessions: SessionRegistry
   /**
-   * Asked for every call of a caller with a certificate; throws to refuse. It should at least compare the cluster and know
-   * the evicted (`allOf(inCluster(id), member(state))` of `@leastwise/identity`).
+   * Called for every call of a caller with a certificate. Throws to refuse. It should at least check the cluster and
+   * refuse evicted nodes: `allOf(inCluster(id), member(state))` of `@leastwise/identity`.
    */
   readonly authorize: Authorizer
   /**
-   * The same for the calls by which a node learns that it must renew, and renews (`allOf(inCluster(id), mayRenew(state))`). Without it
-   * a node whose role was changed cannot replace its certificate.
+   * Authorizes the calls by which a node learns that it must renew, and renews (`allOf(inCluster(id),
+   * mayRenew(state))`). Without it a node whose role was changed cannot replace its certificate.
    */
   readonly authorizeRenewal?: Authorizer
-  /** Reads what tasks print. Without it nodes are asked for nothing. */
+  /** Reads the output of tasks. Without it, nodes are not asked for output. */
   readonly logs?: LogBroker
 }
 
@@ -50,10 +50,10 @@ const idle = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
   new ServerStream(context, () => ({ values: SILENCE, say: () => [] }))
 
 /**
- * The node protocol of Docker Swarm over a {@link SwarmManager}, to be mounted into a router.
+ * Creates the routes of Docker Swarm's node protocol for a {@link SwarmManager}, to be mounted into a router.
  *
- * Access is checked here for every method, whatever server the routes end up in; the server's part is to leave the verified
- * caller under {@link callerKey}.
+ * The routes check access for every method, on any server. The server must store the verified caller under {@link
+ * callerKey}.
  */
 export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOptions): (router: ConnectRouter) => void {
   const { clock, sessions, logs } = options

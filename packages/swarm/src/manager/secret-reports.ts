@@ -4,7 +4,7 @@ import type { SecretReports } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import { decodeSecretReports } from '../wire/secret-report.ts'
 import type { SecretReportsPort } from './port.ts'
 
-/** Hands over what nodes say of their secrets. */
+/** Passes the secret reports of nodes to the host. */
 export const secretReportsService = (take: SecretReportsPort): ServiceImpl<typeof SecretReports> => ({
   report: async (request, context) => {
     const reports = decodeSecretReports(request)

@@ -3,14 +3,14 @@ import { cutKey, returnsKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
 
-/** What a stream says: each value of the host in one message or more. */
+/** The content of a stream. Each value of the host becomes one or more messages. */
 export interface Content<Value, Message> {
   readonly values: AsyncIterable<Value>
-  /** Kept for as long as the stream: it should hold nothing of the request. */
+  /** Encodes a value. The stream keeps this function until it ends, so it should not refer to the request. */
   readonly say: (value: Value) => Iterable<Message>
 }
 
-/** Called when the first message is asked for, and forgotten then. */
+/** Called when the first message is requested, and released after that. */
 type Begin<Value, Message> = (
   stream: Pick<ServerStream<unknown, unknown>, 'options' | 'replace' | 'signal'>,
 ) => Content<Value, Message> | Promise<Content<Value, Message>>
@@ -18,7 +18,7 @@ type Begin<Value, Message> = (
 const OVER = new DOMException('the call is over', 'AbortError')
 const END: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-/** Not waited for: a host that is stuck in a wait of its own would hold the caller. */
+/** Stops the host's iterator without waiting, because a blocked host would also block the caller. */
 const letGo = (values: AsyncIterator<unknown>): void => {
   const ending = async (): Promise<void> => {
     await values.return?.()
@@ -27,17 +27,17 @@ const letGo = (values: AsyncIterator<unknown>): void => {
 }
 
 /**
- * The answer of a call that goes on. It ends with the call, with what the host gives, or by {@link ServerStream.end}.
+ * The answer of a streaming call. It ends when the call or the host's values end, or by {@link ServerStream.end}.
  *
- * A manager has some of them for each node, which are silent most of the time. So each is one object that waits for the host with one promise: no signal, no listener, no generator, nothing of
- * the request.
+ * A manager has several of these streams for each node, and they are idle most of the time. To save memory, each is one
+ * object with one pending promise. It keeps no signal, listener, generator or part of the request.
  */
 export class ServerStream<Value, Message> implements AsyncIterableIterator<Message, void, void>, Waiting {
   #context: HandlerContext | null
   #begin: Begin<Value, Message> | null
   #values: AsyncIterator<Value> | null = null
   #say: Content<Value, Message>['say'] | null = null
-  /** What is left to say of the last value. */
+  /** The unsent messages of the last value. */
   #messages: Iterator<Message> | null = null
   #resolve: ((result: IteratorResult<Message, void>) => void) | null = null
   #reject: ((reason: unknown) => void) | null = null
@@ -57,7 +57,9 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     return this
   }
 
-  /** Fires when the stream is over. Made when somebody asks for it, since it takes more memory than all the rest. */
+  /**
+   * Aborts when the stream ends. It is created on first use, because it needs more memory than the rest of the stream.
+   */
   get signal(): AbortSignal {
     if (this.#controller === null) {
       this.#controller = new AbortController()
@@ -66,7 +68,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     return this.#controller.signal
   }
 
-  /** For the host, which may take them apart as it likes. */
+  /** Returns the options for the host, which may destructure them. */
   options(): Waiting {
     const signal = (): AbortSignal => this.signal
     return {
@@ -76,7 +78,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     }
   }
 
-  /** Makes it the one stream of its kind that the node has. */
+  /** Makes this the node's only stream of its kind. */
   replace(kind: SoleStreams, nodeId: string): void {
     this.#kind = kind
     this.#nodeId = nodeId
@@ -92,7 +94,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     })
   }
 
-  /** Ends it at once, also while it waits for a message. */
+  /** Ends the stream at once, even while it waits for a message. */
   async return(): Promise<IteratorReturnResult<undefined>> {
     this.#close(OVER)
     this.#failure = null
@@ -100,7 +102,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     return await Promise.resolve(END)
   }
 
-  /** Ends it with an error, also for a caller who reads nothing of it. */
+  /** Ends the stream with an error, even if the caller does not read it. */
   end(reason: unknown): void {
     const cut = this.#cut
     this.#fail(reason)
@@ -130,7 +132,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#settle()
   }
 
-  /** Says what is left to say, or asks the host. */
+  /** Delivers the next unsent message, or requests the next value from the host. */
   #go(): void {
     if (this.#isOver) return
     try {
@@ -178,7 +180,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     else signal.addEventListener('abort', end, { once: true })
   }
 
-  /** Answers who waits for a message. */
+  /** Settles the pending `next` call. */
   #settle(message?: IteratorYieldResult<Message>): void {
     const [resolve, reject, failure] = [this.#resolve, this.#reject, this.#failure]
     this.#resolve = null
@@ -189,7 +191,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     else reject?.(failure.reason)
   }
 
-  /** Lets go of everything. */
+  /** Releases all references. */
   #close(reason: unknown): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -206,18 +208,21 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   }
 }
 
-/** What can be ended early. */
+/** A stream that can be ended early. */
 interface Ending {
   readonly end: (reason: unknown) => void
 }
 
-/** Streams of which a node has one: a newer one ends it, so that nobody makes the manager send him the same many times at once. */
+/**
+ * Allows each node one stream of a kind. A newer stream ends the older one, so that a node cannot make the manager send
+ * the same data many times at once.
+ */
 export class SoleStreams {
   readonly #streams = new Map<string, Ending>()
   readonly #what: string
   readonly #onGone: (nodeId: string) => void
 
-  /** @param onGone - Told of a node whose stream has ended, unless a newer one has taken its place. */
+  /** @param onGone - Called for a node whose stream has ended, unless a newer stream has replaced it. */
   constructor(what: string, onGone: (nodeId: string) => void = () => undefined) {
     this.#what = what
     this.#onGone = onGone

@@ -2,10 +2,10 @@ import { createId } from '@leastwise/tokens'
 import { SwarmError } from '../errors.ts'
 import type { RandomSource } from '../ports.ts'
 
-/** Between two heartbeats, in milliseconds, as Docker's dispatcher has it. */
+/** The time between two heartbeats, in milliseconds, as in Docker's dispatcher. */
 export const HEARTBEAT_PERIOD_MS = 5000
 
-/** With more nodes the period grows, so that heartbeats take no more of a manager's time than those of so many. */
+/** Above this number of nodes the period grows, so that the manager's total work for heartbeats stays the same. */
 const NODES_IN_PERIOD = 10_000
 
 /** The manager spreads heartbeats by up to this much either way, in milliseconds. */
@@ -22,8 +22,8 @@ export const MAX_REGISTRATIONS = 3
 export const REGISTRATION_WINDOW_MS = 8000
 
 /**
- * A node that comes while its last session seems to live gets its assignments after this time, in milliseconds: if that session has another
- * holder, he comes back before.
+ * How long a node waits for its assignments if it registers while its last session still seems alive, in milliseconds.
+ * If that session has another holder, that holder reconnects within this time.
  */
 export const RIVAL_WAIT_MS = 5000
 
@@ -33,11 +33,11 @@ export interface Session {
   readonly sessionId: string
   /** Aborts when the session ends: replaced, expired or released. */
   readonly signal: AbortSignal
-  /** When its holder was last heard. */
+  /** The time of the last heartbeat. */
   readonly heardAt?: () => number
   /**
-   * Whether somebody else uses the identity of the node: `certain` once two have been heard in turns, `possible` for
-   * {@link RIVAL_WAIT_MS} when the session took the place of a living one that its holder did not know.
+   * Whether a second process uses the node's identity. It is `certain` once two holders have connected in turns. It is
+   * `possible` for {@link RIVAL_WAIT_MS} if this session replaced a live session that its holder did not know.
    */
   readonly rival?: (now: number) => 'certain' | 'possible' | null
 }
@@ -50,12 +50,13 @@ export interface SessionRow {
   readonly lastHeartbeatAt: number
 }
 
-/** The nodes that are connected. One session a node; instants are epoch milliseconds. */
+/** The connected nodes, with one session for each. Times are epoch milliseconds. */
 export interface SessionRegistry {
   /**
-   * Opens a session and ends the one before.
+   * Opens a session and ends the node's previous one.
    *
-   * @param last - The last session that the node knows of; by it one that comes back is told from a second holder of its identity.
+   * @param last - The last session that the node knows. It distinguishes a reconnecting node from a second holder of
+   * its identity.
    * @throws {@link SwarmError} `REGISTRATION_LIMIT` when the node has just registered too often.
    */
   readonly register: (nodeId: string, now: number, last?: string) => Session
@@ -72,7 +73,7 @@ export interface SessionRegistry {
    * @throws {@link SwarmError} `SESSION_UNKNOWN` when the node has none or another one.
    */
   readonly find: (nodeId: string, sessionId: string) => Session
-  /** When the session counts as lost unless a heartbeat comes; `null` when it is over. */
+  /** Returns the time at which the session expires without a heartbeat, or `null` if it has ended. */
   readonly deadline: (session: Session) => number | null
   /** Ends a session, with the error that its streams shall end with. Returns whether it was still live. */
   readonly end: (session: Session, reason: SwarmError) => boolean
@@ -88,23 +89,23 @@ export interface SessionRegistryOptions {
   readonly spreadMs?: number
 }
 
-/** Told of a session that is over, and why. */
+/** Called when a session has ended, with the reason. */
 type Hearing = (session: Session, reason: unknown) => void
 
-/** One object for each node, which has a signal only once somebody asks for it. */
+/** The session of one node. Its signal is created on first use. */
 class Registration implements Session {
   readonly nodeId: string
   readonly sessionId: string
   readonly registeredAt: number
   lastHeartbeatAt: number
   periodMs: number
-  /** Where in its range the next period lies, of 65,536 places. */
+  /** The position of the next period within its range, from 0 to 65,535. */
   spread: number
-  /** Sessions that ended by being replaced, up to this one. */
+  /** The ids of the earlier sessions that were replaced, in a chain that leads to this one. */
   readonly replaced: readonly string[]
-  /** Its holder is alive and knows it. */
+  /** True after the first heartbeat, which shows that the holder is alive and knows this session. */
   isUsed = false
-  /** Its holder is one whose session had been replaced by somebody who was alive, too. */
+  /** True if the holder's earlier session was replaced by another live holder. */
   readonly isReturn: boolean
   readonly doubtedUntil: number
   hearing: readonly Hearing[] = NOBODY
@@ -150,7 +151,7 @@ class Registration implements Session {
 
 const NOBODY: readonly Hearing[] = []
 
-/** Tells of the end of a session; by its signal only if it comes from a registry of the host. */
+/** Calls back when a session ends. It uses the session's signal only if the host has supplied its own registry. */
 export function hearEnd(session: Session, hear: Hearing): void {
   if (session instanceof Registration) session.hearing = [...session.hearing, hear]
   else
@@ -164,22 +165,24 @@ interface Attempts {
   count: number
 }
 
-/** So many replaced sessions are remembered for as long as the last one lives. */
+/** The number of replaced sessions that the live session remembers. */
 const MAX_REPLACED = 8
 
-/** An empty registry. It keeps no time of its own and starts nothing. */
+/** Creates an empty registry. It has no clock and starts no timers. */
 export function createSessionRegistry(options: SessionRegistryOptions): SessionRegistry {
   const { random, periodMs = HEARTBEAT_PERIOD_MS, spreadMs = HEARTBEAT_SPREAD_MS } = options
   const entries = new Map<string, Registration>()
   /** The oldest window first. */
   const attempts = new Map<string, Attempts>()
 
-  /** Drawn once for each session: to draw from the system for each heartbeat takes as long as all else that is done for it here. */
+  /**
+   * Called once for each session. System randomness for each heartbeat would double the work that is done for it here.
+   */
   const drawSpread = (): number => {
     const [high = 0, low = 0] = random.bytes(2)
     return (high << 8) | low
   }
-  /** Comes by all 65,536 before it comes by one again. */
+  /** Visits all 65,536 values before it repeats one. */
   const nextSpread = (spread: number): number => (spread * 40_501 + 12_345) & 0xffff
 
   const admit = (nodeId: string, now: number): void => {
@@ -188,7 +191,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
     const known = attempts.get(nodeId)
     if (known === undefined || isOver(known)) {
       attempts.delete(nodeId)
-      // Nodes that have gone cost nothing.
+      // Remove expired windows, so that nodes which have left use no memory.
       for (const [id, window] of attempts) {
         if (!isOver(window)) break
         attempts.delete(id)

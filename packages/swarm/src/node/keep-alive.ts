@@ -1,15 +1,18 @@
 import type { Socket } from 'node:net'
 
 /**
- * After so long a silence the system asks whether the other end is still there, in milliseconds; ten seconds without an answer end the connection.
- * Shorter than what firewalls and balancers remember a silent connection for, which is some minutes.
+ * The idle time before TCP keep-alive probes the peer, in milliseconds. Ten seconds without an answer close the
+ * connection. Firewalls and load balancers drop an idle connection after some minutes, so this time is shorter.
  */
 const KEEP_ALIVE_MS = 30_000
 
 /**
- * Lets a connection end whose other end is gone without a word, by a loss of power or because something between them forgot it. A manager says nothing on some
- * connections, and would hold those of dead nodes for good, up to its limit; a node whose heartbeats go over a newer connection than its streams would
- * hear of no work. The system asks, and not HTTP/2: servers of gRPC may cut off whoever pings them often.
+ * Enables TCP keep-alive, which closes a connection whose peer has disappeared: after a power loss, or because a
+ * firewall dropped the connection.
+ *
+ * A manager sends nothing on some connections. Without keep-alive it would keep those of dead nodes forever, up to its
+ * limit. A node whose heartbeats use a newer connection than its streams would receive no more work. HTTP/2 pings are
+ * not used, because gRPC servers may disconnect a client that pings often.
  */
 export function keptAlive<Connection extends Socket>(connection: Connection): Connection {
   return connection.setKeepAlive(true, KEEP_ALIVE_MS)

@@ -8,36 +8,39 @@
 //   one.
 // - keep-alive | TCP keep-alive checks a connection that is silent for 30 s. There are no HTTP/2 pings.
 
-/** What one server takes from its callers; every limit can be changed, none can be switched off. */
+/** The limits that one server applies to its callers. Each limit can be changed, but not switched off. */
 export interface ServerLimits {
-  /** Open calls on one connection, and of one node over all its connections. It needs four and a few short ones. */
+  /**
+   * Open calls on one connection, and of one node over all its connections. A node needs four streams and a few unary
+   * calls.
+   */
   readonly maxStreamsPerConnection: number
-  /** Connections in all. */
+  /** The total number of connections. */
   readonly maxConnections: number
   /** Connections from one address whose peers are not known yet; nodes are not counted. */
   readonly maxConnectionsPerAddress: number
   /** Time from the arrival of a connection to the end of its TLS handshake, in milliseconds. */
   readonly handshakeTimeoutMs: number
-  /** Time in which a connection without a single call may stay, in milliseconds. */
+  /** The time that a connection may stay open before its first call, in milliseconds. */
   readonly firstCallTimeoutMs: number
   /**
-   * Time in which a connection without a client certificate may be quiet, in milliseconds; a joining node polls each
-   * 5 s. Only requests and answers end the quiet, pings do not.
+   * The time that a connection without a client certificate may be idle, in milliseconds. A joining node polls every 5
+   * s. Only requests and answers reset this time. Pings do not.
    */
   readonly anonymousIdleMs: number
-  /** Header list of one call, in bytes. */
+  /** The size of the header list of one call, in bytes. */
   readonly maxHeaderBytes: number
   /** Longest time that a caller may ask the server to work on a call, in milliseconds. */
   readonly maxCallMs: number
 }
 
-/** Enough for a thousand nodes on a small machine, and little enough that nobody outside can fill its memory. */
+/** The defaults allow a thousand nodes on a small machine, and keep unauthenticated callers from filling its memory. */
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   // Limit (Connections to a manager): open calls of a node | $ | the call is refused
   maxStreamsPerConnection: 64,
-  // Limit (Connections to a manager): connections in all | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: a stranger goes
+  // Limit (Connections to a manager): connections in all | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: an unknown caller is disconnected
   maxConnections: 10_000,
-  // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one makes room
+  // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
   maxConnectionsPerAddress: 1024,
   // Limit (Connections to a manager): TLS handshake | $ | the connection is closed
   handshakeTimeoutMs: 10_000,

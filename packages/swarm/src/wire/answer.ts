@@ -2,15 +2,15 @@ import { Code, ConnectError } from '@connectrpc/connect'
 import { SwarmError, type SwarmErrorCode } from '../errors.ts'
 import { CODE_TRAILER, codeOf } from './status.ts'
 
-// What Docker's own manager says when a token is wrong; it has no machine-readable code for it.
+// The message of Docker's manager for a wrong token. It has no machine-readable code for that.
 const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
-// Nor for a node that was taken out of its swarm; it would keep what it holds and ask again for ever.
+// It has no code for a removed node either. Without this check, the node would keep its data and retry forever.
 const DOCKER_REMOVED_TEXT = ' was removed from swarm'
 
 const REMOVED = 'this node was removed from the cluster; let it join again with a new token'
 const BAD_TOKEN = 'the manager does not accept the join token, which may be expired, used up or revoked; get a new one'
 
-/** What a manager refuses by a code, as the node words it. */
+/** The node's error message for each code that a manager sends. */
 const REFUSALS: Readonly<Record<string, string>> = {
   JOIN_TOKEN_REJECTED: BAD_TOKEN,
   ROLE_NOT_GRANTED: 'the join token is for another role; use one that was made for this role',
@@ -35,21 +35,21 @@ const REFUSALS: Readonly<Record<string, string>> = {
   UNLOCK_KEY_NOT_KEPT: 'the unlock key is not kept in the cluster',
 }
 
-/** Codes of managers that are another one to the node. */
+/** The manager's codes that the node reports under another code. */
 const BY_ANOTHER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
   PEER_EVICTED: 'NODE_EVICTED',
   RECOVERY_PROOF_INVALID: 'RECOVERY_REFUSED',
   RECOVERY_CHALLENGE_EXPIRED: 'RECOVERY_REFUSED',
 }
 
-// OpenSSL's and Node's words for "I do not trust this certificate", and those of our own verification.
+// The codes for an untrusted certificate, from OpenSSL, Node and our own verification.
 const UNTRUSTED =
   /^(?:ERR_TLS_CERT_ALTNAME_INVALID|CERT_.*|.*SELF_SIGNED_CERT.*|UNABLE_TO_.*|INVALID_CA|.*_ISSUER_CERT.*|PEER_(?!DISCONNECTED).*)$/
 
-/** The same where nothing but the time is wrong. */
+/** The codes for a certificate that fails only because of the time. */
 const WRONG_TIME = /^(?:CERT_NOT_YET_VALID|CERT_HAS_EXPIRED|PEER_NOT_YET_VALID|PEER_EXPIRED)$/
 
-/** The chain of causes; a connection's own error lies some levels deep. */
+/** Yields the chain of causes. The error of a connection is nested several levels deep. */
 function* causes(error: unknown): Generator<object, void, void> {
   let at: unknown = error
   for (let depth = 0; depth < 8 && typeof at === 'object' && at !== null; depth += 1) {
@@ -65,19 +65,19 @@ function* causeCodes(error: unknown): Generator<string, void, void> {
   }
 }
 
-// Node's words for "that was no TLS" and "no HTTP/2 here".
+// Node's codes for a server that does not speak TLS or HTTP/2.
 const OTHER_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|.*NO_APPLICATION_PROTOCOL)$/
-// What the gRPC client says of an answer that is plain HTTP.
+// The gRPC client's messages for a plain HTTP answer.
 const OTHER_HTTP = /^(?:unsupported content type|HTTP \d{3}$)/
 
-/** Whether something else than a manager answered, as far as that can be told. */
+/** Whether the error shows that the server is not a manager. */
 function isOtherProtocol(error: ConnectError): boolean {
   if (OTHER_HTTP.test(error.rawMessage)) return true
   for (const code of causeCodes(error.cause)) if (OTHER_TLS.test(code)) return true
   return false
 }
 
-/** Whether a manager was not believed because of the time alone. */
+/** Whether a manager's certificate was refused only because of the time. */
 export const isWrongTime = (error: unknown): boolean =>
   error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => WRONG_TIME.test(code))
 
@@ -87,7 +87,7 @@ const SILENT: ReadonlySet<Code> = new Set([Code.Unavailable, Code.DeadlineExceed
 export const isUnimplemented = (error: unknown): boolean =>
   error instanceof SwarmError && error.cause instanceof ConnectError && error.cause.code === Code.Unimplemented
 
-/** Whether a manager will never take what it was told, however often it is sent. */
+/** Whether a manager will always refuse this report, so that a retry is useless. */
 export const isRefusedReport = (error: unknown): boolean => {
   const code = codeOf(error)
   return code === 'REQUEST_MALFORMED' || code === 'REQUEST_TOO_LARGE'
@@ -112,9 +112,9 @@ function byStatus(error: ConnectError): SwarmError {
 }
 
 /**
- * What a failed call means to a node. Coded errors pass as they are.
+ * Converts the error of a failed call for a node. Coded errors are returned unchanged.
  *
- * The code in the trailer comes first, then Docker's texts and the plain gRPC status.
+ * The code in the trailer has priority. Then come Docker's messages and the plain gRPC status.
  */
 export function answerError(error: unknown): Error {
   if (!(error instanceof ConnectError)) {
@@ -128,7 +128,7 @@ export function answerError(error: unknown): Error {
   const said = error.metadata.get(CODE_TRAILER) ?? ''
   if (Object.hasOwn(REFUSALS, said))
     return new SwarmError(BY_ANOTHER_CODE[said] ?? (said as SwarmErrorCode), REFUSALS[said] ?? '', { cause: error })
-  // What the host itself has asked of managers, in its own words.
+  // The host's own `authorize` callback refused the manager. Keep its error.
   for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   for (const code of causeCodes(error.cause)) {
     if (WRONG_TIME.test(code))

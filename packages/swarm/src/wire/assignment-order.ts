@@ -5,12 +5,12 @@ const idOf = (change: AssignmentChange): string => {
   return change.item.kind === 'task' ? change.item.task.id : change.item.secret.id
 }
 
-/** Secrets come before everything that may need them and go after everything that may have needed them. */
+/** New secrets come before tasks, which may need them. Removed secrets come after tasks. */
 const rankOf = ({ action, item }: AssignmentChange): number => (item.kind === 'task' ? 1 : action === 'update' ? 0 : 2)
 
 /**
- * The order in which a node applies changes, whatever order they were sent in: Docker's manager puts a task before its secrets
- * as readily as behind them. Among equals the order stays; of two changes to one secret only the later one counts.
+ * Sorts changes into the order in which a node applies them. Docker's manager may send a task before or after its
+ * secrets. The sort is stable. Of two changes to one secret, only the later one is kept.
  */
 export function inApplyingOrder(changes: readonly AssignmentChange[]): readonly AssignmentChange[] {
   const last = new Map<string, AssignmentChange>()

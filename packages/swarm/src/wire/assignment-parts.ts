@@ -7,25 +7,26 @@ import { inApplyingOrder } from './assignment-order.ts'
 //   which the last set could not be taken. The manager then reports `assignments-failed`.
 
 /**
- * Request header of `Dispatcher/Assignments` by which a node of ours says that it takes a complete set in parts. Its value is the code for which the node gave up the stream before, or `none`.
- * Stock engines do not send it and are sent each complete set whole, as Docker's manager does.
+ * The request header of `Dispatcher/Assignments` by which a Leastwise node says that it accepts a complete set in
+ * parts. Its value is the error code with which the node ended the previous stream, or `none`. Stock Docker engines do
+ * not send it. They receive each complete set in one message, as from Docker's manager.
  */
 export const PARTS_HEADER = 'leastwise-assignment-parts'
 export const NO_FAILURE = 'none'
 
 const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
 
-/** The code in the header of a node that could not take its assignments, or null. */
+/** Returns the error code from the header of a node that could not apply its assignments, or null. */
 export const failureIn = (header: string | null): string | null =>
   header !== null && CODE.test(header) ? header : null
 
-/** A part is larger by one change at most. Between two, heartbeats and other nodes have their turn. */
+/** A part exceeds this size by at most one change. Heartbeats and other nodes are served between two parts. */
 const PART_SIZE = 1024 * 1024
 
-/** Room for numbers and field marks. */
+/** An allowance for the numbers and field tags of one change. */
 const CHANGE_SIZE = 64
 
-/** About as many as its bytes on the wire. */
+/** Estimates the size of a value on the wire, in bytes. */
 function sizeOf(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length + 2
   if (typeof value !== 'object' || value === null) return 0
@@ -47,10 +48,11 @@ function* chunksOf(changes: readonly AssignmentChange[]): Generator<readonly Ass
 }
 
 /**
- * The messages in which a set is sent. An incremental one becomes several, each good by itself. The parts of a complete one come as incremental messages before it, and count when it has come:
- * a node ends the tasks that a complete set does not name.
+ * Splits a set into messages. An incremental set becomes several sets, each valid by itself. The parts of a complete
+ * set are sent as incremental messages, followed by a complete one. They take effect only with that last message,
+ * because a node stops the tasks that a complete set does not name.
  *
- * @param takesParts - Whether the receiver knows that; see {@link PARTS_HEADER}.
+ * @param takesParts - Whether the receiver accepts a complete set in parts. See {@link PARTS_HEADER}.
  */
 export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<AssignmentSet, void, void> {
   if (set.kind === 'complete' && !takesParts) {
@@ -70,7 +72,7 @@ export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<Ass
   if (part !== null) yield { ...part, kind: set.kind, resultsIn: set.resultsIn }
 }
 
-/** Puts the messages of one stream together again: gives null for a part of a complete set that is still to come. */
+/** Reassembles the messages of one stream. The result returns null while parts of a complete set are missing. */
 export function joinParts(): (message: AssignmentSet) => AssignmentSet | null {
   let parts: AssignmentChange[] | null = []
   return (message) => {

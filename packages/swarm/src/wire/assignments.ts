@@ -30,7 +30,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 function encodeChange(change: AssignmentChange): WireChange {
   if (change.action === 'remove') {
     const { kind, id } = change.item
-    // A removal carries the id only: no value travels to a node that is about to lose it.
+    // A removal carries only the id, so no value is sent to a node that must give it up.
     return create(AssignmentChangeSchema, {
       action: AssignmentAction.REMOVE,
       assignment: { item: { case: kind, value: { id } } },
@@ -55,7 +55,7 @@ export function encodeAssignmentSet(set: AssignmentSet): AssignmentsMessage {
 
 function decodeChange({ assignment, action }: WireChange): AssignmentChange | null {
   const item = assignment?.item
-  // Configs and volumes exist on the wire and are not known here: not for this node to judge, so they are passed over.
+  // This package does not know configs and volumes, so it skips them.
   if (item?.case === undefined) return null
   if (action === AssignmentAction.REMOVE)
     return { action: 'remove', item: { kind: item.case, id: idField(item.value.id, 'manager', 'removed id') } }
@@ -70,10 +70,11 @@ function decodeChange({ assignment, action }: WireChange): AssignmentChange | nu
 }
 
 /**
- * Reads one assignment set, its changes in the order in which they are to be applied. Kinds of assignment that this package does not know (configs, volumes) are passed over. What cannot be read of a task or a
- * secret costs that one: a node has it no more, if it had it before.
+ * Reads one assignment set, and sorts its changes into the order in which to apply them. Unknown kinds of assignment
+ * (configs, volumes) are skipped. An unreadable task or secret affects no other item. It becomes a removal, in case the
+ * node already has it.
  *
- * @throws {@link SwarmError} `MESSAGE_MALFORMED` when the set itself is not what it should be.
+ * @throws {@link SwarmError} `MESSAGE_MALFORMED` if the set itself is invalid.
  */
 export function decodeAssignmentSet(message: AssignmentsMessage): AssignmentSet {
   if (message.type !== AssignmentsType.COMPLETE && message.type !== AssignmentsType.INCREMENTAL)

@@ -11,7 +11,7 @@ import type { IssuanceState } from '../session-update.ts'
 import type { TaskState } from '../task.ts'
 import { malformed, type Sender } from './fields.ts'
 
-/** A closed vocabulary on both sides; what stands in no row is refused, never guessed. */
+/** Converts between the names and the wire numbers of an enum. An unknown number is refused. */
 interface Codebook<Word extends string, Wire extends number> {
   readonly encode: (word: Word) => Wire
   readonly decode: (wire: number, sender: Sender) => Word

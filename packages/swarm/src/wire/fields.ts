@@ -1,10 +1,10 @@
 import { SwarmError } from '../errors.ts'
 import { MAX_ID_CHARS, MAX_TEXT_CHARS } from './limits.ts'
 
-/** Who made the message that is being read: it decides the code of a refusal. */
+/** The sender of the message that is being read. It decides the error code. */
 export type Sender = 'caller' | 'manager'
 
-/** The refusal of a message that says something it must not. `what` names the field, never its content. */
+/** Creates the error for an invalid field. `what` names the field, never its content. */
 export function malformed(sender: Sender, what: string): SwarmError {
   return sender === 'caller'
     ? new SwarmError('REQUEST_MALFORMED', `${what} in the request is not usable, send it as the protocol describes`)
@@ -16,16 +16,16 @@ export function malformed(sender: Sender, what: string): SwarmError {
 
 const ID = /^[0-9A-Za-z][0-9A-Za-z._-]*$/
 
-/** Whether a text is a non-empty id made of letters, digits, dot, dash and underscore. */
+/** Whether a string is a non-empty id made of letters, digits, dots, dashes and underscores. */
 export const isId = (text: string): boolean => text.length <= MAX_ID_CHARS && ID.test(text)
 
-/** An id, as {@link isId} knows it. */
+/** Validates an id with {@link isId}. */
 export function idField(text: string, sender: Sender, what: string): string {
   if (!isId(text)) throw malformed(sender, what)
   return text
 }
 
-/** Text that may be empty but not long. */
+/** Validates the length of a string. It may be empty. */
 export function textField(text: string, sender: Sender, what: string): string {
   if (text.length > MAX_TEXT_CHARS) throw malformed(sender, what)
   return text
@@ -33,23 +33,23 @@ export function textField(text: string, sender: Sender, what: string): string {
 
 const utf8 = { encoder: new TextEncoder(), decoder: new TextDecoder() }
 
-/** The beginning of a text that may have any length. */
+/** Truncates a string to {@link MAX_TEXT_CHARS} characters. */
 export const clipped = (text: string): string =>
   text.length > MAX_TEXT_CHARS ? `${text.slice(0, MAX_TEXT_CHARS - 1).replace(/[\uD800-\uDBFF]$/, '')}…` : text
 
-/** Text of any length and origin, as bytes: what is too long is cut, and what is no text replaced. */
+/** Encodes any string as UTF-8. A long string is truncated, and invalid characters are replaced. */
 export const writeAnyText = (text: string): Uint8Array<ArrayBuffer> => utf8.encoder.encode(clipped(text))
 
-/** Reads what {@link writeAnyText} wrote, or anybody else. */
+/** Decodes any bytes as UTF-8, with the same truncation and replacement as {@link writeAnyText}. */
 export const readAnyText = (bytes: Uint8Array): string => clipped(utf8.decoder.decode(bytes))
 
-/** A message that must be there. */
+/** Validates that a required message field is present. */
 export function present<T>(value: T | undefined, sender: Sender, what: string): T {
   if (value === undefined) throw malformed(sender, what)
   return value
 }
 
-/** A 64-bit number that has to fit into a JavaScript number exactly. */
+/** Converts a 64-bit integer, which must fit into a JavaScript number exactly. */
 export function safeNumber(value: bigint, sender: Sender, what: string): number {
   if (value < BigInt(Number.MIN_SAFE_INTEGER) || value > BigInt(Number.MAX_SAFE_INTEGER)) throw malformed(sender, what)
   return Number(value)

@@ -6,7 +6,10 @@ interface SecondsAndNanos {
   readonly nanos: number
 }
 
-/** A duration or an instant in whole milliseconds as the wire has it; nanoseconds are never negative for instants. */
+/**
+ * Converts a duration or a timestamp, in whole milliseconds, to its wire form. Nanoseconds of timestamps are never
+ * negative.
+ */
 export function durationOf(ms: number): { readonly seconds: bigint; readonly nanos: number } {
   const whole = Math.trunc(ms)
   const seconds = Math.trunc(whole / 1000)
@@ -16,7 +19,7 @@ export function durationOf(ms: number): { readonly seconds: bigint; readonly nan
 /** Largest number of seconds that is still exact in milliseconds. */
 const MAX_SECONDS = BigInt(Math.trunc(Number.MAX_SAFE_INTEGER / 1000) - 1)
 
-/** Milliseconds of a duration or instant; absent means 0. */
+/** Converts a duration or a timestamp to milliseconds. An absent value is 0. */
 export function durationMs(wire: SecondsAndNanos | undefined, sender: Sender): number {
   if (wire === undefined) return 0
   if (wire.seconds > MAX_SECONDS || wire.seconds < -MAX_SECONDS) throw malformed(sender, 'duration or instant')

@@ -1,10 +1,13 @@
-/** Longest CSR taken, in bytes of PEM: the 8 KiB of DER that `parseCsr` takes. A P-256 request is about 400 bytes, an RSA-4096 one with many names under 4 KiB. */
+/**
+ * The longest CSR, in bytes of PEM. It fits the 8 KiB of DER that `parseCsr` accepts. A P-256 request has about 400
+ * bytes, and an RSA-4096 request with many names has under 4 KiB.
+ */
 export const MAX_CSR_BYTES = 12_288
 
-/** Most that a node says of the roots that it trusts, in bytes. */
+/** The largest size of the TLS information in a node's description, in bytes. */
 export const MAX_TRUST_INFO_BYTES = 65_536
 
-/** Longest join token looked at, in characters. Docker's own have 85 or 87. */
+/** Longest join token, in characters. Docker's own have 85 or 87. */
 // Limit (Node protocol): join token | $ characters | `JOIN_TOKEN_REJECTED`
 export const MAX_TOKEN_CHARS = 256
 
@@ -25,7 +28,10 @@ export const MAX_TEXT_CHARS = 4096
 /** Most labels or plugins in a node's description; the message limit alone would allow a hundred thousand. */
 export const MAX_DESCRIPTION_ITEMS = 1024
 
-/** Most status updates in one message. Docker's engine sends one call for what has gathered, far fewer than this. */
+/**
+ * The largest number of status updates in one message. Docker's engine sends all pending updates in one call, and has
+ * far fewer.
+ */
 export const MAX_STATUS_UPDATES = 10_000
 
 /** Most reports on secrets in one message. The agent sends no more at once. */
@@ -43,11 +49,17 @@ export const MAX_NETWORK_KEYS = 64
 // Limit (Node protocol): message to a manager | $ | the call fails
 export const MAX_REQUEST_BYTES = 4_194_304
 
-/** Largest message that an agent reads from a manager of its cluster, in bytes: as much as Docker's do, whose managers send a node all of its work at once. */
+/**
+ * The largest message that an agent reads from a manager of its cluster, in bytes. Docker's agents have the same limit,
+ * because their managers send all of a node's work in one message.
+ */
 // Limit (Node protocol): message to a node | 2 GiB | the call fails
 export const MAX_ANSWER_BYTES = 2_147_483_647
 
-/** Largest part of what operators have signed that a node reads from a manager, whom it does not trust with it, in bytes. Ours send half of it. */
+/**
+ * The largest part of signed metadata that a node reads, in bytes. The node does not trust the manager with this data.
+ * Leastwise managers send parts of half this size.
+ */
 export const MAX_METADATA_PART_BYTES = 131_072
 
 /** Largest answer read before the peer is verified, in bytes: a trust bundle and nothing more. */

@@ -13,7 +13,7 @@ import { MAX_SECRET_REPORTS } from './limits.ts'
 // - wiped secrets | A secret report `wiped` with the secret id `all` stands for every version that the task holds. A
 //   worker sends it for a task of an earlier worker process. Managers before 0.3 pass over it.
 
-/** Writes what a node says of one version of a secret. */
+/** Writes a node's report about one version of a secret. */
 export const encodeSecretReport = ({ taskId, secretId, version, state, at, reason }: SecretReport): WireReport =>
   create(SecretReportSchema, {
     taskId,
@@ -37,7 +37,8 @@ function decodeSecretReport({ taskId, secretId, version, state, atMs, reason }: 
 }
 
 /**
- * Reads what a node says of its secrets. What cannot be read is passed over: a later node may know more states than this manager.
+ * Reads a node's secret reports. Unreadable reports are skipped, because a newer node may know more states than this
+ * manager.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when there are too many.
  */

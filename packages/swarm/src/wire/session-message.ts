@@ -10,8 +10,8 @@ import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 /**
  * Writes one session message.
  *
- * The node is always described as a worker: told that it should be a manager, a stock engine would look for a Raft service
- * that is not there. Its CSR and certificate are left out, it needs neither.
+ * The node is always described as a worker. A stock Docker engine that is described as a manager would look for a Raft
+ * service, which does not exist. The node's CSR and certificate are omitted, because it needs neither.
  */
 export function encodeSessionMessage(nodeId: string, sessionId: string, update: SessionUpdate): SessionMessage {
   return create(SessionMessageSchema, {
@@ -44,7 +44,7 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
   })
 }
 
-/** What an agent reads from a session message; absent parts mean "no news". */
+/** What an agent reads from a session message; an absent part means "unchanged". */
 export interface SessionNotice {
   readonly sessionId: string
   readonly certificate: IssuanceState | null
@@ -59,7 +59,7 @@ export interface SessionNotice {
 /**
  * Reads one session message.
  *
- * @throws {@link SwarmError} `MESSAGE_MALFORMED` when the session id is missing or a part is not what it should be.
+ * @throws {@link SwarmError} `MESSAGE_MALFORMED` when the session id is missing or a field is invalid.
  */
 export function decodeSessionMessage(message: SessionMessage): SessionNotice {
   if (message.managers.length > MAX_MANAGERS) throw malformed('manager', 'number of managers')

@@ -6,7 +6,7 @@ export const CODE_TRAILER = 'leastwise-code'
 /** How one refusal looks on the wire. */
 export interface WireStatus {
   readonly status: Code
-  /** Fixed words; nothing of the error's own message goes out. */
+  /** A fixed message. No part of the error's own message is sent. */
   readonly message: string
   /** The code that travels in {@link CODE_TRAILER}. */
   readonly code: string
@@ -20,7 +20,7 @@ const roleText = (detail: string): string =>
 const denied = (message: string): readonly [Code, string] => [Code.PermissionDenied, `Permission denied: ${message}`]
 const badCsr = [Code.InvalidArgument, 'certificate request is not usable'] as const
 
-/** What the caller of a refused call is told, by the code of the refusal. */
+/** The gRPC status and message that a caller receives for each error code. */
 const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
   JOIN_TOKEN_REJECTED: [Code.InvalidArgument, TOKEN_TEXT],
   ROLE_NOT_GRANTED: denied('the join token does not grant the requested role'),
@@ -60,9 +60,9 @@ const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
   KEY_FILE_LOCKED: [Code.Unavailable, 'manager is locked and needs its unlock key'],
 }
 
-/** Refusals that are told as another one. */
+/** The codes that are sent as another code. */
 const TOLD_AS: Readonly<Record<string, string>> = {
-  // One face for every reason why a token is not good: who holds a dead token learns nothing about its past.
+  // All token errors look the same, so the holder of an invalid token learns nothing about its history.
   TOKEN_MALFORMED: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNSUPPORTED_VERSION: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNKNOWN: 'JOIN_TOKEN_REJECTED',
@@ -87,12 +87,12 @@ export function codeOf(error: unknown): string | null {
   return typeof error.code === 'string' ? error.code : null
 }
 
-/** Words for an event that tells of an error; the error itself stays inside. */
+/** Returns the code that an event reports for an error. The error itself is not exposed. */
 export const nameOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
 
 /**
- * How a host's error is told to a caller. An error without a code, or with one that is nobody's business outside, becomes
- * `INTERNAL` with fixed words: no message, path or value of the manager leaves it.
+ * Converts a host's error for a caller. An error without a code, or with an internal code, becomes `INTERNAL` with a
+ * fixed message. No message, path or value of the manager is sent.
  */
 export function wireStatusOf(error: unknown): WireStatus {
   const own = codeOf(error) ?? ''
@@ -101,7 +101,7 @@ export function wireStatusOf(error: unknown): WireStatus {
   return row === undefined ? INTERNAL : { status: row[0], code, message: row[1] }
 }
 
-/** The same as an error that the gRPC layer sends; errors of that layer itself pass as they are. */
+/** Converts an error with {@link wireStatusOf} for the gRPC layer. That layer's own errors are returned unchanged. */
 export function toConnectError(error: unknown): ConnectError {
   if (error instanceof ConnectError) return error
   const { status, message, code } = wireStatusOf(error)

@@ -12,7 +12,10 @@ import {
 import type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from '../task-output.ts'
 import { idField, malformed, present, safeNumber } from './fields.ts'
 
-/** Attribute of a message by which a node of ours says what is missing, as in {@link TaskOutput}. Stock engines do not send it and pass over it. */
+/**
+ * The message attribute by which a Leastwise node reports missing output, as in {@link TaskOutput}. Stock Docker
+ * engines do not send it, and ignore it.
+ */
 const MISSED = 'leastwise-missed'
 
 const MICROS_PER_SECOND = 1_000_000
@@ -29,7 +32,7 @@ function millisecondsOf(instant: { readonly seconds: bigint; readonly nanos: num
   return (seconds * MICROS_PER_SECOND + Math.trunc(instant.nanos / 1000)) / 1000
 }
 
-/** Writes something that a task of this node has printed. */
+/** Writes a piece of output of one of this node's tasks. */
 export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed }: TaskOutput): LogMessage =>
   create(LogMessageSchema, {
     context: { nodeId, taskId },
@@ -40,13 +43,13 @@ export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed 
   })
 
 /**
- * Reads something that a task of a node has printed.
+ * Reads a piece of output of a node's task.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED`, also for the output of another node.
  */
 export function decodeOutput(nodeId: string, { context, timestamp, stream, data, attrs }: LogMessage): TaskOutput {
   const { nodeId: from, taskId } = present(context, 'caller', 'origin of the output')
-  // Whose output it is says the certificate, and not the node.
+  // The certificate, not the message, decides which node the output is from.
   if (from !== nodeId) throw malformed('caller', 'node of the output')
   const missed = attrs.find(({ key }) => key === MISSED)?.value
   return {
@@ -85,7 +88,10 @@ export const encodeSubscription = ({ id, taskIds, close, ...range }: LogSubscrip
     close,
   })
 
-/** Reads what a manager wants. Docker's may want the tasks of whole services or nodes: those are not found here, and nothing is published for them. */
+/**
+ * Reads a manager's subscription. Docker's managers may select whole services or nodes. Those selectors are ignored,
+ * and nothing is published for them.
+ */
 export const decodeSubscription = ({ id, selector, options, close }: SubscriptionMessage): LogSubscription => ({
   id,
   taskIds: selector?.taskIds ?? [],

@@ -12,7 +12,7 @@ import { MAX_REQUEST_BYTES, MAX_STATUS_UPDATES, MAX_TEXT_CHARS } from './limits.
 
 const isInt32 = (value: number): boolean => value === (value | 0)
 
-/** Writes what a node says of one task. An exit code or process id that does not fit into 32 bits is left out. */
+/** Writes the status of one task. An exit code or process id that does not fit into 32 bits is left out. */
 export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequest_TaskStatusUpdate {
   const { taskId, state, at, message, error } = update
   // A report that cannot be encoded would end each session of the node. Beside a process id, a missing code reads as 0.
@@ -33,11 +33,11 @@ export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequ
   })
 }
 
-/** Status updates in one call, and characters of their texts: well below what a manager takes. */
+/** The limits on status updates and on their characters in one call. Both are far below the manager's limits. */
 const STATUSES_PER_CALL = 1000
 const TEXT_CHARS_PER_CALL = MAX_REQUEST_BYTES / 8
 
-/** What a node says of its tasks, in as many calls as it takes. */
+/** Splits status updates into batches that each fit into one call. */
 export function* statusBatches(
   updates: readonly TaskStatusUpdate[],
 ): Generator<readonly TaskStatusUpdate[], void, void> {
@@ -73,7 +73,8 @@ function decodeTaskStatus(update: UpdateTaskStatusRequest_TaskStatusUpdate): Tas
 }
 
 /**
- * Reads what a node says of its tasks. What cannot be read of one task is passed over: refused, a stock engine would end its session and say it again.
+ * Reads a node's task statuses. An unreadable status is skipped. After a refusal, a stock Docker engine would end its
+ * session and send the status again.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when there are too many.
  */

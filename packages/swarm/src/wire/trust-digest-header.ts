@@ -1,5 +1,6 @@
 /**
- * Request header of `CA/GetRootCACertificate` in which a node of ours says which digest its join token carries, in lower-case hexadecimal. Root certificates are public, and so is their
- * digest; nobody is believed for it. Stock engines do not send it, and stock managers do not read it.
+ * The request header of `CA/GetRootCACertificate` in which a Leastwise node sends the digest from its join token, in
+ * lower-case hexadecimal. Root certificates and their digest are public, so the header does not authenticate the
+ * caller. Stock Docker engines do not send it, and Docker's managers do not read it.
  */
 export const TRUST_DIGEST_HEADER = 'leastwise-trust-digest'

@@ -23,16 +23,16 @@ const OF_CONTAINER: ReadonlyMap<number, string> = new Map([
   [30, 'oom_score_adj'],
 ])
 
-/** The same of its TaskSpec. */
+/** The same for SwarmKit's TaskSpec. */
 const OF_SPEC: ReadonlyMap<number, string> = new Map([[2, 'resources']])
 
-/** These are for the manager, or for whoever fetches images. */
+/** These fields concern only the manager, or the pulling of images. */
 const NOT_FOR_THE_TASK = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
 
-/** Messages, which Docker's manager also writes when nothing is in them. */
+/** The fields that are messages. Docker's manager writes them even if they are empty. */
 const MESSAGES: ReadonlySet<string> = new Set(['dns_config', 'healthcheck', 'init', 'privileges', 'resources'])
 
-/** Whether a message says nothing: it has no fields, or only messages that say nothing. The first byte is its length. */
+/** Whether an encoded message has no fields, or only empty messages as fields. The first byte is its length. */
 const isEmpty = (data: Uint8Array): boolean =>
   data.length % 2 === 1 && data.subarray(1).every((byte, at) => at % 2 === 0 || byte === 0)
 
@@ -47,7 +47,7 @@ function namesOf(
   })
 }
 
-/** What a task's specification says beyond what this package knows, by name. */
+/** Returns the names of the fields in a task's specification that this package does not support. */
 export const unsupportedOf = (
   container: readonly UnknownField[] | undefined,
   spec: readonly UnknownField[] | undefined,

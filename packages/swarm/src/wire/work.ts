@@ -24,7 +24,7 @@ const TEMPLATING = 3
 /** Reads a secret; the value is a copy. */
 export function decodeSecret(wire: WireSecret): AssignedSecret {
   const spec = present(wire.spec, 'manager', 'secret')
-  // Its value would be delivered as it stands, with the places that a stock engine fills in.
+  // This node would deliver a template unexpanded. A stock Docker engine fills in its placeholders.
   if (spec.$unknown?.some(({ no }) => no === TEMPLATING) === true)
     throw new SwarmError(
       'MESSAGE_MALFORMED',
@@ -55,7 +55,7 @@ const encodeContainer = (container: ContainerSpec) => ({
   })),
 })
 
-/** Writes a task. A network stands in it twice, once as wanted and once as attached, as Docker's manager writes it. */
+/** Writes a task. Like Docker's manager, it lists each network twice: as requested, and as attached. */
 export function encodeTask(task: Task): WireTask {
   return create(TaskSchema, {
     id: task.id,
@@ -79,7 +79,7 @@ export function encodeTask(task: Task): WireTask {
 /** The grace period of a task that names none, as in Docker. */
 const DOCKER_GRACE_MS = 10_000
 
-/** The part of Go's file mode that is ours to honour: permission bits. */
+/** The permission bits: the only part of Go's file mode that this package uses. */
 const PERMISSIONS = 0o7777
 
 function decodeReference(wire: SecretReference): readonly SecretFile[] {
@@ -100,7 +100,7 @@ function decodeReference(wire: SecretReference): readonly SecretFile[] {
 /**
  * Reads a task.
  *
- * @throws {@link SwarmError} `MESSAGE_MALFORMED` when it describes no container, or a part is not what it should be.
+ * @throws {@link SwarmError} `MESSAGE_MALFORMED` when it describes no container, or a field is invalid.
  */
 export function decodeTask(wire: WireTask): Task {
   const runtime = wire.spec?.runtime

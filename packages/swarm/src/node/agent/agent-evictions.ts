@@ -36,10 +36,10 @@ async function oneStream({
 }
 
 /**
- * Takes the lists of evictions that a manager pushes, for as long as a session lives.
+ * Receives the eviction lists that a manager pushes, until the session ends.
  *
- * A list that is not good is reported, and asked for anew after a pause; it ends no session, because the node's work does not hang on it. A manager that
- * does not know the service is Docker's own: that is said once.
+ * An invalid list is reported, and requested again after a pause. It does not end the session, because the node's work
+ * does not depend on it. A manager without this service is a Docker manager. That is reported once.
  */
 export async function followEvictions(options: FollowEvictionsOptions): Promise<void> {
   const { address, clock, random, emit, signal } = options
@@ -64,13 +64,16 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
   }
 }
 
-/** A stream that lived that long was a good one: the pauses start from small again. In milliseconds. */
+/** After a stream that lasted this long, the backoff is reset. In milliseconds. */
 const LONG_STREAM_MS = 60_000
 
-/** No sleep is longer, so that a suspended machine or a corrected clock is noticed, in milliseconds. */
+/** The longest sleep, in milliseconds. It ensures that a suspended machine or a corrected clock is noticed. */
 const LONGEST_SLEEP_MS = 60_000
 
-/** Says when the evictions that a node holds have ended without a newer list, whether it has a session or not, and lets everybody be judged anew. */
+/**
+ * Emits `evictions-stale` when the node's eviction list expires without a newer one, and has all peers checked again.
+ * It works with or without a session.
+ */
 export async function watchStaleness({
   evictions,
   clock,
@@ -79,7 +82,7 @@ export async function watchStaleness({
 }: Pick<FollowEvictionsOptions, 'clock' | 'emit' | 'evictions' | 'signal'>): Promise<void> {
   const revived = createTrigger()
   const leave = evictions.follow({ recheck: revived.request })
-  // Before the first list there is nothing that could have ended.
+  // The initial value matches the empty view, so nothing is reported before the first list.
   let said = 0
   try {
     for (;;) {

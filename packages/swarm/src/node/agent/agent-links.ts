@@ -7,9 +7,9 @@ import { CALL_TIMEOUT_MS, type ManagerLink } from './manager-link.ts'
 
 /** The connections of one session to one manager. */
 export interface SessionLinks extends Disposable {
-  /** Carries the streams; keeps the identity that the session began with. */
+  /** Carries the streams. It keeps the identity that the session started with. */
   readonly streams: ManagerLink
-  /** Carries the short calls, always under the newest identity. */
+  /** Carries the unary calls, always with the newest identity. */
   readonly calls: () => ManagerLink
 }
 
@@ -17,26 +17,26 @@ export interface SessionLinks extends Disposable {
 export interface SessionLinksOptions {
   readonly address: string
   readonly current: () => NodeCredentials
-  /** The connection of these credentials, to one manager. */
+  /** Returns a connection to one manager that uses these credentials. */
   readonly linkTo: (address: string, credentials: NodeCredentials) => ManagerLink
-  /** Called when the certificate that the manager has shown expires soon. The connection ends with that certificate. */
+  /** Called when the manager's certificate expires soon. The connection closes when that certificate expires. */
   readonly onExpiring: () => void
   readonly clock: Clock
   readonly random: RandomSource
 }
 
-/** A session moves at least this long before the manager's certificate expires, and up to twice as long, in milliseconds. */
+/** A session moves between one and two times this long before the manager's certificate expires. In milliseconds. */
 const NOTICE_MS = 300_000
 
-/** A manager refuses so, before it does anything, when the certificate of the caller no longer counts. */
+/** A manager returns these codes, before it does any work, if the caller's certificate is no longer accepted. */
 const isRefusedCaller = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
 /**
- * A certificate stops counting when its node connects with the next one, and a call may be on its way then. The calls
- * whose failure would end the session are repeated on the newer connection.
+ * Repeats refused calls on a newer connection, if their failure would end the session. A manager stops accepting a
+ * certificate when the node connects with the next one, and a call may be in flight at that time.
  *
- * @param newer - Gives that connection; null when the node has no newer certificate.
+ * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
 function repeatingOn(link: ManagerLink, newer: () => Promise<ManagerLink | null>): ManagerLink {
   const instead = async (error: unknown, signal: AbortSignal | undefined): Promise<ManagerLink['dispatcher']> => {
@@ -75,7 +75,7 @@ function repeatingOn(link: ManagerLink, newer: () => Promise<ManagerLink | null>
   }
 }
 
-/** Prepares the connections of a session; a second one is opened only after a renewal. */
+/** Prepares the connections of a session. A second connection is opened only after a renewal. */
 export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   const { address, current, linkTo, onExpiring, clock, random } = options
   const began = current()
@@ -93,9 +93,9 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   let calls = streams
   let opening: ManagerLink | null = null
   let changing = Promise.resolve()
-  /** Whose connection carries the calls, or will. */
+  /** The certificate chain of the connection that carries the calls, or that is being opened for them. */
   let { certificateChain } = began
-  /** A call may be under way on it, which would end the session if it failed. */
+  /** Closes a connection after a delay. A call may be in flight on it, and its failure would end the session. */
   const retire = (link: ManagerLink): void => {
     const close = (): void => {
       link[Symbol.dispose]()
@@ -104,7 +104,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   }
   const change = async (next: ManagerLink, chain: string): Promise<void> => {
     opening = next
-    // The manager may let it wait for longer than a call may take.
+    // The manager may delay the handshake for longer than the timeout of a call.
     const isOpen = await Promise.resolve(next.open?.()).then(
       () => true,
       () => false,
@@ -127,12 +127,12 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   }
 
   let noticeMs: number | null = null
-  /** Called with each heartbeat, so that a clock which jumps is noticed without a timer. */
+  /** Runs with each heartbeat, so that a clock jump is noticed without a timer. */
   const lookAtExpiry = (): void => {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
     if (leftMs > 2 * NOTICE_MS) return
-    // A young connection gets half of its time, since the manager may show the same certificate again.
+    // A recent connection is kept for half of its lifetime, because the manager may present the same certificate again.
     noticeMs ??= Math.min(NOTICE_MS + drawUpTo(NOTICE_MS, random), (notAfter - beganAt) / 2)
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()
   }

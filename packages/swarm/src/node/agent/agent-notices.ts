@@ -11,16 +11,16 @@ import type { AgentSessionOptions } from './session-options.ts'
 /** Options of {@link createNotices}. */
 export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
   readonly pool: ManagerPool
-  /** Judges a bundle, and saves it; only then it is used. */
+  /** Validates a trust bundle and saves it. The bundle is used only after that. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
   readonly saveManagers: (managers: ManagerList) => Promise<void>
   readonly askForRenewal: () => void
 }
 
-/** What a manager says in a session, and what becomes of it. */
+/** Handles the messages that a manager sends in a session. */
 export interface Notices {
   readonly take: (notice: SessionNotice) => Promise<void>
-  /** Goes on saving what could not be saved. */
+  /** Retries failed saves until the signal aborts. */
   readonly insist: (signal: AbortSignal) => Promise<void>
 }
 

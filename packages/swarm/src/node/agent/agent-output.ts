@@ -14,9 +14,9 @@ export type PublishOutputOptions = Pick<
   'clock' | 'nodeId' | 'random' | 'signal' | 'streams' | 'worker'
 >
 
-const enough = (): DOMException => new DOMException('nobody reads this any more', 'AbortError')
+const enough = (): DOMException => new DOMException('the log subscription has ended', 'AbortError')
 
-/** The node knows nothing of the task any more, which is not the same as a task that has printed nothing. */
+/** Says that the node no longer knows the task. This differs from a task that has printed nothing. */
 const forgotten = (taskId: string): TaskOutput => ({
   taskId,
   stream: 'stderr',
@@ -61,7 +61,7 @@ async function listen(options: PublishOutputOptions): Promise<void> {
     for await (const message of streamOf(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
       const subscription = decodeSubscription(message)
       if (subscription.close) open.get(subscription.id)?.abort(enough())
-      // Whoever reads is told by the manager, and asks again.
+      // After a failure the manager informs the reader, which asks again.
       else publish(subscription).catch(() => undefined)
     }
   } finally {
@@ -69,7 +69,10 @@ async function listen(options: PublishOutputOptions): Promise<void> {
   }
 }
 
-/** Gives a manager what tasks print when it asks, for as long as a session lives. The node's work does not hang on it: what fails here ends no session. */
+/**
+ * Sends task output to a manager on request, until the session ends. A failure here does not end the session, because
+ * the node's work does not depend on it.
+ */
 export async function publishOutput(options: PublishOutputOptions): Promise<void> {
   const { clock, random, signal } = options
   for (let backoffMs = 0; ; ) {

@@ -13,8 +13,9 @@ export type SendSecretReportsOptions = Pick<
 >
 
 /**
- * Sends what the worker says of its secrets, for as long as a session lives, and ends none: the node's work does not hang on it. What did not arrive is sent again.
- * A manager that does not know the call is left in peace; the next one may know it.
+ * Sends the worker's secret reports until the session ends. Reports that did not arrive are sent again. A failure does
+ * not end the session, because the node's work does not depend on it. If the manager does not implement the call, the
+ * reports wait for the next session.
  */
 export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
   const { calls, clock, random, emit, signal } = options

@@ -28,10 +28,15 @@ const MAX_HEARTBEAT_MS = 60_000
 
 type Running = AgentSessionOptions & { readonly sessionId: string }
 
-/** A timer that is late by so much says that this process had no time for its connections, in milliseconds. */
+/**
+ * A timer that is this late shows that the process was stalled and could not serve its connections. In milliseconds.
+ */
 const HELD_UP_MS = 1000
 
-/** Whether much more time has passed since this call than was meant to. What came meanwhile has not been read yet, so that nobody else is to blame. */
+/**
+ * Returns a check for whether much more than `meantMs` has passed since this call. The process was then stalled and has
+ * not read its input yet, so a timeout is not the manager's fault.
+ */
 function holdUp(clock: Clock, meantMs: number): () => boolean {
   const startedAt = clock.now()
   return () => clock.now() - startedAt > meantMs + HELD_UP_MS
@@ -48,7 +53,7 @@ async function heartbeats({ calls, sessionId, clock, random, signal }: Running):
       if (!isHeldUp()) throw error
       return null
     })
-    // The manager has kept the session for some periods.
+    // Try again: the manager keeps a session for several heartbeat periods.
     if (answer === null) continue
     const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, durationMs(answer.period, 'manager')))
     await clock.sleep(pauseAfter(ms), { signal })
@@ -63,13 +68,13 @@ async function tell(running: Running, statuses: readonly TaskStatusUpdate[]): Pr
       await call(signal, async (options) => await calls().dispatcher.updateTaskStatus({ sessionId, updates }, options))
     } catch (error) {
       if (!isRefusedReport(error)) throw error
-      // It would be refused again, and the session with all other tasks would end each time.
+      // Do not retry a refused status. It would be refused again, and would end the session of all tasks each time.
       if (batch.length > 1) for (const status of batch) await tell(running, [status])
       else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: nameOf(error) })
     }
 }
 
-/** Tells manager and host of what this node was sent and cannot read. */
+/** Reports the assignments that this node cannot read, to the manager and to the host. */
 async function reject(running: Running, unreadable: readonly UnreadableItem[]): Promise<void> {
   for (const { kind, id, reason } of unreadable) running.emit({ type: 'assignment-unreadable', kind, id, reason })
   await tell(
@@ -110,7 +115,7 @@ async function oneAssignmentStream(running: Running, lastFailure: string): Promi
     for await (const message of streamOf(signal, open)) {
       const next = decodeAssignmentSet(message)
       if (next.appliesTo !== cursor)
-        throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream starts anew')
+        throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream restarts')
       cursor = next.resultsIn
       await reject(running, next.unreadable ?? [])
       const set = whole(next)
@@ -124,7 +129,7 @@ async function oneAssignmentStream(running: Running, lastFailure: string): Promi
   throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the assignment stream')
 }
 
-/** These mean that the session is gone, not that a set could not be used. */
+/** These codes mean that the session has ended. Other codes mean that an assignment set could not be applied. */
 const SESSION_OVER: ReadonlySet<string> = new Set([
   'MANAGER_REFUSED',
   'MANAGER_UNREACHABLE',
@@ -156,7 +161,7 @@ async function assignments(running: Running): Promise<void> {
 async function statuses(running: Running): Promise<void> {
   const { worker, signal } = running
   for await (const batch of until(worker.taskStatuses({ signal }), signal)) await tell(running, batch)
-  // A host that has nothing more to report must not end the session with it.
+  // The session continues when the host has nothing more to report.
   using abortion = onAbort(signal)
   await abortion.aborted
 }
@@ -166,7 +171,10 @@ async function evictionsFrom({ evictions, ...running }: Running): Promise<void> 
   else await onAbort(running.signal).aborted
 }
 
-/** The stream has no deadline, but its beginning has: a manager that says nothing would hold the node before its first heartbeat could tell. */
+/**
+ * Waits for the first message of the session stream, with a timeout. The stream has no deadline and heartbeats have not
+ * started yet, so a silent manager would otherwise block the node.
+ */
 async function firstInTime<T>(
   messages: AsyncIterator<T, void>,
   { clock, patienceMs }: Pick<AgentSessionOptions, 'clock' | 'patienceMs'>,
@@ -192,9 +200,9 @@ async function firstInTime<T>(
 }
 
 /**
- * One session from registration to its end, which is always an error: what ended it.
+ * Runs one session from registration to its end. It always throws the error that ended the session.
  *
- * Heartbeats, assignments and reports run beside the session stream; whichever fails first ends them all.
+ * Heartbeats, assignments and reports run beside the session stream. The first failure stops all of them.
  */
 export async function runSession(options: AgentSessionOptions): Promise<void> {
   const { address, streams, description, last, takeOver, emit, onNotice } = options
@@ -209,7 +217,7 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
     emit({ type: 'session', sessionId: notice.sessionId, address })
     await onNotice(notice)
     const listen = async (signal: AbortSignal): Promise<void> => {
-      // The stream is older than this job, so the job's end has to reach it by hand.
+      // The stream was opened before this job started, so the job's abort must be forwarded to it.
       signal.addEventListener(
         'abort',
         () => {

@@ -11,7 +11,7 @@ import { idField } from '../../wire/fields.ts'
 import { codeOf } from '../../wire/status.ts'
 import { call, type ManagerLink } from './manager-link.ts'
 
-/** A key that has not been certified yet, and the request for it. */
+/** A key that has no certificate yet, and its certificate request. */
 export interface PendingKey {
   /** PKCS#8, DER. */
   readonly privateKey: Uint8Array
@@ -21,29 +21,33 @@ export interface PendingKey {
   readonly csr: Uint8Array
 }
 
-/** A fresh P-256 key with its request. Keep both together: another request for the same key has another signature. */
+/**
+ * Creates a P-256 key and its certificate request. Store both: a second request for the same key has a different
+ * signature.
+ */
 export async function createPendingKey(): Promise<PendingKey> {
   const signer = createNodeKey()
   const csr = await createCsr(signer)
   return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
 }
 
-/** What one round of certification needs. */
+/** Options of {@link certify}. */
 export interface CertifyOptions {
   readonly key: PendingKey
-  /** How the request is sent, and the node id that comes back; `NodeCA/IssueNodeCertificate` unless given. */
+  /** Sends the request and returns the node id. Default: `NodeCA/IssueNodeCertificate`. */
   readonly issue?: IssuingManager['issue']
   /**
-   * Given when an earlier try with this very request may have been granted. Called when a manager refuses it then, because it has its certificate already;
-   * gives the id of the node, whose certificate is fetched.
+   * Set if an earlier attempt with the same request may have been granted. It is called when a manager refuses the
+   * request because the certificate was already issued. It returns the id of the node whose certificate is then
+   * fetched.
    */
   readonly fetchInstead?: () => string
-  /** Left out for a renewal, which the connection's certificate speaks for. */
+  /** Omitted for a renewal, which is authenticated by the connection's certificate. */
   readonly token?: string
   /** Default `active`. */
   readonly availability?: Availability
   readonly trustBundle: Uint8Array
-  /** What the certificate must say; `null` parts are learnt from it. */
+  /** The values that the certificate must contain. `null` fields are taken from the certificate. */
   readonly expected: {
     readonly nodeId: string | null
     readonly clusterId: string | null
@@ -54,7 +58,10 @@ export interface CertifyOptions {
   readonly signal: AbortSignal
 }
 
-/** A node with a certificate that counts no more is nobody, who brings no token; one that still counts has shown this key. */
+/**
+ * The errors for a request that was already granted. If the old certificate is no longer accepted, the node is an
+ * anonymous caller without a token. If it is still accepted, the node has used this key before.
+ */
 const REFUSED_WHEN_GRANTED: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED', 'NODE_KEY_REUSED'])
 
 function issuingManager(
@@ -89,10 +96,10 @@ function issuingManager(
   }
 }
 
-/** Gets a key certified over an open connection, and judges what comes back. */
+/** Requests a certificate for a key over an open connection, and validates the result. */
 export async function certify(link: ManagerLink, options: CertifyOptions): Promise<NodeCredentials> {
   const { key, trustBundle, expected, clock, random, signal } = options
-  // A manager to which thousands of nodes come at once lets it wait for longer than a call may take.
+  // When thousands of nodes connect at once, the manager may delay the handshake beyond the timeout of a call.
   if (link.open !== undefined) await within(link.open(), signal)
   const { nodeId, certificate } = await obtainCertificate(issuingManager(link, options), {
     csr: key.csr,

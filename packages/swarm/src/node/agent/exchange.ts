@@ -3,13 +3,13 @@ import type { DescMethod } from '@bufbuild/protobuf'
 import { Code, ConnectError } from '@connectrpc/connect'
 import type { ClientSession } from '@leastwise/base/node/connect'
 
-/** What has come back of a call so far. */
+/** The response headers and trailers of a call that have arrived so far. */
 export interface Received {
   header: IncomingHttpHeaders & IncomingHttpStatusHeader
   trailer: IncomingHttpHeaders
 }
 
-/** A call, and who hears of it. */
+/** A call and its callbacks. */
 export interface Exchange {
   readonly method: DescMethod
   readonly signal: AbortSignal | undefined
@@ -17,11 +17,11 @@ export interface Exchange {
   readonly headers: HeadersInit | undefined
   readonly received: Received
   readonly onOpen: (stream: ClientHttp2Stream) => void
-  /** Called once: with what went wrong, or with null when the call was finished. */
+  /** Called once: with the failure, or with null if the call has finished normally. */
   readonly onOver: (failure: { readonly error: Error } | null) => void
 }
 
-/** Errors by which Node says that the connection or the stream has gone, and not that something is wrong with it. */
+/** Node's error codes for a closed connection or stream. They do not indicate a protocol fault. */
 const GONE = new Set(['ECONNRESET', 'ERR_HTTP2_INVALID_STREAM', 'ERR_STREAM_DESTROYED', 'ERR_STREAM_WRITE_AFTER_END'])
 
 function failureOf(reason: unknown): ConnectError {
@@ -36,16 +36,16 @@ const plainHeaders = (headers: HeadersInit = {}): Record<string, string> =>
   Symbol.iterator in headers ? Object.fromEntries(headers as Iterable<[string, string]>) : headers
 
 /**
- * Opens the stream of a call, and resets it when the call fails, is ended, or takes too long.
+ * Opens the stream of a call. Resets the stream if the call fails, is aborted or times out.
  *
- * @returns what finishes the call, with a reason if it fails.
+ * @returns A function that finishes the call. Pass it a reason to fail the call.
  */
 export function beginExchange(session: ClientSession, exchange: Exchange): (reason?: unknown) => void {
   const { method, signal, timeoutMs, headers, received, onOpen, onOver } = exchange
   let stream: ClientHttp2Stream | null = null
   let deadline: NodeJS.Timeout | undefined
   let isOver = false
-  /** Errors are made only if they are told: each has `Headers`, with which all of `fetch` comes into the process. */
+  /** Creates an error only if it is reported: each error has a `Headers` object, which loads all of `fetch`. */
   const end = (errorOf: (() => Error) | null): void => {
     if (isOver) return
     isOver = true

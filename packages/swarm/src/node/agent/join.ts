@@ -22,55 +22,58 @@ import { fetchTrustBundle } from './trust-bundle.ts'
 //   up after 5 s and asks again, with random pauses up to 2 s, 3 s, 5 s … 30 s.
 // - 5 | The certificate counts only if the request beside it is, byte for byte, the one that was sent.
 
-/** Tries of one {@link joinCluster}, as Docker's nodes have it. */
+/** The number of attempts in one {@link joinCluster} call. Docker's nodes use the same number. */
 export const JOIN_ATTEMPTS = 5
 
-/** Pause between two tries, in milliseconds. */
+/** Pause between two attempts, in milliseconds. */
 export const JOIN_PAUSE_MS = 2000
 
 /** Options of {@link joinCluster}. */
 export interface JoinOptions extends LinkOptions {
-  /** Managers, `host:port`; tried in turn. */
+  /** The managers, as `host:port`. They are tried in turn. */
   readonly addresses: readonly [string, ...string[]]
-  /** Shown to nobody before the trust bundle has been proven with it; never stored. */
+  /** The token is sent only after the trust bundle has been verified with it. It is never stored. */
   readonly token: string
   /** When set, the join fails unless the token gives this role. */
   readonly role?: NodeRole
   /** Default `active`. */
   readonly availability?: Availability
   /**
-   * A key that an earlier try was made with, as {@link createPendingKey} gave it. A host that keeps it, and passes it again
-   * after it died between request and answer, gets the same node id without using the token up twice. Default: a fresh one.
+   * The key of an earlier attempt, from {@link createPendingKey}. A host can store it, and pass it again after a crash
+   * between request and answer. The host then gets the same node id, and the token is used only once. Default: a new
+   * key.
    */
   readonly pendingKey?: PendingKey
-  /** Told of each try that failed and has another one after it; the last one throws. */
+  /** Called for each failed attempt that is followed by another. The last failure is thrown. */
   readonly onFailed?: (failure: { readonly code: string; readonly address: string; readonly retryInMs: number }) => void
   readonly clock: Clock
   readonly random: RandomSource
   readonly signal: AbortSignal
 }
 
-/** Only these are worth another try; everything else would end the same way again. */
+/** Only these errors are retried. Any other error would occur again. */
 const PASSING: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGISTRATION_LIMIT', 'SESSION_UNKNOWN'])
 
 const instant = (at: number): string => new Date(at).toISOString()
 
-/** Of the root, because a handshake that fails does not show the certificate of the manager. */
+/** Describes the validity period of the root, because a failed handshake does not reveal the manager's certificate. */
 const validityOf = ({ roots: [root] }: TrustBundle): string =>
   root === undefined
     ? ''
     : `; the root of the cluster is valid from ${instant(root.notBefore)} to ${instant(root.notAfter)}`
 
 /**
- * Turns a join token into an identity: proves the trust bundle, makes a key, has it certified, judges the certificate.
+ * Turns a join token into an identity. It verifies the trust bundle, creates a key, requests a certificate and
+ * validates it.
  *
- * A lost answer costs nothing: every try of one call uses the same key, by which the manager knows it again.
+ * A lost answer does no harm: all attempts of one call use the same key, so the manager recognizes the request.
  *
- * @returns The credentials; the host stores them before it uses them.
- * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, or `CA_DIGEST_MISMATCH` when
- * somebody else answered in the manager's place; the token and the request have not left the node then.
- * @throws {@link SwarmError} `FIPS_REQUIRED`, `JOIN_TOKEN_REJECTED`, `ROLE_NOT_GRANTED`, `MANAGER_UNTRUSTED`, `CERTIFICATE_FAILED`,
- * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` after five tries.
+ * @returns The credentials. The host must store them before it uses them.
+ * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, or `CA_DIGEST_MISMATCH`
+ * when the server is not a manager of this cluster. The token and the request have not been sent in that case.
+ * @throws {@link SwarmError} `FIPS_REQUIRED`, `JOIN_TOKEN_REJECTED`, `ROLE_NOT_GRANTED`, `MANAGER_UNTRUSTED`,
+ * `CERTIFICATE_FAILED`,
+ * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` after five attempts.
  */
 export async function joinCluster(options: JoinOptions): Promise<NodeCredentials> {
   const { addresses, token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
@@ -92,7 +95,7 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
           { cause: error },
         )
       if (!isDisbelief(error)) throw error
-      // A Docker cluster in the middle of a rotation: TLS must be told of the cross-signed root.
+      // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
       const bridges = await lookForBridges({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
       return await certified(address, bundle, bridges)

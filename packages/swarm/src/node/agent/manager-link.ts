@@ -40,26 +40,29 @@ import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES }
 import { createCallTransport } from '../grpc/call-transport.ts'
 import { keptAlive } from '../keep-alive.ts'
 
-/** Deadline of a short call, in milliseconds; Docker's nodes wait as long. */
+/** The timeout of a unary call, in milliseconds. Docker's nodes use the same timeout. */
 export const CALL_TIMEOUT_MS = 5000
 
 /**
- * Longest time until a connection is secure, in milliseconds. A manager to which thousands of nodes come back at once lets them wait for their turn; whoever uses the
- * connection decides how long he waits, and closes it then.
+ * The longest time for the TLS handshake, in milliseconds. When thousands of nodes reconnect at once, the manager
+ * queues their handshakes. The user of the connection chooses its own timeout, and closes the connection after it.
  */
 export const MAX_HANDSHAKE_MS = 60_000
 
 /**
- * What a connection to a manager rests on: nothing yet (only to fetch the bundle whose digest is then checked), the trust
- * bundle, or the node's own identity. `bridges` are cross-signed roots in PEM, proven already, which TLS could not walk by itself.
- * With `evictions` an evicted manager is refused, and cut off when the list comes that names it. `authorize` is asked about each manager before anything is sent to it.
+ * How a connection to a manager is authenticated: not at all, by the trust bundle, or also by the node's own identity.
+ * An unverified connection is used only to fetch the bundle, whose digest is then checked.
+ *
+ * `bridges` are cross-signed roots in PEM that are already verified. TLS cannot build the chain without them. With
+ * `evictions`, an evicted manager is refused, and an open connection closes when a new list names its manager.
+ * `authorize` is called for each manager before anything is sent to it.
  */
 export type LinkTrust =
   | {
       readonly kind: 'bundle'
       readonly trustBundle: Uint8Array
       readonly bridges?: readonly string[]
-      /** When set, the manager must be one of this cluster. */
+      /** When set, the manager must belong to this cluster. */
       readonly clusterId?: string
       readonly evictions?: HeldEvictions
       readonly authorize?: LeafAuthorizer
@@ -73,20 +76,23 @@ export type LinkTrust =
     }
   | { readonly kind: 'unverified' }
 
-/** What requests are addressed to. Not every address can stand in a URL, and Node writes those of IPv6 without brackets into a request. */
+/**
+ * The fixed base URL of all requests. Not every address is valid in a URL, and Node writes IPv6 addresses into a
+ * request without brackets.
+ */
 const BASE_URL = 'https://swarm-manager'
 
-/** What opens connections to managers. */
+/** Selects how connections to managers are opened. */
 export interface LinkOptions {
-  /** {@link openManagerLink} unless given. */
+  /** Default: {@link openManagerLink}. */
   readonly openLink?: (address: string, trust: LinkTrust) => ManagerLink
 }
 
 /** One connection to one manager, opened at the first call. */
 export interface ManagerLink extends Disposable {
-  /** Opens it without a call; fails as a call would. */
+  /** Opens the connection without making a call. It fails with the same errors as a call. */
   readonly open?: () => Promise<void>
-  /** When the certificate that the manager has shown expires, epoch milliseconds; null before the handshake. */
+  /** The expiry of the manager's certificate, in epoch milliseconds. Null before the handshake. */
   readonly managerNotAfter?: () => number | null
   readonly ca: Client<typeof CA>
   readonly nodeCa: Client<typeof NodeCA>
@@ -130,7 +136,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
   }
 }
 
-/** Judges the manager of a connection for as long as that lives: its certificate ends, or it is evicted. */
+/** Creates a gate that closes the connection when the manager's certificate expires or the manager is evicted. */
 function gateFor(trust: LinkTrust): PeerGate | null {
   if (trust.kind !== 'identity') return null
   const { clusterId, trustBundle } = trust.credentials
@@ -140,7 +146,7 @@ function gateFor(trust: LinkTrust): PeerGate | null {
     roots: () => roots,
     evictions: trust.evictions ?? holdEvictions(none),
     now: systemClock.now,
-    // The next list comes from managers.
+    // A stale list must not block managers, because the next list comes from them.
     whenStale: 'pass',
     authorize: allowRoles('manager'),
   })
@@ -176,7 +182,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
       try {
         gate?.admit(socket)
       } catch (error) {
-        // HTTP/2 cannot bear a connection that is gone when it is said to be secure.
+        // Deferred, because HTTP/2 fails on a socket that is already destroyed during `secureConnect`.
         setImmediate(() => socket.destroy(error as Error))
       }
     })
@@ -201,7 +207,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
   }
 }
 
-/** Runs one call; a failure becomes a coded error, and an abort the caller's own reason. */
+/** Runs one call. A failure is thrown as a coded error, and an abort as the signal's reason. */
 export async function call<T>(
   signal: AbortSignal,
   run: (options: { signal: AbortSignal; timeoutMs: number }) => Promise<T>,
@@ -215,7 +221,10 @@ export async function call<T>(
   }
 }
 
-/** Passes a stream on, with the same care for its errors. Whoever takes no more of it ends it: Connect's iterables do not, and the manager would go on sending. */
+/**
+ * Yields the messages of a stream, and converts errors as {@link call} does. It cancels the stream when the consumer
+ * stops reading. Connect's iterables do not cancel it, so the manager would continue to send.
+ */
 export async function* streamOf<T>(
   signal: AbortSignal,
   open: (options: { signal: AbortSignal }) => AsyncIterable<T>,
@@ -228,6 +237,6 @@ export async function* streamOf<T>(
     signal.throwIfAborted()
     throw answerError(error)
   } finally {
-    stream.abort(new DOMException('this node takes no more of the stream', 'AbortError'))
+    stream.abort(new DOMException('this node has stopped reading the stream', 'AbortError'))
   }
 }

@@ -6,28 +6,33 @@ import { createPendingKey, type PendingKey } from './certificate-request.ts'
 
 /** Options of {@link createNextKey}. */
 export interface NextKeyOptions {
-  /** From an earlier run. */
+  /** The key that an earlier run saved. */
   readonly kept: PendingKey | null
-  /** Durable when the promise resolves. */
+  /** Saves the key. It must be durable when the promise resolves. */
   readonly save: (key: PendingKey) => Promise<void>
   readonly own: () => NodeCredentials
 }
 
-/** The key of a node's next identity. One for all tries: once the manager has granted it, the identity before may be worth nothing. */
+/**
+ * The key of a node's next identity. All attempts use the same key, because the previous identity may stop working as
+ * soon as the manager has granted the request.
+ */
 export interface NextKey {
-  /** True when an earlier try may have been granted. */
+  /** True if an earlier attempt may have been granted. */
   readonly wasAsked: () => boolean
-  /** The key to ask with, kept before it is shown to anybody. */
+  /** Returns the key for the request. A new key is saved before it is returned. */
   readonly take: () => Promise<PendingKey>
-  /** Until the next {@link take}: the identity before is worth nothing, so that no other key can be asked for. */
+  /**
+   * Keeps the key until the next {@link take}. The previous identity no longer works, so it cannot request another key.
+   */
   readonly hold: () => void
-  /** A try has failed. One that the manager has done with is followed by a try with another key. */
+  /** Records a failed attempt. If the failure is final for this request, the next attempt uses a new key. */
   readonly failed: (error: unknown) => void
-  /** The key was certified. */
+  /** Forgets the key, after it was certified. */
   readonly drop: () => void
 }
 
-/** With these the manager has done with a request: what came of it is of no use, and the same request would bring the same. */
+/** These errors are final for a request: its result is unusable, and the same request would give the same result. */
 const SPENT: ReadonlySet<string> = new Set(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE', 'TRUST_BUNDLE_UNRELATED'])
 
 export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
@@ -37,7 +42,7 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
     current = null
   }
   const asked = (): PendingKey | null => {
-    // One that was certified meanwhile has become the old one.
+    // A key that has been certified since is now the current key, not the next one.
     const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
     return current === null || equalBytes(current.publicKey, certified) ? null : current
   }

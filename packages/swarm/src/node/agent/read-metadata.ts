@@ -2,21 +2,23 @@ import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
 import { type ManagerLink, streamOf } from './manager-link.ts'
 
-/** A manager that takes longer for one file is as good as none, in milliseconds. */
+/** The timeout for reading one file, in milliseconds. */
 const FILE_TIMEOUT_MS = 60_000
 
 /** What {@link readMetadata} reads. */
 export interface MetadataFile {
   readonly name: string
-  /** A longer file is cut off behind one byte more. */
+  /** A longer file is truncated after `maxBytes + 1` bytes. */
   readonly maxBytes: number
   readonly signal: AbortSignal
 }
 
 /**
- * Reads a file of what the operators have signed from a manager, who is trusted with nothing; `null` when there is none.
+ * Reads a file of operator-signed metadata from a manager. The manager is not trusted, so the caller must verify the
+ * file. Returns `null` if the file does not exist.
  *
- * @throws {@link SwarmError} `MANAGER_REFUSED` if the manager was given no such files, `MANAGER_UNREACHABLE` and the like.
+ * @throws {@link SwarmError} `MANAGER_REFUSED` if the manager was given no such files, `MANAGER_UNREACHABLE` and other
+ * connection errors.
  */
 export async function readMetadata(
   { metadata }: Pick<ManagerLink, 'metadata'>,

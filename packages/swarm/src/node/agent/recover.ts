@@ -15,9 +15,9 @@ export const RECOVERY_POLL_MS = 60_000
 
 /** Options of {@link recover}. */
 export interface RecoverOptions {
-  /** The expired ones. */
+  /** The expired credentials. */
   readonly credentials: NodeCredentials
-  /** The same for every try: the manager knows by it that it granted this already. */
+  /** The same key for every attempt, so that the manager recognizes a request that it has already granted. */
   readonly key: PendingKey
   readonly clock: Clock
   readonly random: RandomSource
@@ -25,9 +25,10 @@ export interface RecoverOptions {
 }
 
 /**
- * Gets a node's identity again, with the key of its expired certificate, over a connection that is verified as in joining.
+ * Recovers a node's identity with the key of its expired certificate. The connection is verified as for a join.
  *
- * @throws {@link SwarmError} `RECOVERY_AWAITS_APPROVAL`, `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_REFUSED`, `NODE_EVICTED`, and those of a renewal.
+ * @throws {@link SwarmError} `RECOVERY_AWAITS_APPROVAL`, `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_REFUSED`, `NODE_EVICTED`,
+ * and the errors of a renewal.
  */
 export async function recover(link: ManagerLink, options: RecoverOptions): Promise<NodeCredentials> {
   const { credentials, key, clock, random, signal } = options
@@ -57,15 +58,15 @@ export async function recover(link: ManagerLink, options: RecoverOptions): Promi
   })
 }
 
-/** {@link RecoverOptions}, and how the node waits. */
+/** {@link RecoverOptions}, and the options for waiting. */
 export interface RecoverInTimeOptions extends RecoverOptions {
-  /** A connection to the manager of the moment, for each try. */
+  /** Opens a connection to the current manager. Called for each attempt. */
   readonly open: () => ManagerLink
-  /** Told before each pause. */
+  /** Called before each pause. */
   readonly onWait: (retryInMs: number) => void
 }
 
-/** The same, and asks again for as long as an operator has not approved. */
+/** Calls {@link recover} repeatedly until an operator has approved the recovery. */
 export async function recoverInTime(options: RecoverInTimeOptions): Promise<NodeCredentials> {
   const { open, onWait, clock, random, signal } = options
   for (;;) {

@@ -6,16 +6,20 @@ import type { LinkOptions } from './manager-link.ts'
 /** Options of {@link runAgent}. */
 export interface RunAgentOptions extends AgentOptions, LinkOptions {
   /**
-   * What {@link RunAgentOptions.saveRecoveryKey} kept, when the last run died between asking for its next identity and saving it: when the
-   * one that it has is worth nothing by then, the manager takes only this key.
+   * The key that {@link RunAgentOptions.saveRecoveryKey} saved. It is needed if the last run crashed between requesting
+   * its next identity and saving it. If the previous identity no longer works, the manager accepts only this key.
    */
   readonly recoveryKey?: PendingKey
   /**
-   * Called before the manager is asked for a certificate of a new key. Durable when the promise resolves; of no more use once credentials with
-   * another key than before are saved. Without it such a death may cost the identity.
+   * Called before a certificate for a new key is requested. The key must be durable when the promise resolves. It is no
+   * longer needed once credentials with a different key are saved. Without this option, a crash during a renewal may
+   * lose the identity.
    */
   readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
-  /** Told with each message of a manager, before its trust bundle is used: whether connections under former roots may drain. */
+  /**
+   * Called for each message of a manager, before its trust bundle is used. `drain` says whether connections under
+   * former roots may drain.
+   */
   readonly onFormerRoots?: (drain: boolean) => void
   readonly clock: Clock
   readonly random: RandomSource

@@ -2,9 +2,9 @@ import { createTrigger } from '@leastwise/identity'
 import { unitOf } from '../../agent/backoff.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 
-/** First pause before what could not be saved is saved again, in milliseconds; each next one is twice as long. */
+/** The pause before the first retry of a failed save, in milliseconds. It doubles with each failure. */
 const FIRST_PAUSE_MS = 1000
-/** The longest pause: a disk that has room again is used within a minute. */
+/** The longest pause. When a full disk has space again, the save succeeds within a minute. */
 export const MAX_PAUSE_MS = 60_000
 
 /** Options of {@link createSaving}. */
@@ -15,13 +15,15 @@ export interface SavingOptions<T> {
   readonly random: RandomSource
 }
 
-/** Something that a manager has told once, and may not tell again soon. */
+/** Saves, with retries, a value that a manager has sent once and may not send again soon. */
 export interface Saving<T> {
-  /** Saves it, or leaves it to {@link Saving.insist}; what was to be saved before is of no interest any more. Never rejects. */
+  /**
+   * Saves the value, which replaces any unsaved value. After a failure, {@link Saving.insist} retries. Never rejects.
+   */
   readonly take: (value: T) => Promise<void>
-  /** Nothing is left to save. */
+  /** Discards the unsaved value. */
   readonly forget: () => void
-  /** Saves what could not be saved, until the signal aborts. */
+  /** Retries failed saves until the signal aborts. */
   readonly insist: (signal: AbortSignal) => Promise<void>
 }
 
@@ -29,7 +31,7 @@ export function createSaving<T>({ save, onFailure, clock, random }: SavingOption
   let wanted: { readonly value: T } | null = null
   let pauseMs = 0
   let retryInMs = 0
-  // One at a time, or an older value could be written over a newer one.
+  // Saves run one at a time, so that an older value cannot overwrite a newer one.
   let tries: Promise<void> = Promise.resolve()
   const failed = createTrigger()
 

@@ -9,20 +9,20 @@ import { call, type LinkOptions, openManagerLink } from './manager-link.ts'
 export interface FetchTrustBundleOptions extends LinkOptions {
   /** `host:port` */
   readonly address: string
-  /** Only its digest part is used; nothing of it leaves the node. */
+  /** Only the token's digest part is used. Its secret is not sent. */
   readonly token: string
   readonly clock: Clock
   readonly signal: AbortSignal
 }
 
 /**
- * Asks a manager for the cluster's trust bundle and proves it with the digest in the join token.
+ * Asks a manager for the cluster's trust bundle and verifies it with the digest in the join token.
  *
- * The connection cannot be verified yet, so nothing but this one question travels on it. Whoever answers with anything
- * else than the right bundle gets nothing more.
+ * The connection cannot be verified yet, so it carries only this request. A server that answers with a wrong bundle
+ * receives nothing more.
  *
- * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, `CA_DIGEST_MISMATCH`; none of them
- * is worth another try.
+ * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, `CA_DIGEST_MISMATCH`; a
+ * retry does not help with these.
  * @throws {@link SwarmError} `ADDRESS_MALFORMED`, `MANAGER_UNREACHABLE`, `MANAGER_REFUSED`
  */
 export async function fetchTrustBundle({

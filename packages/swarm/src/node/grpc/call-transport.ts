@@ -24,7 +24,7 @@ import { headersOf } from './direct-calls.ts'
 
 const HEAD_BYTES = 5
 
-/** @throws ConnectError for a message that cannot be encoded, which costs its call and nothing else. */
+/** @throws ConnectError if the message cannot be encoded. Only that call fails. */
 function framed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
   try {
     return encodeEnvelope(0, toBinary(input, create(input, message)))
@@ -42,7 +42,7 @@ const isOrdinaryHeader = (header: Received['header']): boolean =>
 const isOrdinaryTrailer = (trailer: IncomingHttpHeaders): boolean =>
   trailer['grpc-status'] === '0' && trailer['grpc-status-details-bin'] === undefined
 
-/** The message of an answer that says nothing else; null for any other. */
+/** Returns the message of a plain successful answer, or null for any other answer. */
 function onlyMessage<O extends DescMessage>(
   output: O,
   { header, trailer }: Received,
@@ -57,7 +57,7 @@ function onlyMessage<O extends DescMessage>(
   }
 }
 
-/** Gives Connect an answer that has come already. */
+/** Creates a Connect transport that parses an answer which has already arrived. */
 const byConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxBytes: number): Transport =>
   createTransport({
     httpClient: async () =>
@@ -73,7 +73,9 @@ const byConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxB
     ...{ sendCompression: null, compressMinBytes: 0, readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER },
   })
 
-/** Sends one message after the other for as long as the call is on its way. Afterwards the stream is left alone: it may be in the midst of its end. */
+/**
+ * Sends the messages in order while the call is open. After that it does not touch the stream, which may be closing.
+ */
 async function send<I extends DescMessage>(
   stream: ClientHttp2Stream,
   input: I,
@@ -92,8 +94,8 @@ async function send<I extends DescMessage>(
 }
 
 /**
- * Carries a node's calls to its manager, as gRPC over one connection. Connect's own transport costs an idle node more than all else that it does, in time and in memory.
- * What is out of the ordinary in an answer is judged by Connect.
+ * Creates the transport for a node's gRPC calls to its manager, over one connection. For an idle node, Connect's own
+ * transport would use more time and memory than all its other work. Unusual answers are still passed to Connect.
  */
 export function createCallTransport(session: ClientSession, readMaxBytes: number): Transport {
   return {
@@ -166,7 +168,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
           state.isOver = true
           state.failure = failure
           wake()
-          // Whoever tells more may wait for a manager that takes no more.
+          // Stop the request iterator. Its producer may be waiting for a manager that no longer reads.
           told.return?.().catch(() => undefined)
         },
       })
@@ -197,7 +199,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
             validateTrailer(headersOf(received.trailer), headersOf(received.header))
         } finally {
           finish()
-          // A manager may have answered before it was told all.
+          // The manager may answer before the whole request was sent.
           state.stream?.close(constants.NGHTTP2_CANCEL)
         }
       }

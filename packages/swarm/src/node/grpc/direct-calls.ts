@@ -30,26 +30,27 @@ export interface DirectCall {
 }
 
 /**
- * A method that is asked with one message, without what Connect needs for other protocols and other questions: iterators within iterators, and signals that follow signals. That is most of
- * what a call costs, and of the memory of one that goes on.
+ * A fast path for a method with one request message. It avoids the nested iterators and linked signals that Connect
+ * needs for other protocols and for streamed requests. Those cause most of the cost of a call, and most of the memory
+ * of a long stream.
  *
- * What is answered here is answered as by Connect, to the byte. What is out of the ordinary is left to Connect.
+ * The answers are the same as Connect's, byte for byte. Unusual requests are left to Connect.
  */
 export interface DirectMethod {
-  /** Whether a request is an ordinary one, as far as that can be told before its message is read. */
+  /** Whether the fast path can handle the request, as far as its headers show. */
   readonly takes: (call: DirectCall) => boolean
-  /** It is answered for as long as the caller stays, and its question of no more use. */
+  /** True for a server stream. It lasts as long as the caller stays, and no longer needs its request message. */
   readonly goesOn: boolean
-  /** null for a question that is not whole. */
+  /** Answers the call. Returns null if the request message is incomplete or invalid. */
   readonly answer: (question: Question, call: DirectCall) => Promise<void> | null
 }
 
 const HEAD_BYTES = 5
 
-/** Who ends a call says no more than this; a trace of its own would cost more than the call. */
+/** The abort reason of all calls. It is shared, because a new stack trace would cost more than the call. */
 const OVER = new DOMException('This operation was aborted', 'AbortError')
 
-/** All but those of HTTP/2 itself. */
+/** Converts Node's headers, without the pseudo-headers of HTTP/2. */
 export function headersOf(headers: IncomingHttpHeaders): Headers {
   const plain = new Headers()
   for (const [name, value] of Object.entries(headers))
@@ -66,7 +67,7 @@ const isWhole = ({ bytes, refusal }: Question): boolean =>
 const HEADER = { ':status': 200, 'content-type': contentTypeProto }
 const TRAILER = { 'grpc-status': grpcStatusOk }
 
-/** What a handler has said of its answer besides messages. */
+/** The response headers and trailers that a handler has set. */
 interface Said {
   header: Headers | null
   trailer: Headers | null
@@ -81,7 +82,7 @@ function fail(said: Said, thrown: unknown): void {
   setTrailerStatus(said.trailer, toConnectError(thrown))
 }
 
-/** What a handler sees of its call. Signal and headers are made when it asks for them. */
+/** The context that a handler receives. The signal and the headers are created on first use. */
 class DirectContext implements HandlerContext {
   readonly requestMethod = 'POST'
   readonly protocolName = 'grpc'
@@ -141,7 +142,10 @@ class DirectContext implements HandlerContext {
 
 const tooLate = (): ConnectError => new ConnectError('the operation timed out', Code.DeadlineExceeded)
 
-/** Also while it waits for a message: one of ours ends at once, and a generator by the signal of its call. */
+/**
+ * Stops the iterator when the call ends, even while it waits for a message. This package's iterators stop at once. A
+ * generator stops through the signal of its call.
+ */
 function returnWith(stream: CallStream, messages: AsyncIterator<unknown>): void {
   stream.whenOver(() => {
     messages.return?.().catch(() => undefined)
@@ -158,18 +162,18 @@ function returnAfter(leftMs: number, stream: CallStream, messages: AsyncIterator
   })
 }
 
-/** So long the caller waits for the whole answer, in milliseconds. */
+/** Returns the caller's timeout for the whole answer, in milliseconds. */
 function timeoutOf({ headers }: DirectCall): number | undefined {
   const timeout = headers['grpc-timeout']
   return timeout === undefined ? undefined : parseTimeout(single(timeout), Infinity).timeoutMs
 }
 
-/** As one text; null when there is none, or more than one. */
+/** Returns the value of a header, or null if the header is missing or repeated. */
 const single = (value: string | string[] | undefined): string | null => (typeof value === 'string' ? value : null)
 
 /**
  * @param maxCallMs - Longest time that a caller may ask for.
- * @returns null for a method with other questions, or with others before it than our own gate.
+ * @returns null if the method has a streamed request, or if our access gate is not its only interceptor.
  */
 export function directMethod(
   spec: MethodImplSpec,
@@ -186,7 +190,7 @@ export function directMethod(
   const judge = ({ values }: DirectCall): void => {
     gate(method.parent.typeName, method.name, values.get(callerKey))
   }
-  /** Of messages that cannot change: a handler that gives one again saves most of the work for it. */
+  /** Caches the encoding of frozen messages. A handler that returns the same message again saves most of the work. */
   const known = new WeakMap<object, Uint8Array>()
   const pieceOf = (message: MessageInitShape<DescMessage>): Uint8Array => {
     const before = known.get(message)
@@ -213,7 +217,7 @@ export function directMethod(
     else if (await writeChunk(stream, piece, cut)) stream.end(() => trailerOf(said))
   }
 
-  /** Nothing here keeps the request in memory while the answer goes on. */
+  /** Writes a streamed answer. It holds no reference to the request, so that the request can be freed. */
   const follow = async (
     stream: CallStream,
     messages: AsyncIterator<MessageInitShape<DescMessage>>,
@@ -243,7 +247,7 @@ export function directMethod(
     const said: Said = { header: null, trailer: null }
     let messages: AsyncIterator<MessageInitShape<DescMessage>>
     try {
-      // Once more: who keeps his question back may have lost his rights meanwhile.
+      // Check access again: a caller that delays its request message may have lost its rights since the headers.
       judge(call)
       call.values.set(returnsKey, true)
       messages = spec.impl(asked, new DirectContext(method, call, said))[Symbol.asyncIterator]()
@@ -270,7 +274,7 @@ export function directMethod(
         if (timeout === null || parseTimeout(timeout, maxCallMs).error !== undefined) return false
       }
       if (spec.kind === 'unary') return true
-      // Who may not have a stream is told so before he has asked for anything.
+      // A caller without access to a stream is refused before its request message is read.
       try {
         judge(call)
         return true

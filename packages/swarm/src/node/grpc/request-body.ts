@@ -5,7 +5,7 @@ import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerShare } from '../server/peer-share.ts'
 
-/** Whether the message is compressed, and its length. */
+/** The prefix of a gRPC message: the compression flag and the length. */
 const HEAD_BYTES = 5
 
 const tooLarge = (): Error =>
@@ -17,14 +17,14 @@ const tooLate = (): Error => new ConnectError('request did not arrive in time', 
 
 const gone = (): Error => new ConnectError('the caller has gone', Code.Canceled)
 
-/** What a request brings: its only message with the head, as one piece. */
+/** The only message of a request, with its prefix, in one buffer. */
 export interface Question {
   readonly bytes: Uint8Array
-  /** Why there is no more of it. */
+  /** The reason why reading stopped early, or null. */
   readonly refusal: Error | null
 }
 
-/** What a call has taken of the share of its peer, until it ends. */
+/** The bytes that a call has reserved from its peer's share. They are released when the call ends. */
 export class Held {
   readonly #share: PeerShare
   #bytes = 0
@@ -38,7 +38,7 @@ export class Held {
   get requestMs(): number {
     return this.#share.requestMs
   }
-  /** False when that is more than is left. */
+  /** Reserves bytes. Returns false if the share has too few left. */
   hold(bytes: number): boolean {
     const fits = this.#share.hold(bytes)
     if (fits) this.#bytes += bytes
@@ -52,11 +52,14 @@ export class Held {
 
 const lengthIn = (head: Uint8Array): number => new DataView(head.buffer, head.byteOffset).getUint32(1)
 
-/** Puts messages together, each as one piece in memory of its own size: what comes in frames of a byte each would take hundreds of times as much, and time that grows with the square of its length. */
+/**
+ * Assembles a message in one buffer of the message's size. If frames of one byte each were kept separately, they would
+ * need hundreds of times more memory, and quadratic time.
+ */
 class Message {
   bytes: Uint8Array = new Uint8Array(HEAD_BYTES)
   size = 0
-  /** Its time was over before all of it was there. */
+  /** True if the message timed out before it was complete. */
   isLate = false
 
   get isWhole(): boolean {
@@ -64,7 +67,7 @@ class Message {
   }
   #hasLength = false
 
-  /** Takes what it needs of a chunk, and gives how much that was; null when its peer has no room for it. */
+  /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's share. */
   take(chunk: Uint8Array, held: Held): number | null {
     let taken = 0
     if (!this.#hasLength) {
@@ -88,10 +91,10 @@ class Message {
   }
 }
 
-/** Reads the one message of a request. Resolves without a wait when all of it is there, as most are. */
+/** Reads the only message of a request. It does not wait if the message has fully arrived, which is the usual case. */
 export async function readQuestion(call: CallStream, held: Held): Promise<Question> {
   const message = new Message()
-  /** Takes what is there. Gives why there is no more of use, or null. */
+  /** Consumes the chunks that have arrived. Returns the error that stops the reading, or null. */
   const take = (): Error | null => {
     for (let chunk = call.take(); chunk !== null; chunk = call.take()) {
       const taken = message.take(chunk, held)
@@ -119,14 +122,17 @@ export async function readQuestion(call: CallStream, held: Held): Promise<Questi
   return { bytes: message.bytes.subarray(0, message.size), refusal }
 }
 
-/** What {@link readQuestion} gives, read when it is asked for. */
+/** Yields the result of {@link readQuestion}. Reading starts at the first iteration. */
 export async function* requestBody(read: () => Promise<Question>): AsyncGenerator<Uint8Array, void, void> {
   const { bytes, refusal } = await read()
   if (bytes.length > 0) yield bytes
   if (refusal !== null) throw refusal
 }
 
-/** The messages of a request that may have any number of them, each as one piece. While one is worked on, no more is read than a window of HTTP/2; the time is that of one message, and between two it may take any. */
+/**
+ * Yields the messages of a streamed request, each in one buffer. While a message is processed, at most one HTTP/2
+ * window is read ahead. The timeout applies to each message. The time between two messages is not limited.
+ */
 export async function* requestMessages(call: CallStream, held: Held): AsyncGenerator<Uint8Array, void, void> {
   let message = new Message()
   let late: NodeJS.Timeout | undefined

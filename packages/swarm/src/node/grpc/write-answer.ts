@@ -1,12 +1,12 @@
 import type { OutgoingHttpHeaders } from 'node:http2'
 import type { CallStream } from '../http2/call-stream.ts'
 
-/** What goes out, in this order. */
+/** The parts of an answer, in the order in which they are sent. */
 export interface Answer {
-  /** Asked once the first piece of the body is there. */
+  /** Called when the first chunk of the body is ready. */
   readonly header: () => OutgoingHttpHeaders
   readonly body: AsyncIterable<Uint8Array> | null
-  /** Asked once the body has ended. */
+  /** Called when the body has ended. */
   readonly trailer: () => OutgoingHttpHeaders
 }
 
@@ -24,7 +24,9 @@ export class Cut {
     if (this.#call.isFull) this.#call.close()
   }
 
-  /** Resolves when more may be written, or nothing ever again. What was cut meanwhile is not waited for. */
+  /**
+   * Resolves when more can be written or the call has ended. It does not wait for an answer that was already cut off.
+   */
   async drained(): Promise<void> {
     const call = this.#call
     if (this.#isDone) call.close()
@@ -36,10 +38,13 @@ export class Cut {
   }
 }
 
-/** A session that holds back more than its share of memory refuses all new calls, heartbeats too: so a large answer waits here, and not there. */
+/**
+ * A large answer is written in pieces of this size, and waits outside the HTTP/2 session. A session that buffers more
+ * than its memory limit refuses all new calls, including heartbeats.
+ */
 export const PIECE_BYTES = 65_536
 
-/** Writes a chunk of the body in pieces. False when nobody takes it any more. */
+/** Writes a chunk of the body in pieces. Returns false if the call has ended. */
 export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Cut): Promise<boolean> {
   for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
     if (call.isOver) return false

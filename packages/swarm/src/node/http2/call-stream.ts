@@ -1,41 +1,41 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 
-/** One call, as the answering side sees it, whichever server of HTTP/2 it came to. */
+/** The server's view of one call, for either HTTP/2 implementation. */
 export interface CallStream {
-  /** Reset, or answered to the end, or without its connection. */
+  /** True if the call was reset, is fully answered, or has lost its connection. */
   readonly isOver: boolean
-  /** The whole request was taken. */
+  /** True if the whole request has been read. */
   readonly isRead: boolean
-  /** What has arrived of the request since the last time; null when there is nothing. */
+  /** Returns the request bytes that have arrived since the last call, or null if there are none. */
   take(): Uint8Array | null
   /** Called when more of the request has arrived, when there is room for more of the answer, and when the call is over. */
   onChange: (() => void) | null
   /** Calls back once when the call is over. */
   whenOver(listener: () => void): void
-  /** Goes out with the first piece, or the end. */
+  /** Sets the response headers. They are sent with the first piece, or with the end. */
   respond(headers: OutgoingHttpHeaders): void
-  /** Only while the answer is not {@link isFull}. */
+  /** Writes a piece of the answer. Do not call it while {@link isFull} is true. */
   write(piece: Uint8Array): void
-  /** The caller has not taken enough of the answer yet: wait for {@link onChange}. */
+  /** True if the caller has not read enough of the answer yet. Wait for {@link onChange}. */
   readonly isFull: boolean
-  /** Ends the answer, and with it the call: a caller who still sends his request is told to stop. */
+  /** Ends the answer and the call. A caller that is still sending its request is told to stop. */
   end(trailers: () => OutgoingHttpHeaders, last?: Uint8Array): void
   /** Answers with a status alone. */
   refuse(status: number): void
-  /** Resets the call; the reason is a code of HTTP/2, none unless given. */
+  /** Resets the call. `reason` is an HTTP/2 error code. Default: `NO_ERROR`. */
   close(reason?: number): void
 }
 
-/** Told of each new call. */
+/** Called for each new call. */
 export type OnCall = (call: CallStream, headers: IncomingHttpHeaders) => void
 
-/** A call that came to `node:http2`. */
+/** Wraps a stream of `node:http2`. */
 export function callOf(stream: ServerHttp2Stream): CallStream {
   let trailersOf = (): OutgoingHttpHeaders => ({})
   const change = (): void => {
     call.onChange?.()
   }
-  // In a turn of its own: this may be amidst what the caller sent.
+  // Deferred, because this may run while the caller's input is being processed.
   const close = (reason?: number): void => {
     setImmediate(() => {
       stream.close(reason)

@@ -7,19 +7,19 @@ import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack
 import { Sender } from './sender.ts'
 import { ServedStream, type StreamCarrier, WINDOW_BYTES } from './stream.ts'
 
-/** What one connection may take. */
+/** The limits and callbacks of one connection. */
 export interface ServedConnectionOptions {
   readonly maxStreams: number
-  /** Of one call. */
+  /** The limit for one call. */
   readonly maxHeaderBytes: number
-  /** So much of a request may wait until it is taken. */
+  /** How many bytes of a request may be buffered before they are read. */
   readonly roomBytes: number
   readonly onCall: OnCall
   /** Called when a part of a request arrives or a part of an answer goes out. Pings and settings do not count. */
   readonly onProgress: () => void
-  /** Called once when no call may come any more, and none is open. */
+  /** Called once, when no call is open and no new call is accepted. */
   readonly onEnd: () => void
-  /** In milliseconds, of any epoch. */
+  /** Returns the time in milliseconds, from any epoch. */
   readonly now: () => number
 }
 
@@ -27,16 +27,16 @@ export interface ServedConnectionOptions {
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD = new Error('the peer asks for more replies than it reads')
-/** So many calls may end before their answer at once, and so many more in each millisecond. */
+/** The burst limit for calls that end before their answer. `BROKEN_CALLS_PER_MS` is the sustained rate. */
 // Limit (Connections to a manager): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
 const MAX_BROKEN_CALLS = 1000
 const BROKEN_CALLS_PER_MS = 0.033
-/** The peer has so long to close a connection that has ended, in milliseconds. */
+/** How long the peer has to close a connection that has ended, in milliseconds. */
 const FAREWELL_MS = 1000
 
 /**
- * The server's side of HTTP/2: as much of RFC 9113 as gRPC needs. `node:http2` takes several times the memory and the processor time for a connection on which
- * little happens, and a manager has thousands of them.
+ * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
+ * processor time for a mostly idle connection, and a manager has thousands of those.
  */
 export class ServedConnection implements StreamCarrier {
   readonly #socket: Duplex
@@ -48,7 +48,9 @@ export class ServedConnection implements StreamCarrier {
   #state: 'open' | 'leaving' | 'over' = 'open'
   #hasSettings = false
   #lastId = 0
-  /** So much the peer may send of a new stream, so much it takes of one, and so much it may send in all. */
+  /**
+   * The flow-control windows: to receive on a new stream, to send on a new stream, and to receive on the connection.
+   */
   #room = WINDOW_BYTES
   #streamWindow = WINDOW_BYTES
   #admitted = WINDOW_BYTES
@@ -93,7 +95,7 @@ export class ServedConnection implements StreamCarrier {
     )
   }
 
-  /** Takes no more calls, and ends once the open ones have. */
+  /** Accepts no more calls, and closes the connection when the open calls have ended. */
   close(): void {
     if (this.#state !== 'open') return
     this.#socket.write(frameOf(FRAME.goAway, 0, 0, this.#lastId, REASON.none))
@@ -112,7 +114,7 @@ export class ServedConnection implements StreamCarrier {
 
   #farewell(): void {
     this.#end()
-    // Closed at once, it could take from the peer what it has not read yet.
+    // Destroying the socket at once could discard data that the peer has not read yet.
     const late = setTimeout(() => {
       this.#socket.destroy()
     }, FAREWELL_MS)
@@ -139,7 +141,7 @@ export class ServedConnection implements StreamCarrier {
     this.#farewell()
   }
 
-  /** Answers what the peer may ask without end. */
+  /** Sends a reply that the peer can trigger without limit. Closes the connection if too many replies are unsent. */
   #reply(frame: Buffer): void {
     this.#unsentReplies += 1
     if (this.#unsentReplies > MAX_UNSENT_REPLIES) {
@@ -159,7 +161,7 @@ export class ServedConnection implements StreamCarrier {
     if (this.#state === 'leaving') this.#leave()
   }
 
-  // For streams
+  // Methods that streams call
 
   send(stream: ServedStream): void {
     if (this.#state !== 'over') this.#sender.send(stream)
@@ -175,7 +177,7 @@ export class ServedConnection implements StreamCarrier {
     this.#over(stream)
   }
 
-  // For what the peer sends
+  // Handling of incoming frames
 
   #read(reader: FrameReader, chunk: Buffer): void {
     this.#socket.cork()
@@ -183,7 +185,7 @@ export class ServedConnection implements StreamCarrier {
       const reason = reader.read(chunk)
       if (reason !== null) this.#fail(reason)
     } catch {
-      // A fault of ours that this peer has found. It costs him his connection, and nobody else theirs.
+      // The peer has triggered a bug in this code. Only its own connection is closed.
       this.destroy()
     }
     this.#socket.uncork()
@@ -196,7 +198,7 @@ export class ServedConnection implements StreamCarrier {
     if (reason !== null) this.#fail(reason)
   }
 
-  /** Gives why the connection has to end, or null. */
+  /** Handles one frame. Returns the error code with which the connection must end, or null. */
   #answer(type: number, flags: number, id: number, content: Buffer): Reason | null {
     switch (type) {
       case FRAME.data:
@@ -243,7 +245,7 @@ export class ServedConnection implements StreamCarrier {
       this.#admitted = WINDOW_BYTES
     }
     const stream = this.#streams.get(id)
-    // Was answered or reset while this was on its way.
+    // The stream was answered or reset while this frame was in flight.
     if (stream === undefined) return null
     if (stream.hasEnded) return this.#break(stream, REASON.streamClosed)
     if (!stream.receive(part, content.length - part.length)) return this.#break(stream, REASON.flowControl)
@@ -252,7 +254,7 @@ export class ServedConnection implements StreamCarrier {
   }
 
   #arrived(stream: ServedStream, isLast: boolean): Reason | null {
-    // Nothing is compared for a request that does not say how long it is.
+    // Without a `content-length`, `missing` is NaN, so both comparisons are false.
     if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#break(stream, REASON.protocol)
     if (isLast) stream.hasEnded = true
     stream.onChange?.()
@@ -274,7 +276,7 @@ export class ServedConnection implements StreamCarrier {
       if (headers === undefined || !endsStream) return this.#break(open, REASON.protocol)
       return this.#arrived(open, true)
     }
-    // Was answered or reset while these, its last ones, were on their way; or comes after a farewell.
+    // These are trailers of a stream that was answered or reset meanwhile, or they arrive after GOAWAY.
     if (id <= this.#lastId) return this.#countBroken()
     this.#lastId = id
     if (this.#state !== 'open') return this.#countBroken()
@@ -332,13 +334,16 @@ export class ServedConnection implements StreamCarrier {
     return this.#countBroken()
   }
 
-  /** Resets a call for a fault of its caller. */
+  /** Resets a call because of its caller's error. */
   #break(stream: ServedStream, reason: Reason): Reason | null {
     this.reset(stream, reason)
     return this.#countBroken()
   }
 
-  /** A call that ends early has cost more than its caller: he could begin them without end, few of them open at a time. */
+  /**
+   * Limits the rate of calls that end early. They cost the server more than the caller, who could start any number of
+   * them without reaching the limit of open calls.
+   */
   #countBroken(): Reason | null {
     const now = this.#options.now()
     // The clock may have been set back.

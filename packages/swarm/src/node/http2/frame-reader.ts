@@ -1,13 +1,13 @@
 import { HEAD_BYTES, MAX_FRAME_BYTES, MAX_NUMBER, PREFACE, REASON, type Reason } from './frames.ts'
 
-/** Takes one frame. Its content is a view of what arrived: copy what is to stay. */
+/** Receives one frame. `content` is a view of the received data, so copy what must be kept. */
 export type OnFrame = (type: number, flags: number, id: number, content: Buffer) => void
 
-/** Finds the frames in what a client sends, in whatever pieces that comes. */
+/** Splits a client's data into frames, however it is divided into chunks. */
 export class FrameReader {
   readonly #onFrame: OnFrame
   #isGreeted = false
-  /** A frame of which a part has arrived; how much of it there is, or of the greeting. */
+  /** An incomplete frame. `#size` counts the bytes of that frame, or of the preface, that have arrived. */
   #partial: Buffer | null = null
   #size = 0
 
@@ -15,7 +15,7 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** Gives why no more can be read, or null. */
+  /** Reads a chunk. Returns the error code that stops the reading, or null. */
   read(chunk: Buffer): Reason | null {
     let at = 0
     if (!this.#isGreeted) {
@@ -32,7 +32,10 @@ export class FrameReader {
     return null
   }
 
-  /** Takes a frame that is there as a whole, and begins to collect any other. Gives where the next one begins; null for one that is too large. */
+  /**
+   * Delivers a complete frame, or starts to collect an incomplete one. Returns the offset of the next frame, or null if
+   * the frame is too large.
+   */
   #whole(chunk: Buffer, at: number): number | null {
     if (chunk.length - at >= HEAD_BYTES) {
       const length = chunk.readUIntBE(at, 3)

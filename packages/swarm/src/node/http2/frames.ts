@@ -31,15 +31,15 @@ export const REASON = {
 export type Reason = (typeof REASON)[keyof typeof REASON]
 
 export const HEAD_BYTES = 9
-/** Of a stream, and of bytes in a window. */
+/** The largest stream id, and the largest window size in bytes. */
 export const MAX_NUMBER: number = 2 ** 31 - 1
-/** Larger frames need a setting that neither side makes here. */
+/** Larger frames need a setting that is not used here. */
 export const MAX_FRAME_BYTES = 16_384
 
-/** What a client says first. */
+/** The first bytes that a client sends. */
 export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1')
 
-/** Writes the head of a frame, and gives where its content begins. */
+/** Writes a frame header, and returns the offset of the payload. */
 function writeHead(into: Buffer, at: number, length: number, type: number, flags: number, id: number): number {
   into[at] = length >> 16
   into[at + 1] = length >> 8
@@ -49,16 +49,16 @@ function writeHead(into: Buffer, at: number, length: number, type: number, flags
   return into.writeUInt32BE(id, at + 5)
 }
 
-/** A frame whose content are these numbers, of four bytes each. */
+/** Builds a frame whose payload is these 32-bit numbers. */
 export function frameOf(type: number, flags: number, id: number, ...numbers: readonly number[]): Buffer {
-  // Not from the pool of Node: a frame that waits for its reader would keep the whole pool in memory.
+  // Not from Node's buffer pool: an unsent frame would keep the whole pool in memory.
   const frame = Buffer.alloc(HEAD_BYTES + 4 * numbers.length)
   let at = writeHead(frame, 0, 4 * numbers.length, type, flags, id)
   for (const number of numbers) at = frame.writeUInt32BE(number, at)
   return frame
 }
 
-/** Settings, each with its value. */
+/** Builds a SETTINGS frame. */
 export function settingsFrame(settings: readonly (readonly [id: number, value: number])[]): Buffer {
   const frame = Buffer.allocUnsafe(HEAD_BYTES + 6 * settings.length)
   let at = writeHead(frame, 0, 6 * settings.length, FRAME.settings, 0, 0)
@@ -66,7 +66,7 @@ export function settingsFrame(settings: readonly (readonly [id: number, value: n
   return frame
 }
 
-/** The content of a frame without its padding; null when that is longer than the frame. */
+/** Returns the payload of a frame without its padding, or null if the padding is longer than the frame. */
 export function unpadded(flags: number, content: Buffer): Buffer | null {
   if ((flags & FLAG.padded) === 0) return content
   const padding = content[0] ?? content.length
@@ -92,7 +92,7 @@ export function addHeaders(frames: Frame[], block: Uint8Array, endsStream: boole
   frames.push({ type, flags: flags | FLAG.endHeaders, content: rest })
 }
 
-/** Frames of one stream, as they go out. */
+/** Encodes the frames of one stream into one buffer. */
 export function joined(id: number, frames: readonly Frame[]): Buffer {
   let size = 0
   for (const { content } of frames) size += HEAD_BYTES + content.length

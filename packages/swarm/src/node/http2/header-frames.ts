@@ -1,9 +1,9 @@
 import { FLAG, FRAME, REASON, type Reason, unpadded } from './frames.ts'
 
-/** Parts of a header list; empty ones count, too. */
+/** The largest number of frames in a header block. Empty frames count, too. */
 const MAX_PARTS = 16
 
-/** The header block of one call, or the one after its request. */
+/** The header block of one call, or its trailers. */
 export interface HeaderList {
   readonly id: number
   readonly endsStream: boolean
@@ -17,22 +17,24 @@ interface Begun {
   size: number
 }
 
-/** Puts header lists together that come in several frames. */
+/** Assembles header blocks that arrive in several frames. */
 export class HeaderFrames {
   readonly #maxBytes: number
   #begun: Begun | null = null
 
-  /** @param maxBytes - Of a block as it is sent. */
+  /** @param maxBytes - The largest size of an encoded block. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
   }
 
-  /** Whether a frame may come now: nothing comes between the parts of a list. */
+  /** Whether this frame is allowed now. No other frame may come between the parts of a block. */
   expects(type: number, id: number): boolean {
     return this.#begun === null ? type !== FRAME.continuation : type === FRAME.continuation && id === this.#begun.id
   }
 
-  /** Gives the list, null while a part is missing, or why the connection has to end. */
+  /**
+   * Handles a HEADERS frame. Returns the block, null if parts are missing, or the error code that ends the connection.
+   */
   begin(flags: number, id: number, content: Buffer): HeaderList | Reason | null {
     const whole = unpadded(flags, content)
     if (whole === null || id % 2 === 0) return REASON.protocol
@@ -45,7 +47,7 @@ export class HeaderFrames {
     return null
   }
 
-  /** The same for a further part. */
+  /** Handles a CONTINUATION frame, with the same results as {@link begin}. */
   goOn(flags: number, content: Buffer): HeaderList | Reason | null {
     const begun = this.#begun
     if (begun === null) return REASON.protocol

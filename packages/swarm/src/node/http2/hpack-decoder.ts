@@ -4,10 +4,10 @@ import { readHuffman } from './huffman.ts'
 /** A header block that cannot be read. From here on the tables of both sides may differ, so the connection has to end. */
 export class HpackError extends Error {}
 
-/** Bytes of a number after its first; nothing larger fits into a block. */
+/** The largest number of bytes of an integer after its first byte. No larger integer is useful in a block. */
 const MAX_MORE_BYTES = 4
 
-/** Numbers and strings, one after the other (RFC 7541 section 5). */
+/** Reads the integers and strings of a header block (RFC 7541 section 5). */
 class Block {
   readonly #bytes: Uint8Array
   #at = 0
@@ -52,14 +52,14 @@ class Block {
   }
 }
 
-/** What a field takes of a table or a list. */
+/** The size of a field in a table or a header list. */
 const sizeOf = ({ name, value }: Field): number => name.length + value.length + 32
 
 /** Reads the header blocks of one connection, in their order (RFC 7541). */
 export class HpackDecoder {
   readonly #maxTableBytes: number
   #limit: number
-  /** The newest is the last. */
+  /** The newest field is last. */
   readonly #table: Field[] = []
   #bytes = 0
 
@@ -69,7 +69,7 @@ export class HpackDecoder {
   }
 
   /**
-   * The fields of a block; null when they take more than `maxBytes`.
+   * Returns the fields of a block, or null if they are larger than `maxBytes`.
    *
    * @throws HpackError
    */
@@ -110,7 +110,7 @@ export class HpackDecoder {
   }
 
   #resize(limit: number): void {
-    if (limit > this.#maxTableBytes) throw new HpackError('the table is to be larger than it may be')
+    if (limit > this.#maxTableBytes) throw new HpackError('the new size of the table is over its limit')
     this.#limit = limit
     this.#shrink(limit)
   }
@@ -118,7 +118,7 @@ export class HpackDecoder {
   #add(field: Field): void {
     const size = sizeOf(field)
     this.#shrink(this.#limit - size)
-    // One that is larger than the table only empties it.
+    // A field that is larger than the table only empties the table.
     if (size > this.#limit) return
     this.#table.push(field)
     this.#bytes += size

@@ -1,4 +1,7 @@
-/** What a field is in a request (RFC 9113 sections 8.2 and 8.3): a bit for each pseudo header that a request may have, 0 for any other field. */
+/**
+ * The kind of a field in a request (RFC 9113 sections 8.2 and 8.3). Each allowed pseudo-header has a bit. An ordinary
+ * field is 0.
+ */
 export const PART = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4, authority: 8 } as const
 
 /** A name that was validated. One byte can refer to a long name in the table, so each name is validated only once. */
@@ -8,12 +11,12 @@ export interface FieldName {
   readonly namePart: number
 }
 
-/** One header field. All that have the same may share it. */
+/** One header field. Equal fields may share one object. */
 export interface Field extends FieldName {
   readonly value: string
   /** One of {@link PART}. */
   readonly part: number
-  /** Sent with the wish that nobody on the way keeps it. */
+  /** True if the sender asks that no intermediary indexes the field. */
   readonly isSensitive: boolean
 }
 
@@ -50,21 +53,21 @@ const MAX_SHARED = 1024
 const MAX_SHARED_LENGTH = 256
 const shared = new Map<string, Field>()
 
-/** A field that stays in the table of a connection. Most connections have the same ones, and so these are kept once. */
+/** Returns a field for the table of a connection. Most connections have the same fields, so equal fields are shared. */
 export function sharedField(named: FieldName, value: string): Field {
   const { name } = named
   if (name.length + value.length > MAX_SHARED_LENGTH) return createField(named, value)
   const key = `${name} ${value}`
   const known = shared.get(key)
   if (known?.name === name) return known
-  // Whoever fills this costs others some memory, and no more.
+  // A peer that fills this cache costs other connections only some memory.
   if (shared.size === MAX_SHARED) shared.clear()
   const field = createField(named, value)
   shared.set(key, field)
   return field
 }
 
-/** The fields that everybody knows, from number 1 on (RFC 7541 Appendix A). */
+/** The static table, from index 1 (RFC 7541 Appendix A). */
 export const STATIC_FIELDS: readonly Field[] = `
 :authority|:method=GET|:method=POST|:path=/|:path=/index.html|:scheme=http|:scheme=https
 :status=200|:status=204|:status=206|:status=304|:status=400|:status=404|:status=500

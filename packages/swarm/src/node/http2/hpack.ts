@@ -4,7 +4,7 @@ import { type Field, PART, STATIC_FIELDS } from './hpack-field.ts'
 
 export { HpackError } from './hpack-decoder.ts'
 
-/** Fields that a request may not have (RFC 9113 section 8.1.1). That costs the request, and not the connection. */
+/** A request has invalid fields (RFC 9113 section 8.1.1). The request fails, but the connection stays open. */
 export class MalformedHeaders extends Error {}
 
 /** Created once: a stack trace takes many times as long as the frame that a peer sends for it. */
@@ -24,13 +24,13 @@ export interface HeaderReader {
 
 /** Options of {@link createHeaderReader}. */
 export interface HeaderReaderOptions {
-  /** Of one list: name, value and 32 for each field. */
+  /** The limit for one header list. Each field counts with its name, its value and 32 bytes. */
   readonly maxBytes: number
-  /** What the settings of this side say. */
+  /** The table size that this side announces in its settings. */
   readonly tableBytes?: number
 }
 
-/** Of these, the first counts. Other fields that come several times are joined. */
+/** If one of these fields is repeated, the first value is used. The values of other repeated fields are joined. */
 const SINGLE = new Set([
   ...['access-control-allow-credentials', 'access-control-max-age', 'access-control-request-method', 'age'],
   ...['authorization', 'content-encoding', 'content-language', 'content-length', 'content-location', 'content-md5'],
@@ -80,10 +80,10 @@ function checkParts(fields: readonly Field[], isTrailer: boolean): void {
 
 export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader => new Reader(options)
 
-/** The first field of each name that everybody knows. */
+/** The first index of each name in the static table. */
 const NUMBERS = new Map(STATIC_FIELDS.map(({ name }, number) => [name, number] as const).reverse())
 
-/** @param head - What the bits of the first byte before the number are. */
+/** @param head - The bits of the first byte that precede the number. */
 function numberOf(number: number, mask: number, head = 0): string {
   if (number < mask) return String.fromCharCode(head | number)
   let text = String.fromCharCode(head | mask)
@@ -102,10 +102,10 @@ function fieldOf(name: string, value: string): string {
   return numberOf(first, 0x0f) + textOf(value)
 }
 
-/** Gives up the table of the other side, whatever size its settings allow (RFC 7541 section 4.2). */
+/** Sets the size of the peer's dynamic table to 0, whatever size its settings allow (RFC 7541 section 4.2). */
 const NO_TABLE = '\x20'
 
-/** A header block that needs no table at the other end. Pseudo headers come first, as they must. */
+/** Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. */
 export function headerBlock(headers: OutgoingHttpHeaders): Uint8Array {
   let [pseudo, plain] = [NO_TABLE, '']
   for (const name in headers) {

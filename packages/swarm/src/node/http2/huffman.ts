@@ -1,4 +1,4 @@
-/** Bits of the code for each byte, and for the end of a string (RFC 7541 Appendix B). */
+/** The code length in bits for each byte, and for the end of a string (RFC 7541 Appendix B). */
 const BITS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
   28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12, 10,
@@ -15,11 +15,14 @@ const MIN_BITS = 5
 
 const leaves = BITS.map((bits, byte) => ({ bits, byte })).sort((a, b) => a.bits - b.bits)
 
-/** What follows after the bits 0 and 1, in pairs: the place of another pair, or the complement of a byte. */
+/**
+ * The decoding tree, as pairs of children for the bits 0 and 1. A child is the index of a pair, or the complement of a
+ * byte.
+ */
 const TREE = new Int16Array(2 * END)
 let size = 0
 
-/** The code is canonical: from left to right, the leaves are ever deeper, and those of one depth are in the order of their bytes. */
+/** Builds a subtree. The code is canonical: from left to right, leaves are ordered by depth, and then by byte. */
 function grow(depth: number): number {
   const [leaf] = leaves
   if (leaf?.bits === depth) {
@@ -34,7 +37,7 @@ function grow(depth: number): number {
 }
 grow(0)
 
-/** The text of a string in the Huffman code of HPACK, a character for each byte; null when it is wrong. */
+/** Decodes a string in the Huffman code of HPACK, with one character for each byte. Returns null if it is invalid. */
 export function readHuffman(coded: Uint8Array): string | null {
   const text = Buffer.allocUnsafe(Math.floor((coded.length * 8) / MIN_BITS))
   let length = 0

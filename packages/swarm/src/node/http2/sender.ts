@@ -5,15 +5,15 @@ import { type ServedStream, WINDOW_BYTES } from './stream.ts'
 
 const NO_REASON = new Uint8Array(4)
 
-/** Sends the answers of one connection, as far as its peer takes them. */
+/** Sends the answers of one connection, as far as flow control allows. */
 export class Sender {
   readonly #socket: Duplex
-  /** Told of a stream whose answer has gone out to its end. */
+  /** Called for a stream whose answer has been sent completely. */
   readonly #onSent: (stream: ServedStream) => void
   readonly #onProgress: () => void
-  /** So much the peer takes in all. */
+  /** The send window of the connection. */
   #window = WINDOW_BYTES
-  /** Have more to send, the one that has waited longest first. */
+  /** The streams that have more to send. The one that has waited longest is first. */
   #waiting: Set<ServedStream> | null = null
 
   constructor(socket: Duplex, onSent: (stream: ServedStream) => void, onProgress: () => void) {
@@ -22,7 +22,7 @@ export class Sender {
     this.#onProgress = onProgress
   }
 
-  /** The peer takes more, in all or of one stream. False when that is more than there can be. */
+  /** Enlarges the send window of the connection or of one stream. Returns false if the window overflows. */
   widen(bytes: number, stream?: ServedStream): boolean {
     if (stream === undefined) this.#window += bytes
     else stream.window += bytes
@@ -43,7 +43,7 @@ export class Sender {
     this.#waiting?.delete(stream)
   }
 
-  /** As much as there is room for, in one piece. A stream that has more waits behind the others. */
+  /** Sends as much as the windows allow, in one write. A stream that has more goes to the end of the queue. */
   send(stream: ServedStream): void {
     this.#waiting?.delete(stream)
     if (this.#socket.writableNeedDrain) {
@@ -56,7 +56,7 @@ export class Sender {
     this.#takePiece(stream, frames)
     const trailers = stream.piece === null ? stream.trailers : null
     if (trailers !== null) addHeaders(frames, headerBlock(trailers()), true)
-    // Who still sends his request is told to stop.
+    // A caller that is still sending its request is told to stop.
     if (trailers !== null && !stream.hasEnded) frames.push({ type: FRAME.reset, flags: 0, content: NO_REASON })
     if (frames.length > 0) {
       this.#socket.write(joined(stream.id, frames))
@@ -75,7 +75,7 @@ export class Sender {
   #takePiece(stream: ServedStream, frames: Frame[]): void {
     while (stream.piece !== null) {
       const { piece } = stream
-      // A peer may narrow the window of a stream below what he has taken.
+      // A window can be negative, because a peer may shrink it below what it has already received.
       const size = Math.max(0, Math.min(piece.length, MAX_FRAME_BYTES, stream.window, this.#window))
       if (size === 0 && piece.length > 0) return
       frames.push({ type: FRAME.data, flags: 0, content: size === piece.length ? piece : piece.subarray(0, size) })

@@ -1,14 +1,14 @@
 import type { OutgoingHttpHeaders } from 'node:http2'
 import type { CallStream } from './call-stream.ts'
 
-/** What a side may send before it is told that there is room for more. */
+/** The initial flow-control window: the bytes that one side may send before a WINDOW_UPDATE. */
 export const WINDOW_BYTES = 65_535
 
-/** What a stream asks of its connection. */
+/** The methods that a stream calls on its connection. */
 export interface StreamCarrier {
-  /** Sends what there is to send of it, as far as there is room. */
+  /** Sends the stream's pending data, as far as flow control allows. */
   send(stream: ServedStream): void
-  /** Lets its sender send so much more. */
+  /** Allows the peer to send this many more bytes. */
   admit(stream: ServedStream, bytes: number): void
   reset(stream: ServedStream, reason: number): void
 }
@@ -21,19 +21,22 @@ export class ServedStream implements CallStream {
   #listeners: readonly (() => void)[] | null = null
   isOver = false
 
-  /** Nothing more will come of the request. */
+  /** True if the peer has sent the whole request. */
   hasEnded = false
-  /** So much is to come of the request; not a number when it does not say so. */
+  /** The request bytes that are still expected. NaN if the request has no `content-length`. */
   missing: number = Number.NaN
-  /** What has arrived and was not taken, and how much that is. */
+  /** The bytes that have arrived and are not read yet, and their number. */
   #arrived: Uint8Array | null = null
   #size = 0
-  /** So much may wait to be taken, so much of it may still arrive, and so much was taken since the sender was last told. */
+  /**
+   * The size of the receive buffer, the bytes that the peer may still send, and the bytes read since the last
+   * WINDOW_UPDATE.
+   */
   #room: number
   #admitted: number
   #taken = 0
 
-  /** So much the caller takes. */
+  /** The send window of the stream. */
   window: number
   /** What is to be sent next, in this order. */
   head: OutgoingHttpHeaders | null = null
@@ -56,15 +59,15 @@ export class ServedStream implements CallStream {
     return this.piece !== null
   }
 
-  /** From now on less may wait; the sender knows. */
+  /** Shrinks the receive window, after the peer has acknowledged the setting. */
   narrow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room
-    // The bytes that were taken so far may fill the smaller room.
+    // The bytes that were read so far may fill the smaller window.
     this.#admit(0)
   }
 
-  /** Takes in a part of the request. False when its sender was not admitted to send so much. */
+  /** Buffers a part of the request. Returns false if the peer has exceeded its window. */
   receive(part: Uint8Array, padding: number): boolean {
     const bytes = part.length + padding
     if (bytes > 0 && bytes > this.#admitted) return false
@@ -72,7 +75,7 @@ export class ServedStream implements CallStream {
     this.missing -= part.length
     if (padding > 0) this.#admit(padding)
     const size = this.#size + part.length
-    // Copied, since the part would keep all in memory that came with it.
+    // Copied, because a view would keep the whole received chunk in memory.
     if (this.#arrived === null) this.#arrived = new Uint8Array(part)
     else {
       if (size > this.#arrived.length) {
@@ -133,7 +136,7 @@ export class ServedStream implements CallStream {
     if (!this.isOver) this.#carrier.reset(this, reason)
   }
 
-  /** Tells all who wait. */
+  /** Marks the stream as ended, and calls all listeners. */
   over(): void {
     if (this.isOver) return
     this.isOver = true

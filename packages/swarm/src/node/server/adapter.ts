@@ -14,15 +14,15 @@ import { Cut, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerShare } from './peer-share.ts'
 
-/** Who sends a request, as his connection proved it, and what he may take. */
+/** The sender of a request, as authenticated by its connection, and its resource share. */
 export interface Caller {
   readonly peer: PeerIdentity | null
   readonly share: PeerShare
-  /** Where his connection has reached this server, `host:port`. */
+  /** The local address on which the connection arrived, as `host:port`. */
   readonly reached: string
 }
 
-/** Answers one request of HTTP/2. Whatever is wrong with it costs that request. */
+/** Answers one HTTP/2 request. A faulty request affects no other request. */
 export type CallHandler = (stream: CallStream, headers: IncomingHttpHeaders, caller: Caller) => void
 
 /** Options of {@link createCallHandler}. */
@@ -38,7 +38,10 @@ interface Method {
   readonly url: string
 }
 
-/** Not awaited by those who have the request: it would stay in memory for as long as the answer goes on. */
+/**
+ * Closes the stream if the answer fails. Callers do not await the answer, because that would keep the request in memory
+ * until the answer ends.
+ */
 function closeOnFault(stream: CallStream, answered: Promise<void>): void {
   answered.catch(() => {
     stream.close()
@@ -46,10 +49,10 @@ function closeOnFault(stream: CallStream, answered: Promise<void>): void {
 }
 
 /**
- * The one door between HTTP/2 and the handlers: gRPC and nothing else.
+ * Creates the only entry from HTTP/2 to the handlers. It accepts only gRPC.
  *
- * An unknown path gets 404, which gRPC clients read as "unimplemented"; a hand-made status would need trailers only, and a
- * stock engine ends its session over any other form.
+ * An unknown path gets 404, which gRPC clients read as "unimplemented". An explicit gRPC status would need a
+ * trailers-only response, because a stock Docker engine ends its session on any other form.
  */
 export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): CallHandler {
   const router = createConnectRouter({
@@ -75,7 +78,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
   const methods = new Map(
     router.handlers.map((handler): [string, Method] => {
       const { requestPath } = handler
-      // What the caller says of the host is of no use, and need not be one.
+      // The host name that the caller sends is not needed, and may be invalid.
       return [requestPath, { handler, directly: direct.get(requestPath) ?? null, url: `https://manager${requestPath}` }]
     }),
   )
@@ -122,7 +125,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     }
     const question = await readQuestion(stream, held)
     const answered = directly.answer(question, call)
-    // What goes on for long lets go of its question.
+    // A long-lived stream releases the memory of its request at once.
     if (answered !== null && directly.goesOn) held.end()
     else stream.whenOver(held.end)
     closeOnFault(stream, answered ?? byConnect(handler, call, held, async () => await Promise.resolve(question)))

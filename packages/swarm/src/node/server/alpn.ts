@@ -4,8 +4,9 @@ import type { TLSSocket } from 'node:tls'
 /**
  * Serves clients that negotiate no protocol as HTTP/2.
  *
- * A stock engine offers `h2` only until its first renewal; the TLS settings that it swaps in then offer nothing, and a server
- * that insists would lose every node at its first reconnect, for good. Clients that offer something else stay refused.
+ * A stock Docker engine offers `h2` only until its first renewal. Its new TLS settings offer no protocol. A server that
+ * requires ALPN would permanently lose each such node at its next reconnect. Clients that offer another protocol are
+ * still refused.
  */
 export function acceptWithoutAlpn(server: Http2SecureServer): void {
   server.on('unknownProtocol', (socket: TLSSocket) => {
@@ -13,7 +14,7 @@ export function acceptWithoutAlpn(server: Http2SecureServer): void {
       socket.destroy()
       return
     }
-    // The server reads this property to choose the protocol; it is how the handshake itself would have marked the socket.
+    // The server reads this property to choose the protocol. The handshake would have set it in the same way.
     socket.alpnProtocol = 'h2'
     server.emit('secureConnection', socket)
   })

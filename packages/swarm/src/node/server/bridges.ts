@@ -6,12 +6,12 @@ import type { NodeCredentials } from '../../agent/events.ts'
 import type { Clock } from '../../ports.ts'
 import { codeOf } from '../../wire/status.ts'
 
-/** How long a look at a manager's chain may take, in milliseconds; as long as a short call. */
+/** The timeout for fetching a manager's chain, in milliseconds. It equals the timeout of a unary call. */
 const LOOK_TIMEOUT_MS = 5000
 
 /**
- * What TLS must be told beside the trust bundle, so that it can walk the chains of a Docker cluster whose root rotates: the cross-signed root in the node's
- * own chain, if it is of Docker's shape. PEM.
+ * Returns the cross-signed root from the node's own chain as PEM, if it has Docker's form. TLS needs it in addition to
+ * the trust bundle, to verify chains while a Docker cluster rotates its root.
  */
 export function ownBridges({ certificateChain, trustBundle }: NodeCredentials, now: number): readonly string[] {
   const { roots } = parseTrustBundle(trustBundle)
@@ -20,7 +20,7 @@ export function ownBridges({ certificateChain, trustBundle }: NodeCredentials, n
   )
 }
 
-/** Where to look, and with what trust. */
+/** Options of {@link lookForBridges}. */
 export interface LookOptions {
   readonly address: string
   readonly trustBundle: Uint8Array
@@ -31,7 +31,8 @@ export interface LookOptions {
 }
 
 /**
- * The same from the chain of a manager which TLS has just refused; none when it is refused for good.
+ * Fetches the cross-signed roots from the chain of a manager that TLS has just refused. Returns none if the manager
+ * cannot be trusted with them either.
  *
  * @throws the reason of `signal`.
  */
@@ -62,10 +63,10 @@ export async function lookForBridges({
     signal.throwIfAborted()
     return []
   } finally {
-    scope.abort(new DOMException('the look is over', 'AbortError'))
+    scope.abort(new DOMException('the search for cross-signed roots has ended', 'AbortError'))
     await Promise.allSettled([looking, timeout])
   }
 }
 
-/** Whether an error says that TLS does not believe the manager. */
+/** Whether an error says that TLS does not trust the manager. */
 export const isDisbelief = (error: unknown): boolean => codeOf(error) === 'MANAGER_UNTRUSTED'

@@ -14,35 +14,37 @@ import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 import { createTurns } from './turns.ts'
 
 /** A node needs two, and for some seconds four when it renews its certificate. */
-// Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest goes
+// Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
 export const MAX_CONNECTIONS_PER_NODE = 16
 
-/** How seldom somebody is named for whom there is no place, in milliseconds. */
+/** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */
 const CROWDED_PAUSE_MS = 60_000
 
-/** Who is behind a connection, and what he may take. */
+/** The peer of a connection, and its resource share. */
 export interface Guest extends ServedSession {
-  /** Whoever may call: null for a stranger, and for a node that was thrown out. */
+  /** The id of an authorized node. Null for an anonymous caller, and for a node that was removed. */
   readonly member: string | null
   readonly share: PeerShare
   readonly reached: string
-  /** Behind whom its calls wait. */
+  /** The name of the queue in which its calls wait. */
   readonly line: string
 }
 
-/** A connection, whichever server of HTTP/2 it is on. */
+/** A connection of either HTTP/2 implementation. */
 export interface Connection {
   readonly close: () => void
   readonly destroy: () => void
 }
 
-/** Everybody who is connected to one server. */
+/** All peers that are connected to one server. */
 export interface Guests extends Pick<Places, 'sockets' | 'take'> {
-  /** Null for whoever has no business here; his connection is cut. Each guest enters. */
+  /**
+   * Identifies the peer. Returns null, and closes the connection, if the peer is refused. Otherwise call `enter` next.
+   */
   readonly identify: (socket: TLSSocket) => Guest | null
   readonly enter: (connection: Connection, guest: Guest) => void
   readonly leave: (connection: Connection, guest: Guest) => void
-  /** Answers a call in its turn. */
+  /** Queues a call, and answers it in its turn. */
   readonly receive: (connection: Connection, guest: Guest, call: CallStream, headers: IncomingHttpHeaders) => void
   readonly recheck: () => readonly PeerIdentity[]
   readonly sessions: () => readonly ServedSession[]
@@ -87,7 +89,7 @@ export function createGuests(options: SwarmServerOptions, limits: ServerLimits):
         onRefused?.({ address, error })
         return null
       }
-      // Whoever was thrown out has a certificate, too, and no more than a stranger.
+      // A removed node still has a certificate, but gets only the share of an anonymous caller.
       const member = peer !== null && permits(authorize, peer) ? peer.nodeId : null
       if (member !== null) places.assign(socket, member)
       return {
@@ -113,10 +115,10 @@ export function createGuests(options: SwarmServerOptions, limits: ServerLimits):
       call.whenOver(guest.share.end)
       const leaveLine = inTurn(guest.line, () => {
         call.onChange = null
-        // The peer may have been cut meanwhile.
+        // The peer may have been disconnected while the call waited.
         if (served.get(connection) === guest && !call.isOver) handle(call, headers, guest)
       })
-      // A call that was reset frees its share at once, so the share would not limit the length of the line.
+      // A call that was reset frees its share at once, so the share alone would not limit the length of the queue.
       call.onChange = () => {
         if (call.isOver) leaveLine()
       }
@@ -126,9 +128,9 @@ export function createGuests(options: SwarmServerOptions, limits: ServerLimits):
       for (const [connection, { peer }] of served) {
         if (peer === null || permits(authorize, peer)) continue
         cut.push(peer)
-        // At once, so that a call which is already on its way finds nobody behind it.
+        // Remove it at once, so that a queued call is not handled.
         served.delete(connection)
-        // In a turn of its own, as whatever resets streams: this may be amidst what that very peer sent.
+        // Deferred, like every reset of streams: this code may run while input of the same peer is being processed.
         setImmediate(() => {
           connection.destroy()
         })

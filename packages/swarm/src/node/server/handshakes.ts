@@ -2,10 +2,10 @@ import type { Socket } from 'node:net'
 import type { Server } from 'node:tls'
 import { endOf } from './places.ts'
 
-/** The first message of a TLS client has some hundred bytes, and may have some thousand. */
+/** The first message of a TLS client usually has a few hundred bytes, and may have a few thousand. */
 const MAX_GREETING_BYTES = 16_384
 
-/** So many connections in a row may arrive before a handshake begins all the same. */
+/** After this many new connections in a row, a handshake starts even though more are arriving. */
 const MAX_ARRIVALS = 64
 
 /**
@@ -34,29 +34,31 @@ export function limitHandshakes(server: Server, timeoutMs: number): void {
 
 /** Options of {@link createHandshakes}. */
 export interface HandshakesOptions {
-  /** Time in which a connection must say something, in milliseconds. */
+  /** The time in which a connection must send its first bytes, in milliseconds. */
   readonly greetingMs: number
-  /** Calls back when all else that has arrived is done; the next turn of the event loop unless given. */
+  /** Calls `next` after all pending input has been handled. Default: the next turn of the event loop. */
   readonly whenIdle?: (next: () => void) => void
 }
 
-/** Lets the handshake of a connection begin in its turn. */
+/** Queues the handshake of a connection, and calls `begin` in its turn. */
 export type Handshakes = (socket: Socket, begin: () => void) => void
 
 /**
- * Begins one handshake in each turn of the event loop, after everything that has arrived on other connections. When thousands of nodes come back at once, a
- * manager so finishes with some before it begins with others; all at once, each would take longer than its node waits. Until its turn a connection costs
- * neither a certificate nor a signature. The newest one comes first: it has the most time left, and where more come than can be served, the oldest
- * would give up during the handshake. Whoever has gone meanwhile, or has not said a word yet, takes no turn from others.
+ * Starts one handshake in each turn of the event loop, after the input of all other connections. When thousands of
+ * nodes reconnect at once, a manager thus finishes some handshakes before it starts others. If all ran at once, each
+ * would take longer than its node waits. A queued connection costs neither a certificate nor a signature.
  *
- * The system hands over one connection in each turn, the oldest first. While some arrive no handshake begins, since those that wait there would otherwise all
- * be given up by the time they are seen.
+ * The newest connection goes first, because it has the most time left. Under overload, the oldest would time out during
+ * the handshake. A connection that has closed, or has sent nothing yet, uses no turn.
+ *
+ * The operating system delivers one connection in each turn, the oldest first. No handshake starts while connections
+ * are arriving. Otherwise the connections in the system's backlog would all time out before they are accepted.
  */
 export function createHandshakes({ greetingMs, whenIdle = setImmediate }: HandshakesOptions): Handshakes {
-  /** What begins with each, the newest one at the end. */
+  /** The functions that start the queued handshakes. The newest is last. */
   const waiting: (() => void)[] = []
   let isGoing = false
-  /** Since the last handshake, and how many of them the turn before has seen. */
+  /** The number of connections that arrived since the last handshake, and its value in the previous turn. */
   let arrivals = 0
   let seen = 0
 
@@ -81,7 +83,7 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
     let size = 0
     const take = (): void => {
       leave()
-      // As if nobody had read it.
+      // Put the bytes back, so that TLS can read them.
       socket.pause()
       socket.unshift(Buffer.concat(greeting))
       begin()

@@ -15,7 +15,10 @@ import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** The node protocol in this process, without a network: for the tests of a host. */
 export interface LocalSwarmServer extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
-  /** Takes the place of {@link openManagerLink}. The server proves the node by its certificate as ever; the node believes the server. */
+  /**
+   * Replaces {@link openManagerLink}. The server verifies the node's certificate as usual. The node does not verify the
+   * server.
+   */
   readonly openLink: (trust: LinkTrust) => ManagerLink
 }
 
@@ -23,7 +26,7 @@ interface LocalSession extends ServedSession {
   readonly end: () => void
 }
 
-/** As much of a TLS connection as those look at who prove its peer. */
+/** Creates a fake TLS socket with only the members that peer verification uses. */
 function connectionOf(trust: LinkTrust, end: () => void): TLSSocket {
   const chain = trust.kind === 'identity' ? parseCertificateChain(trust.credentials.certificateChain) : []
   const shown = chain.reduceRight<object>(
@@ -39,7 +42,7 @@ const unreachable = (): ConnectError => new ConnectError('the connection has end
 /**
  * Serves the node protocol in this process, without a network.
  *
- * @param address - What nodes call it, `host:port`.
+ * @param address - The address that nodes use for this server, `host:port`.
  */
 export function createLocalSwarmServer(
   address: string,

@@ -1,15 +1,18 @@
 import { MAX_REQUEST_BYTES } from '../../wire/limits.ts'
 
-/** What one peer may take of the server at a time. */
+/** The resources that one peer may use at one time. */
 interface ShareLimits {
   readonly calls: number
-  /** Of all requests that are being read or worked on. */
+  /** The total size of all requests that are being read or processed. */
   readonly bytes: number
   /** Time in which a whole request must arrive, in milliseconds. */
   readonly requestMs: number
 }
 
-/** For a connection without a certificate: who joins asks one thing after the other, and the largest is a certificate request. */
+/**
+ * The share of a connection without a certificate. A joining node sends one request at a time, and the largest is a
+ * certificate request.
+ */
 const STRANGERS_SHARE: ShareLimits = {
   // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
@@ -19,7 +22,7 @@ const STRANGERS_SHARE: ShareLimits = {
   requestMs: 10_000,
 }
 
-/** For a node, over all its connections: two requests of the largest size. */
+/** The share of a node, over all its connections. It fits two requests of the largest size. */
 const nodesShare = (calls: number): ShareLimits => ({
   calls,
   // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
@@ -28,13 +31,13 @@ const nodesShare = (calls: number): ShareLimits => ({
   requestMs: 60_000,
 })
 
-/** What a peer has taken of its share. */
+/** Tracks how much of its share a peer uses. */
 export interface PeerShare {
   readonly requestMs: number
-  /** False when as many calls are open as may be. Each that may begin has to end. */
+  /** Counts a new call. Returns false if the limit of open calls is reached. After true, `end` must be called. */
   begin(): boolean
   readonly end: () => void
-  /** Takes memory for a request; false when that is more than is left. */
+  /** Reserves memory for a request. Returns false if too little is left. */
   hold(bytes: number): boolean
   release(bytes: number): void
 }
@@ -68,15 +71,18 @@ class Share implements PeerShare {
   }
 }
 
-/** The shares of all who are connected. */
+/** The shares of all connected peers. */
 export interface PeerShares {
-  /** For one connection: that of the node, over all its connections, or one of its own for a peer without identity. */
+  /**
+   * Returns the share for a new connection. All connections of a node use one share. Each anonymous connection has its
+   * own.
+   */
   readonly enter: (nodeId: string | null) => PeerShare
-  /** Once for each connection that has entered. */
+  /** Call this once for each call of `enter`. */
   readonly leave: (nodeId: string | null) => void
 }
 
-/** @param calls - Most open calls of a node. */
+/** @param calls - The largest number of open calls of a node. */
 export function createPeerShares(calls: number): PeerShares {
   const limits = nodesShare(calls)
   const nodes = new Map<string, { readonly share: PeerShare; connections: number }>()

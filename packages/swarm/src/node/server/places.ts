@@ -1,34 +1,37 @@
 import { isIPv6, type Socket } from 'node:net'
 
-/** How many connections there may be. */
+/** Limits on the number of connections. */
 export interface PlaceLimits {
   readonly maxConnections: number
-  /** Of peers that are not known yet. */
+  /** Counts only connections whose peer is not known yet. */
   readonly maxConnectionsPerAddress: number
-  /** Of one that is known. */
+  /** The limit for one known peer. */
   readonly maxConnectionsPerPeer: number
 }
 
-/** Who holds which connections. */
+/** Tracks which peer holds which connections. */
 export interface Places {
-  /** Takes a connection in whose peer is not known yet. False when there is no place for it. */
+  /** Admits a connection whose peer is not known yet. Returns false if the limits leave no room for it. */
   readonly take: (socket: Socket) => boolean
-  /** The peer of the connection from this end has proven who it is: from here on the connection counts among its own. */
+  /** Records that the peer of this connection is authenticated. The connection now counts against that peer's limit. */
   readonly assign: (end: ConnectionEnd, peer: string) => void
   readonly sockets: () => Iterable<Socket>
 }
 
-/** Told of each connection for which there was no place, also of one that had it. `peer` is null as long as nobody has proven who he is. */
+/**
+ * Called for each connection that is refused or closed because of a limit. `peer` is null if it is not authenticated
+ * yet.
+ */
 export type OnCrowded = (address: string, peer: string | null) => void
 
-/** Both ends of a connection; TLS shows them as the connection below does. */
+/** Identifies a connection by both its ends. A TLS socket has the same values as its TCP socket. */
 export type ConnectionEnd = Pick<Socket, 'localPort' | 'remoteAddress' | 'remotePort'>
 
-/** Most connections of peers that are not known yet, from all addresses; more when a single one may have more. */
-// Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one makes room
+/** The limit on connections of unknown peers, from all addresses. A higher limit for one address overrides it. */
+// Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
 export const MAX_STRANGERS = 2048
 
-/** Of an IPv6 address the network of 64 bits: whoever has one address of it has all of them. */
+/** Returns the /64 network of an IPv6 address, because one host controls all of it. Other addresses are unchanged. */
 export function networkOf(address: string): string {
   if (!isIPv6(address) || address.startsWith('::ffff:')) return address
   const [before = [], after = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''))
@@ -41,7 +44,7 @@ interface Place {
   readonly end: string
   readonly address: string
   peer: string | null
-  /** Takes it out of those among which it counts. */
+  /** Removes the connection from the group in which it is counted. */
   leave: () => void
 }
 
@@ -49,7 +52,7 @@ interface Place {
 export const endOf = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: ConnectionEnd): string =>
   `${localPort} ${remoteAddress} ${remotePort}`
 
-/** The places of each of those who share, the oldest first. */
+/** The connections of each address or peer, the oldest first. */
 type Shares = Map<string, Set<Place>>
 
 function enter(shares: Shares, name: string, place: Place): Set<Place> {
@@ -63,10 +66,15 @@ function enter(shares: Shares, name: string, place: Place): Set<Place> {
 }
 
 /**
- * Shares the connections of a server among its peers, so that nobody takes the places of others. Peers that are not known yet count by address, and one of them
- * makes room for a new one: of its own address, or of the one that has most when all places are taken. That is the one in the middle by age. Those before it are
- * served undisturbed when thousands of nodes come back at once, and silent ones keep nobody out, because newer ones have the time for a handshake.
- * Known peers have places of their own, however many stand behind one address, and give up their oldest connection for a new one.
+ * Divides the connections of a server among its peers, so that no peer can crowd out the others.
+ *
+ * Unknown peers are counted by address. At a limit, one of their connections is closed to admit a new one. It comes
+ * from the same address or, if the server is full, from the address with the most connections. The connection of median
+ * age is chosen. Older connections can thus finish when thousands of nodes reconnect at once. Newer connections have
+ * time for a handshake, so silent connections cannot block them.
+ *
+ * Each known peer has its own limit, even if many peers share one address. At that limit its oldest connection is
+ * closed.
  */
 export function createPlaces(limits: PlaceLimits, onCrowded: OnCrowded = () => undefined): Places {
   const maxStrangers = Math.max(MAX_STRANGERS, limits.maxConnectionsPerAddress)
@@ -78,7 +86,7 @@ export function createPlaces(limits: PlaceLimits, onCrowded: OnCrowded = () => u
     place.leave()
     if (places.get(place.end) === place) places.delete(place.end)
   }
-  /** Ends the connection that so many of the same peer are older than. */
+  /** Closes the connection at index `older` of a group, counted from the oldest. Returns false if there is none. */
   const giveUp = (share: Iterable<Place>, older: number): boolean => {
     let left = older
     for (const place of share) {

@@ -4,9 +4,10 @@ import { decodeOutput, encodeRange } from '../../wire/task-output.ts'
 import { type ManagerLink, streamOf } from '../agent/manager-link.ts'
 
 /**
- * Reads what a task prints through the manager to which its node is connected, for another manager. The connection is closed with it.
+ * Lets a manager read a task's output through the manager to which the task's node is connected. The connection is
+ * closed when the reading ends.
  *
- * @throws {@link SwarmError} as `read` of a {@link LogBroker} does, `MANAGER_UNREACHABLE` and the like.
+ * @throws {@link SwarmError} as `read` of a {@link LogBroker} does, `MANAGER_UNREACHABLE` and other connection errors.
  */
 export async function* readLogsThrough(
   link: ManagerLink,

@@ -9,21 +9,21 @@ export interface SwarmServerOptions {
   /** Usually made by {@link createSwarmRoutes}. */
   readonly routes: (router: ConnectRouter) => void
   /**
-   * Proves who is behind a connection, once when it opens; `null` for a caller without a certificate. Throwing cuts the
-   * connection. Usually `peerOf` of `@leastwise/identity/node`.
+   * Authenticates the peer, once when the connection opens. Returns `null` for a caller without a certificate. If it
+   * throws, the connection is closed. Usually `peerOf` of `@leastwise/identity/node`.
    */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
   /** The same authorizer as the routes use; {@link SwarmServer.recheck} asks it about every open connection. */
   readonly authorize: Authorizer
   readonly limits?: Partial<ServerLimits>
   /**
-   * Told of each connection that `identify` refused, and why, and of those for which there was no place: once a minute for each address or node. The peer itself only sees its connection
-   * end. Must not throw.
+   * Called for each connection that `identify` refused. Also called for connections over a limit, at most once a minute
+   * for each address or node. The peer sees only that its connection closes. Must not throw.
    */
   readonly onRefused?: (refusal: RefusedConnection) => void
   /**
-   * **Danger**: without this, a connection that comes in on a public address of this machine is cut before its first byte, wherever the
-   * host lets the server listen. See the symbol.
+   * **Danger**: allows connections that arrive on a public address of this machine. By default they are closed before
+   * their first byte, wherever the server listens. See the symbol.
    */
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }
@@ -35,10 +35,10 @@ export interface ServedSession {
   readonly address: string
 }
 
-/** A connection that was cut because of the certificate it came with, or because there were too many. */
+/** A connection that was closed because of its certificate, or because there were too many connections. */
 export interface RefusedConnection {
   readonly address: string
-  /** Set when it was one of a node that had proven who it is. */
+  /** Set if the connection belonged to an authenticated node. */
   readonly nodeId?: string
   /** What `identify` threw, or `CONNECTIONS_TOO_MANY`. */
   readonly error: unknown

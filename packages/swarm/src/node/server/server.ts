@@ -26,23 +26,26 @@ export interface SwarmServer {
    */
   readonly serverOptions: SecureServerOptions
   /**
-   * Serves on a host's server; one server can be attached to once. On one of `node:tls` a connected node takes less memory and processor time than on one of `node:http2`.
+   * Serves the protocol on a host's server. Each server can be attached only once. With a `node:tls` server, a
+   * connected node needs less memory and processor time than with a `node:http2` server.
    */
   readonly attach: (server: Server | Http2SecureServer) => void
   /**
-   * Asks the authorizer about every open connection again and cuts those that no longer may; their streams end at once.
+   * Asks the authorizer about every open connection again and closes those that it refuses. Their streams end at once.
    * Call it whenever membership changes.
    *
-   * @returns The peers that were cut.
+   * @returns The peers that were disconnected.
    */
   readonly recheck: () => readonly PeerIdentity[]
   /** The open connections. */
   readonly sessions: () => readonly ServedSession[]
-  /** Stops listening, lets open calls end for `graceMs` milliseconds, then cuts what is left. */
+  /** Stops listening, waits up to `graceMs` milliseconds for open calls, then closes the remaining connections. */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
 
-/** What a peer may send of a request before anybody reads it: for one that is not known yet, a certificate request. */
+/**
+ * How many bytes of a request a peer may send before they are read. For an unknown peer, a certificate request fits.
+ */
 const STRANGERS_WINDOW_BYTES = 16_384
 const MEMBERS_WINDOW_BYTES = 65_535
 
@@ -70,7 +73,7 @@ const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings
  * hot.serve(server)
  * swarm.attach(server)
  * server.listen(4242)
- * swarm.recheck() // whenever the membership changes: cuts connections that fail
+ * swarm.recheck() // whenever the membership changes: closes connections that are no longer authorized
  * ```
  */
 export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
@@ -89,12 +92,12 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.setTimeout(limits.firstCallTimeoutMs, () => {
       session.destroy()
     })
-    // A node's connection may be quiet for long; one without identity has nothing to be quiet about.
+    // A node's connection may be idle for long. An anonymous connection has no reason to be.
     session.once('stream', () => {
       session.setTimeout(member !== null ? 0 : limits.anonymousIdleMs)
     })
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-      // Whoever resets a call says so by its end.
+      // A reset also closes the stream, and is handled there.
       stream.on('error', () => undefined)
       guests.receive(session, guest, callOf(stream), headers)
     })
@@ -106,7 +109,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     const destroy = (): void => {
       connection.destroy()
     }
-    // Not the timer of the socket, which begins anew with whatever the peer sends.
+    // The socket's own timeout is not used, because any byte from the peer restarts it.
     let late: NodeJS.Timeout | null = setTimeout(destroy, limits.firstCallTimeoutMs)
     const stopTimer = (): void => {
       if (late !== null) clearTimeout(late)
@@ -148,7 +151,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   }
 
   const serveTls = (server: Server): void => {
-    // Also for a client that has negotiated no protocol: a stock engine does so from its first renewal on.
+    // This also serves a client that negotiates no protocol, as a stock Docker engine does after its first renewal.
     server.on('secureConnection', (socket) => {
       const guest = guests.identify(socket)
       if (guest !== null) serveSocket(socket, guest)
@@ -158,13 +161,13 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const serveHttp2 = (server: Http2SecureServer): void => {
     acceptWithoutAlpn(server)
     server.on('sessionError', () => undefined)
-    // The session shows its socket only through a guard; the real one passes by here, in the same turn.
+    // A session exposes only a proxy of its socket. The real socket arrives here, in the same turn of the event loop.
     let arriving: TLSSocket | null = null
     server.prependListener('secureConnection', (socket: TLSSocket) => {
       arriving = socket
     })
     server.on('session', (session: ServerHttp2Session) => {
-      // A broken connection says so here; without a listener it would end the process.
+      // A broken connection emits an error, which would end the process without a listener.
       session.on('error', () => undefined)
       const guest = arriving === null ? null : guests.identify(arriving)
       arriving = null
@@ -177,7 +180,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     serverOptions,
     attach: (server) => {
       if (servers.has(server)) throw new TypeError('this server is attached already, attach each server once')
-      // The server's own listener is the first, and begins the handshake. Those of the host hear of every connection, as without us.
+      // The first listener is the server's own, which starts the handshake. The host's listeners still see every
+      // connection.
       const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
       if (begin === undefined) throw new TypeError('expected a server that serves TLS')
       servers.add(server)

@@ -4,13 +4,13 @@ import { createPlaces, type PlaceLimits } from './places.ts'
 
 /** Options of {@link shareConnections}. */
 export interface ConnectionSharing extends PlaceLimits {
-  /** Who is behind a connection; throws when that does not count here. */
+  /** Returns the name of a connection's peer. Throws if the peer is not accepted here. */
   readonly nameOf: (socket: TLSSocket) => string
 }
 
 /**
- * Shares the connections of a host's own TLS server among its peers, as {@link createSwarmServer} does, so that strangers keep out nobody who has a
- * certificate. Call it before the server listens.
+ * Divides the connections of a host's own TLS server among its peers, as {@link createSwarmServer} does. Anonymous
+ * callers then cannot crowd out peers that have a certificate. Call it before the server listens.
  */
 export function shareConnections(server: Server, { nameOf, ...limits }: ConnectionSharing): void {
   const places = createPlaces(limits)

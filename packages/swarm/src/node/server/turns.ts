@@ -1,12 +1,16 @@
-/** Begins a call in its turn. `line` says who waits behind whom. The result removes the call from behind others. */
+/**
+ * Queues a call in the queue named `line`, and calls `begin` in its turn. The result removes the call from the queue,
+ * unless it is already first.
+ */
 export type Turns = (line: string, begin: () => void) => () => void
 
 /**
- * In each turn of the event loop one call of each line begins: whoever sends many makes himself wait, and nobody else. It is a turn of its own, so a call may reset
- * streams; where a request arrives that would be amidst what its peer sent.
+ * Starts one call of each queue in each turn of the event loop. A peer that sends many calls thus delays only itself. A
+ * call starts in a later turn than its request arrived, so it may reset streams. That would be unsafe while the peer's
+ * input is being processed.
  */
 export function createTurns(): Turns {
-  /** Who begins in the next turn, and those behind them. */
+  /** The call of each queue that starts in the next turn. `others` holds the calls behind it. */
   let first = new Map<string, () => void>()
   const others = new Map<string, Set<() => void>>()
 
