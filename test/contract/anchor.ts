@@ -1,7 +1,7 @@
 import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog'
 import { beforeEach, describe, expect, it } from 'vitest'
 
-/** A head like others, with what matters to a test. */
+/** A default head, with the fields that a test overrides. */
 export const headAt = (count: bigint, more: Partial<AnchorHead> = {}): AnchorHead => ({
   clusterId: 'cluster-1',
   logId: 'node-1',
@@ -16,14 +16,14 @@ export const headAt = (count: bigint, more: Partial<AnchorHead> = {}): AnchorHea
   ...more,
 })
 
-/** What an anchor is tried with. */
+/** The setup of an anchor under test. */
 export interface AnchorUnderTest {
   readonly anchor: RollbackAnchor
-  /** The same memory through another handle, as after a restart. */
+  /** Opens the same stored state through another handle, as after a restart. */
   readonly again: () => RollbackAnchor
 }
 
-/** Every {@link RollbackAnchor} keeps this. */
+/** The contract of every {@link RollbackAnchor}. */
 export function anchorContract(name: string, setUp: () => AnchorUnderTest): void {
   describe(`${name} keeps the contract of an anchor`, () => {
     let anchor: RollbackAnchor
@@ -36,7 +36,7 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect(await anchor.read()).toBeNull()
     })
 
-    it('remembers the last head, whole, also after a restart', async () => {
+    it('remembers the whole last head, also after a restart', async () => {
       const first = headAt(1n)
       const second = headAt(2n, { rings: [new Uint8Array(32).fill(2), new Uint8Array(32).fill(3)] })
       await anchor.advance(first, null)
@@ -52,7 +52,7 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect((await anchor.read())?.tag).toEqual(headAt(1n).tag)
     })
 
-    it('takes the same advance again, as after a lost answer', async () => {
+    it('accepts the same advance again, as after a lost answer', async () => {
       await anchor.advance(headAt(1n), null)
       await anchor.advance(headAt(1n), null)
       await anchor.advance(headAt(2n), headAt(1n))
@@ -60,14 +60,14 @@ export function anchorContract(name: string, setUp: () => AnchorUnderTest): void
       expect(await anchor.read()).toEqual(headAt(2n))
     })
 
-    it('catches up when it missed some, or forgot all', async () => {
+    it('catches up after it has missed some heads or lost all of them', async () => {
       await anchor.advance(headAt(5n), headAt(4n))
       expect(await anchor.read()).toEqual(headAt(5n))
       await anchor.advance(headAt(9n), headAt(8n))
       expect(await again().read()).toEqual(headAt(9n))
     })
 
-    it('refuses whoever does not know the last head, and keeps it', async () => {
+    it('refuses an advance that does not name the last head, and keeps that head', async () => {
       await anchor.advance(headAt(5n), null)
       await anchor.advance(headAt(6n), headAt(5n))
       const refused: readonly (readonly [AnchorHead, AnchorHead | null])[] = [

@@ -1,7 +1,7 @@
 import type { EtcdClient, KeyValue, TxnRequest, WatchAnswer } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 
-/** A client, and a start of keys that nobody else uses. */
+/** A client, and a key prefix that no other test uses. */
 export interface EtcdUnderTest {
   readonly client: EtcdClient
   readonly prefix: string
@@ -11,7 +11,7 @@ const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const shown = (kvs: readonly KeyValue[], prefix: string): string[] =>
   kvs.map(({ key, value, version }) => `${key.slice(prefix.length)}=${new TextDecoder().decode(value)} v${version}`)
 
-/** What every {@link EtcdClient} does, the one in memory as the one that speaks to a real etcd. */
+/** The contract of every {@link EtcdClient}, in memory or with a real etcd. */
 export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): void {
   describe(`etcd client: ${name}`, () => {
     const setUp = () => {
@@ -26,7 +26,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       return { client, prefix, control, call, all, put, run, read }
     }
 
-    it('reads ranges in order, with limits, and as they were', async () => {
+    it('reads ranges in order, with limits, and at earlier revisions', async () => {
       const { client, call, all, put, run, read } = setUp()
       await run(put('b', '1'), put('a', '2'), put('c', '3'))
       const { revision } = await client.range(all, call)
@@ -72,7 +72,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect(await read()).toEqual(['a=1 v1', 'x=no v7'])
     })
 
-    it('sees in a transaction what it has done so far', async () => {
+    it('sees its own earlier changes within a transaction', async () => {
       const { prefix, all, put, run } = setUp()
       await run(put('a', '1'), put('b', '2'))
       const { ranges } = await run(
@@ -84,7 +84,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect(ranges.map(({ kvs }) => shown(kvs, prefix))).toEqual([['b=2 v1'], ['b=2 v1', 'c=3 v1']])
     })
 
-    it('begins a key anew after it was deleted', async () => {
+    it('restarts the history of a key after it was deleted', async () => {
       const { client, prefix, call, put, run, read, all } = setUp()
       await run(put('a', '1'))
       await run(put('a', '2'))
@@ -95,7 +95,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect(kv).toMatchObject({ createRevision: revision, modRevision: revision, version: 1n, lease: 0n })
     })
 
-    it('refuses what no transaction can do', async () => {
+    it('refuses invalid transactions', async () => {
       const { prefix, put, run, read, all } = setUp()
       await expect(run(put('a', '1'), put('a', '2'))).rejects.toThrowCode('ETCD_REFUSED')
       await expect(run(put('a', '1'), { kind: 'delete', ...all })).rejects.toThrowCode('ETCD_REFUSED')
@@ -105,7 +105,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       expect(await read()).toEqual([])
     })
 
-    it('forgets old revisions when it is told to, and only these', async () => {
+    it('compacts old revisions on request, and no others', async () => {
       const { client, call, put, run, read } = setUp()
       const first = await run(put('a', '1'), put('b', '1'))
       const second = await run(put('a', '2'))
@@ -121,7 +121,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       await expect(watch[Symbol.asyncIterator]().next()).rejects.toThrowCode('ETCD_COMPACTED')
     })
 
-    it('tells of every change from a revision on, in order', async () => {
+    it('reports every change from a revision on, in order', async () => {
       const { client, prefix, control, call, all, put, run } = setUp()
       const { revision } = await run(put('a', '1'))
       await run(put('a', '2'), put('b', '2'))
@@ -144,7 +144,7 @@ export function etcdClientContract(name: string, prepare: () => EtcdUnderTest): 
       control.abort()
     })
 
-    it('ends a watch and a call by their signal, with its reason', async () => {
+    it('aborts a watch and a call with the reason of their signal', async () => {
       const { client, control, call, all, put, run } = setUp()
       const { revision } = await run(put('a', '1'))
       const reason = new Error('enough')

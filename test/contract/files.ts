@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { Files } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 
-/** What a {@link Files} must do, whatever is behind it. */
+/** The contract of every {@link Files}. */
 export function filesContract(name: string, setUp: () => { readonly files: Files; readonly directory: string }): void {
   const bytes = Uint8Array.of(1, 2, 3)
 
@@ -14,7 +14,7 @@ export function filesContract(name: string, setUp: () => { readonly files: Files
   }
 
   describe(`files: ${name}`, () => {
-    it('creates a file for its owner alone, which reads back', async () => {
+    it('creates a file that only its owner can access, and reads it back', async () => {
       const { files, directory } = setUp()
       const path = join(directory, 'a')
       await create(files, path)
@@ -22,30 +22,30 @@ export function filesContract(name: string, setUp: () => { readonly files: Files
       expect((await files.facts(directory))?.kind).toBe('directory')
     })
 
-    it('never creates over a file that is there', async () => {
+    it('never overwrites an existing file on create', async () => {
       const { files, directory } = setUp()
       await create(files, join(directory, 'a'))
       await expect(files.create(join(directory, 'a'))).rejects.toThrowCode('EEXIST')
     })
 
-    it('creates nothing in a directory that is not there', async () => {
+    it('creates nothing in a missing directory', async () => {
       const { files, directory } = setUp()
       await expect(files.create(join(directory, 'no', 'a'))).rejects.toThrowCode('ENOENT')
     })
 
-    it('gives no bytes of a file that is larger than asked for', async () => {
+    it('returns no bytes of a file that exceeds the given limit', async () => {
       const { files, directory } = setUp()
       await create(files, join(directory, 'a'))
       expect((await files.read(join(directory, 'a'), 2))?.bytes).toBeNull()
     })
 
-    it('says null for what is not there', async () => {
+    it('returns null for a missing file', async () => {
       const { files, directory } = setUp()
       expect(await files.read(join(directory, 'a'), 10)).toBeNull()
       expect(await files.facts(join(directory, 'a'))).toBeNull()
     })
 
-    it('renames over what is there, lists and removes, also what is gone', async () => {
+    it('renames over an existing file, lists files, and removes existing and missing files', async () => {
       const { files, directory } = setUp()
       await create(files, join(directory, 'a'))
       await create(files, join(directory, 'b'))

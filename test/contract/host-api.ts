@@ -6,7 +6,7 @@ import type { Testbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ownStateContract } from './own-state.ts'
 
-/** A place for the log of one cluster. */
+/** An engine for the log of one cluster. */
 export interface EngineUnderTest extends Pick<Testbed, 'openManager' | 'openNode'> {
   readonly log?: ManagerOptions<never>['log']
   readonly close?: () => Promise<void>
@@ -56,7 +56,7 @@ async function clusterOn(create: CreateEngine) {
 
 const range = (length: number): readonly number[] => Array.from({ length }, (_, at) => at + 1)
 
-/** Counts in place. The padding makes the state as large as the test wants. */
+/** A counter that changes its state in place. The padding sets the size of the state. */
 const counter = (padding = 0) => ({
   initial: { count: 0, padding: 'x'.repeat(padding) },
   decide: (_state: unknown, note: string) => [note],
@@ -66,7 +66,7 @@ const counter = (padding = 0) => ({
   },
 })
 
-/** What a host can rely on, wherever the log of its manager is. */
+/** The contract of the host API, for every engine. */
 export function hostApiContract(name: string, create: CreateEngine): void {
   ownStateContract(`a manager ${name}`, async () => {
     const { open } = await clusterOn(create)
@@ -102,7 +102,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(lists.map(({ length }) => length - 1)).toEqual(range(20))
     })
 
-    it('takes concurrent commits that are too large for one write, and refuses only one that is too large alone', async () => {
+    it('accepts concurrent commits that are too large for one write, and refuses only a commit that is too large by itself', async () => {
       const manager = await (await clusterOn(create)).open('manager', { state: { tickets: counter() } })
       const sizes = [400_000, 400_000, 400_000, 17_000_000, 400_000]
       const ends = await Promise.allSettled(sizes.map((size) => manager.commit('tickets', 'x'.repeat(size))))
@@ -134,7 +134,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(manager.state('queue')).toEqual(['c', 'a by ann', 'b by bob'])
     })
 
-    it('runs a commit that decide makes after the one that is being decided', async () => {
+    it('runs a commit from inside decide after the commit that is being decided', async () => {
       const inner: Promise<unknown>[] = []
       const decide = (_notes: readonly string[], note: string): readonly string[] => {
         if (note === 'outer') inner.push(manager.commit('notes', 'inner'))
@@ -184,7 +184,7 @@ export function hostApiContract(name: string, create: CreateEngine): void {
       expect(again.nodes.list().map((one) => one.id)).toContain(node.id)
     })
 
-    it('refuses with the same codes, and every change and sync once its signal has closed it', async () => {
+    it('refuses with the same codes, and refuses every change and sync after its signal has closed it', async () => {
       const stop = new AbortController()
       const { open } = await clusterOn(create)
       const manager = await open('manager', { state: { tickets: counter() }, signal: stop.signal })
@@ -205,13 +205,13 @@ export function hostApiContract(name: string, create: CreateEngine): void {
   })
 }
 
-/** A shared log whose managers can be kept from hearing of new entries. */
+/** A shared log that can delay new entries on their way to the managers. */
 interface SharedEngine extends EngineUnderTest {
-  /** Delays what the managers hear from now on. */
+  /** Delays all entries that the managers receive from now on. */
   readonly delayNews?: () => void
 }
 
-/** What a host can rely on when several managers share a log. */
+/** The contract of the host API when several managers share a log. */
 export function severalManagersContract(
   name: string,
   create: (directory: string) => SharedEngine | Promise<SharedEngine>,
@@ -232,7 +232,7 @@ export function severalManagersContract(
       expect([first.state('tickets').count, second.state('tickets').count]).toEqual([80, 80])
     })
 
-    it('do not deny what the other one has acknowledged', async () => {
+    it('each see the changes that the other one has acknowledged', async () => {
       let engine: SharedEngine | undefined
       const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))
       const first = await open('first', { state: { tickets: counter() } })
@@ -259,7 +259,7 @@ export function severalManagersContract(
       })
     })
 
-    it('keep the events of a new version through the snapshot of a leader with the old one', async () => {
+    it('keep the events of a new version through a snapshot by a leader with the old version', async () => {
       const old = {
         initial: { jobs: 0 },
         decide: (_state: unknown, type: string) => [type],
@@ -285,7 +285,7 @@ export function severalManagersContract(
       await leader.commit('jobs', 'added')
       await updated.sync()
       expect(updated.state('jobs')).toEqual({ jobs: 1, notes: 0 })
-      // Reading locks out no manager of the old version.
+      // Reading does not lock out managers of the old version.
       await leader.commit('jobs', 'added')
       for (const _ of range(5)) await updated.commit('jobs', 'noted')
       await expect(leader.commit('jobs', 'added')).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
@@ -297,7 +297,7 @@ export function severalManagersContract(
       expect((await open('second', { state: { jobs: next } })).state('jobs')).toEqual({ jobs: 2, notes: 5 })
     })
 
-    it('go on when evolve fails on one of them, and lose no event', async () => {
+    it('keep working when evolve fails on one of them, and lose no event', async () => {
       const strict = {
         ...counter(),
         evolve: (): never => {

@@ -2,11 +2,11 @@ import { inspect } from 'node:util'
 import type { KeyWrapper } from '@leastwise/raftlog'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-/** What a wrapper is tried with. */
+/** The setup of a wrapper under test. */
 export interface WrapperUnderTest {
-  /** Makes the wrapper anew from the same secret, as another process would. */
+  /** Creates the wrapper again from the same secret, as another process would. */
   readonly create: () => KeyWrapper
-  /** A wrapper of the same kind with another secret, or null for one that has no lock. */
+  /** A wrapper of the same kind with another secret, or null for a wrapper without a lock. */
   readonly other: KeyWrapper | null
   readonly close?: () => Promise<void>
 }
@@ -14,7 +14,7 @@ export interface WrapperUnderTest {
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 0x80 + at)
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
-/** Every {@link KeyWrapper} keeps this; the parts about a lock are left out for one that has none. */
+/** The contract of every {@link KeyWrapper}. The tests of the lock are skipped for a wrapper without one. */
 export function keyWrapperContract(name: string, prepare: () => Promise<WrapperUnderTest>): void {
   describe(`${name} keeps the contract of a key wrapper`, () => {
     let tried: WrapperUnderTest
@@ -25,32 +25,32 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       await tried.close?.()
     })
 
-    it('has an id that can be stored, and that stays', () => {
+    it('has a stable id that can be stored', () => {
       expect(tried.create().id).toMatch(/^[\x21-\x7e]{1,128}$/)
       expect(tried.create().id).toBe(tried.create().id)
     })
 
-    it('opens what it wrapped, also in another process', async () => {
+    it('unwraps what it wrapped, also in another process', async () => {
       const wrapper = tried.create()
       const wrapped = await wrapper.wrap(KEY)
       expect(await wrapper.unwrap(wrapped)).toEqual(KEY)
       expect(await tried.create().unwrap(wrapped)).toEqual(KEY)
     })
 
-    it('takes keys of other lengths', async () => {
+    it('accepts keys of other lengths', async () => {
       for (const length of [1, 16, 64]) {
         const key = new Uint8Array(length).fill(length)
         expect(await tried.create().unwrap(await tried.create().wrap(key))).toEqual(key)
       }
     })
 
-    it('writes what a key ring can hold', async () => {
+    it('produces wrapped keys that a key ring can hold', async () => {
       const { length } = await tried.create().wrap(KEY)
       expect(length).toBeGreaterThan(0)
       expect(length).toBeLessThanOrEqual(4096)
     })
 
-    it('changes nothing that it was given, and gives nothing that it keeps', async () => {
+    it('does not change its inputs, and returns no internal buffer', async () => {
       const wrapper = tried.create()
       const key = KEY.slice()
       const wrapped = await wrapper.wrap(key)
@@ -70,14 +70,14 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       expect(await Promise.all(wrapped.map(async (bytes) => await wrapper.unwrap(bytes)))).toEqual(keys)
     })
 
-    it('gives null for what another key wrapped', async () => {
+    it('returns null for data that another key wrapped', async () => {
       const { other } = tried
       if (other === null) return
       expect(await tried.create().unwrap(await other.wrap(KEY))).toBeNull()
       expect(await other.unwrap(await tried.create().wrap(KEY))).toBeNull()
     })
 
-    it('gives null for garbage', async () => {
+    it('returns null for garbage', async () => {
       if (tried.other === null) return
       const wrapper = tried.create()
       for (const garbage of [
@@ -90,7 +90,7 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       }
     })
 
-    it('gives null for what was cut, at every byte, and for what goes on', async () => {
+    it('returns null for data that is truncated at any byte, or has extra bytes', async () => {
       if (tried.other === null) return
       const wrapper = tried.create()
       const wrapped = await wrapper.wrap(KEY)
@@ -100,7 +100,7 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       expect(await wrapper.unwrap(new Uint8Array([...wrapped, 0]))).toBeNull()
     })
 
-    it('gives null for what was changed, at every byte', async () => {
+    it('returns null for data that is changed at any byte', async () => {
       if (tried.other === null) return
       const wrapper = tried.create()
       const wrapped = await wrapper.wrap(KEY)
@@ -111,7 +111,7 @@ export function keyWrapperContract(name: string, prepare: () => Promise<WrapperU
       }
     })
 
-    it('wraps one key in two ways, and shows it in none', async () => {
+    it('wraps the same key differently each time, and never exposes it', async () => {
       if (tried.other === null) return
       const wrapper = tried.create()
       const [first, second] = [await wrapper.wrap(KEY), await wrapper.wrap(KEY)]

@@ -2,7 +2,10 @@ import type { KeyWrapper, SealedLog } from '@leastwise/raftlog'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 
-/** What an engine may leave out, and then refuses: the storage of one Raft node (hard state, replacing a suffix). */
+/**
+ * An optional capability, which an engine without it refuses: storage for one Raft node (hard state, replacing a
+ * suffix).
+ */
 export type Capability = 'raft node'
 
 /** A place that holds one log. `reopen` is absent for an engine that keeps nothing. */
@@ -21,7 +24,7 @@ async function read(log: SealedLog, from?: bigint, to?: bigint): Promise<string[
   return seen
 }
 
-/** What a {@link SealedLog} must do, whatever is behind it. */
+/** The contract of every {@link SealedLog}. */
 export function logEngineContract(name: string, setUp: () => LogEngine, without: readonly Capability[] = []): void {
   const raftNode = (title: string, body: () => Promise<void>): void => {
     if (!without.includes('raft node')) it(title, body)
@@ -35,7 +38,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log)).toEqual([])
     })
 
-    it('gives indices without holes from 1, and terms as asked for', async () => {
+    it('assigns consecutive indices from 1, and the requested terms', async () => {
       await using log = await setUp().create()
       expect(await log.append([utf8('a'), utf8('b')])).toEqual({ first: 1n, last: 2n })
       expect(await log.append([utf8('')], { term: 4n })).toEqual({ first: 3n, last: 3n })
@@ -44,7 +47,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect([log.firstIndex, log.lastIndex, log.lastTerm]).toEqual([1n, 4n, 4n])
     })
 
-    it('reads a range with both of its ends', async () => {
+    it('reads a range inclusive of both ends', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c', 'd'].map(utf8))
       expect(await read(log, 2n, 3n)).toEqual(['2/1 b', '3/1 c'])
@@ -53,14 +56,14 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log, 3n, 2n)).toEqual([])
     })
 
-    it('keeps the order of appends that do not wait for each other', async () => {
+    it('keeps the order of concurrent appends', async () => {
       await using log = await setUp().create()
       const all = await Promise.all(Array.from({ length: 500 }, (_, nth) => log.append([utf8(`entry ${nth}`)])))
       expect(all.map(({ first }) => first)).toEqual(Array.from({ length: 500 }, (_, nth) => BigInt(nth + 1)))
       expect((await read(log)).map((line) => line.split(' ')[2])).toEqual(all.map((_, nth) => String(nth)))
     })
 
-    it('takes a copy at once, and gives bytes that are not its own', async () => {
+    it('copies appended bytes at once, and returns copies', async () => {
       await using log = await setUp().create()
       const data = utf8('before')
       const appended = log.append([data])
@@ -74,7 +77,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(text((await log.loadSnapshot())!.data)).toBe('state')
     })
 
-    it('refuses what it cannot hold, and changes nothing', async () => {
+    it('refuses entries that it cannot hold, and changes nothing', async () => {
       await using log = await setUp().create()
       await expect(log.append([])).rejects.toThrow(RangeError)
       const many = Array.from({ length: MAX_FRAME_ENTRIES + 1 }, () => utf8(''))
@@ -87,7 +90,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log)).toEqual(['1/3 a'])
     })
 
-    it('refuses an append whose signal is aborted, with the reason itself', async () => {
+    it("refuses an append whose signal is aborted, with the signal's reason", async () => {
       await using log = await setUp().create()
       const reason = new Error('enough')
       await expect(log.append([utf8('a')], { signal: AbortSignal.abort(reason) })).rejects.toBe(reason)
@@ -110,7 +113,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(seen).toEqual([1n])
     })
 
-    it('gives a replay what was durable when it began', async () => {
+    it('replays the entries that were durable when the replay began', async () => {
       await using log = await setUp().create()
       await log.append([utf8('a'), utf8('b')])
       const seen: bigint[] = []
@@ -135,7 +138,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(text((await log.loadSnapshot())!.data)).toBe('again')
     })
 
-    it('refuses a snapshot of what is not in the log, or behind the newest', async () => {
+    it('refuses a snapshot beyond the log, or older than the newest snapshot', async () => {
       await using log = await setUp().create()
       const at = (index: bigint, term: bigint) => ({ index, term, data: utf8('s') })
       await expect(log.saveSnapshot(at(0n, 1n))).rejects.toThrow(RangeError)
@@ -160,7 +163,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log)).toEqual(['4/1 d'])
     })
 
-    it('rotates its key while appends go on', async () => {
+    it('rotates its key while appends continue', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b'].map(utf8))
       let made = 0n
@@ -178,7 +181,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(await read(log, made + 1n)).toEqual(['4/1 after'])
     })
 
-    it('refuses a snapshot that reaches less far than the rotation needs', async () => {
+    it('refuses a snapshot whose index is too low for the rotation', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b'].map(utf8))
       const short = log.rotateDek({ snapshot: () => ({ index: 1n, term: 1n, data: utf8('a') }) })
@@ -240,7 +243,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c', 'd'].map(utf8))
       const saving = log.saveSnapshot({ index: 2n, term: 1n, data: utf8('ab') })
-      // Also while the snapshot is on its way: it was asked for first.
+      // This also holds while the snapshot is being saved, because it was requested first.
       await Promise.resolve()
       await saving
       await expect(log.append([utf8('B')], { at: 2n })).rejects.toThrow(RangeError)
@@ -323,7 +326,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(log.lastIndex).toBe(8n)
     })
 
-    it('takes appends again that come while a snapshot is being installed', async () => {
+    it('accepts appends that arrive while a snapshot is being installed', async () => {
       await using log = await setUp().create()
       await log.append([utf8('a')])
       const installing = log.installSnapshot({ index: 5n, term: 2n, data: utf8('five') })
@@ -338,7 +341,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(log.lastIndex).toBeGreaterThanOrEqual(5n)
     })
 
-    it('gives a frame at a time to whoever wants many', async () => {
+    it('returns entries in batches', async () => {
       await using log = await setUp().create()
       await log.append(['a', 'b', 'c'].map(utf8))
       await log.append([utf8('d')])
@@ -350,7 +353,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(seen).toEqual(['b', 'c', 'd'])
     })
 
-    it('gives its snapshot to whoever makes the next one', async () => {
+    it('can be read from the function that makes its next snapshot', async () => {
       await using log = await setUp().create()
       await log.append([utf8('a')])
       await log.saveSnapshot({ index: 1n, term: 1n, data: utf8('a') })
@@ -365,7 +368,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       expect(text((await log.loadSnapshot())!.data)).toBe('ab')
     })
 
-    it('is closed after closing, twice if need be', async () => {
+    it('stays closed after close, which can be called twice', async () => {
       const log = await setUp().create()
       await log.append([utf8('a')])
       await log.close()
@@ -383,7 +386,7 @@ export function logEngineContract(name: string, setUp: () => LogEngine, without:
       await expect(log.rotateDek({ snapshot: () => Promise.reject(new Error('no')) })).rejects.toThrowCode('LOG_CLOSED')
     })
 
-    it('holds what it held when it is opened again', async () => {
+    it('keeps its content when it is reopened', async () => {
       const { create, reopen } = setUp()
       if (reopen === undefined) return
       const first = await create()

@@ -11,7 +11,7 @@ export interface StateUnderTest {
 /** Opens the same state again each time. */
 export type OpenState = (decider: Omit<AnyDecider, 'decide'>) => Promise<StateUnderTest>
 
-/** More than a log takes before its first snapshot. */
+/** More entries than a log accepts before its first snapshot. */
 const MANY = 1100
 
 const addMany = async ({ add }: StateUnderTest, event: unknown): Promise<void> => {
@@ -61,7 +61,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
       expect(decider.initial.size).toBe(0)
     })
 
-    it('is not changed through an event, the initial state or a state that it gave out', async () => {
+    it('is not changed through an event, the initial state or a state that it returned', async () => {
       const open = await create()
       const initial: unknown[] = []
       const own = await open({ initial, evolve: push })
@@ -124,7 +124,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
       await expectKept(open, own, decider, [{ bytes: new Uint8Array([97]), zero: 0, proxy: { a: 1 } }, { reads }])
     })
 
-    it('keeps an object that is in two places as one, and other details, through a snapshot', async () => {
+    it('preserves shared references and other details through a snapshot', async () => {
       const open = await create()
       const stateAt = (runs: number) => {
         const job = { runs, error: undefined, zero: -0, bytes: Buffer.from('a'), bare: Object.create(null) as object }
@@ -142,7 +142,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
       expect(again.state()).toStrictEqual(stateAt(MANY + 2))
     })
 
-    it('goes on with a large state that no snapshot can hold', async () => {
+    it('keeps working with a large state that no snapshot can hold', async () => {
       const open = await create()
       const padding = 'x'.repeat(20_000)
       const evolve = (state: { count: number }): unknown => ({
@@ -164,7 +164,7 @@ export function ownStateContract(name: string, create: () => OpenState | Promise
     it.each([
       ['events', 1],
       ['a snapshot', MANY],
-    ])('migrates %s of the version before, which then refuses the state', async (_stored, count) => {
+    ])('migrates %s of the previous version, which then refuses the state', async (_stored, count) => {
       const open = await create()
       const euros = { initial: 0, evolve: (sum: number, amount: number) => sum + amount }
       const cents = {

@@ -1,17 +1,17 @@
 import { type FileOwner, Secret, type SecretFile, type SecretMount } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
-/** A file as the suite wants to see it. */
+/** A file, as the suite inspects it. */
 export interface SeenFile {
   readonly bytes: Uint8Array
   readonly mode: number
 }
 
-/** A mount, and a way to look inside it that does not go through it. */
+/** A mount, and a way to inspect its content directly. */
 export interface MountUnderTest {
   readonly mount: SecretMount
   readonly look: (taskId: string) => ReadonlyMap<string, SeenFile> | null
-  /** Everything that lies in the mount, hidden things included. */
+  /** Counts all entries in the mount, including hidden ones. */
   readonly count: () => number
 }
 
@@ -25,7 +25,7 @@ const file = (name: string, text: string, mode = 0o400): SecretFile => ({
   value: Secret.copyOf(bytesOf(text)),
 })
 
-/** Every {@link SecretMount} keeps this. */
+/** The contract of every {@link SecretMount}. */
 export function secretMountContract(name: string, create: () => MountUnderTest): void {
   const { signal } = new AbortController()
   const options = { signal }
@@ -59,7 +59,7 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
       expect(look('t2')).toBeNull()
     })
 
-    it('takes a task without files', async () => {
+    it('accepts a task without files', async () => {
       const { mount, look } = create()
       await mount.place('t1', OWN, [], options)
       expect(look('t1')?.size).toBe(0)
@@ -81,7 +81,7 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
       expect(look('t1')?.size).toBe(1)
     })
 
-    it('does not touch the values of its caller', async () => {
+    it("does not change the caller's values", async () => {
       const { mount } = create()
       const one = file('a', 'alpha')
       await mount.place('t1', OWN, [one], options)
@@ -96,7 +96,7 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
       expect([...(look('t1')?.keys() ?? [])]).toEqual(['a'])
     })
 
-    it('lets one of two deliveries at the same time win', async () => {
+    it('lets exactly one of two concurrent deliveries succeed', async () => {
       const { mount, look, count } = create()
       const results = await Promise.allSettled([
         mount.place('t1', OWN, [file('a', 'x')], options),
@@ -107,7 +107,7 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
       expect(count()).toBe(1)
     })
 
-    it('withdraws once, and may be given the task again', async () => {
+    it('withdraws a task once, and accepts it again afterwards', async () => {
       const { mount, look, count } = create()
       await mount.place('t1', OWN, [file('a', 'alpha')], options)
       expect(await mount.withdraw('t1')).toBe(true)
@@ -142,14 +142,14 @@ export function secretMountContract(name: string, create: () => MountUnderTest):
   })
 }
 
-/** Of a mount that has room for some files of 8 KiB and not for 64 KiB. */
+/** The contract of a mount that has room for some files of 8 KiB, but not for 64 KiB. */
 export function fullMountContract(name: string, create: () => MountUnderTest): void {
   const options = { signal: new AbortController().signal }
   const many = (count: number): readonly SecretFile[] =>
     Array.from({ length: count }, (_, at) => file(`f${at}`, 'x'.repeat(8192)))
 
   describe(`${name}, when it is full`, () => {
-    it('says so, leaves nothing behind, and keeps what was there', async () => {
+    it('reports an error, leaves nothing behind, and keeps the existing files', async () => {
       const { mount, look, count } = create()
       await mount.place('t1', OWN, many(2), options)
       await expect(mount.place('t2', OWN, many(8), options)).rejects.toThrowCode('MOUNT_FULL')

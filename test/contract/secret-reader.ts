@@ -1,14 +1,14 @@
 import type { SecretReader } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
-/** What a reader is tried with: it holds exactly one granted value. */
+/** The setup of a reader under test. It holds exactly one granted value. */
 export interface ReaderUnderTest {
   readonly reader: SecretReader
   readonly id: string
   readonly value: Uint8Array
 }
 
-/** Every {@link SecretReader} keeps this. */
+/** The contract of every {@link SecretReader}. */
 export function secretReaderContract(name: string, create: () => ReaderUnderTest): void {
   const signal = new AbortController().signal
 
@@ -19,7 +19,7 @@ export function secretReaderContract(name: string, create: () => ReaderUnderTest
       expect(secret.expose((bytes) => new Uint8Array(bytes))).toEqual(value)
     })
 
-    it('gives each caller a copy of its own', async () => {
+    it('gives each caller a separate copy', async () => {
       const { reader, id, value } = create()
       const first = await reader.read(id, { signal })
       using second = await reader.read(id, { signal })

@@ -2,14 +2,14 @@ import type { LeasingSource, SecretSource } from '@leastwise/cluster/sources'
 import type { Secret } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
-/** What a source is tried with. */
+/** The setup of a source under test. */
 export interface SourceUnderTest {
   readonly source: SecretSource
-  /** Where a value is. */
+  /** The path of a value. */
   readonly path: string
-  /** Changes the value at the path; null takes it away. */
+  /** Changes the value at the path; null deletes it. */
   readonly set: (value: string | null) => Promise<void> | void
-  /** Lets the source answer no more. */
+  /** Makes the source stop answering. */
   readonly fail: () => Promise<void> | void
 }
 
@@ -25,10 +25,10 @@ export async function textFrom(source: SecretSource, path: string): Promise<stri
   return secret.expose((bytes) => new TextDecoder().decode(bytes))
 }
 
-/** Every {@link SecretSource} keeps this. */
+/** The contract of every {@link SecretSource}. */
 export function secretSourceContract(name: string, create: () => Promise<SourceUnderTest>): void {
   describe(`${name} keeps the contract of a source`, () => {
-    it('gives what is there now, to each caller a copy of its own', async () => {
+    it('returns the current value, as a separate copy for each caller', async () => {
       const { source, path, set } = await create()
       await set('first')
       const wiped = await take(source, path)
@@ -38,7 +38,7 @@ export function secretSourceContract(name: string, create: () => Promise<SourceU
       expect(await textFrom(source, path)).toBe('второй "ü"\n')
     })
 
-    it('knows nothing where nothing is, and no path that leads elsewhere', async () => {
+    it('reports a missing value, and a path outside of the source, as unknown', async () => {
       const { source, path, set } = await create()
       await set('heron')
       const cut = path.lastIndexOf('#')
@@ -49,7 +49,7 @@ export function secretSourceContract(name: string, create: () => Promise<SourceU
       await expect(take(source, path)).rejects.toThrowCode('SECRET_UNKNOWN')
     })
 
-    it('says that it does not answer, and nothing of what it was asked', async () => {
+    it('reports that it does not answer, without quoting the request', async () => {
       const { source, path, set, fail } = await create()
       await set('heron')
       await fail()
@@ -59,7 +59,7 @@ export function secretSourceContract(name: string, create: () => Promise<SourceU
       expect(String(refused)).not.toContain('heron')
     })
 
-    it('gives a group one result for each path, and each path of it a location that stays', async () => {
+    it('returns one result for each path of a group, and a stable location for each path', async () => {
       const { source, path, set } = await create()
       await set('first')
       const location = await source.locate?.(path, { signal })

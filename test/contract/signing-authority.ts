@@ -14,11 +14,11 @@ import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 
-/** An authority, and what its certificates are judged by. */
+/** An authority, and the data that its certificates are verified against. */
 export interface SigningAuthoritySetUp {
   readonly authority: SigningAuthority
   readonly roots: readonly Certificate[]
-  /** The present, epoch milliseconds. */
+  /** The current time, in epoch milliseconds. */
   readonly now: number
 }
 
@@ -27,7 +27,7 @@ const NAMES: Readonly<Record<Role, readonly string[]>> = {
   manager: ['swarm-manager', testNodeId(7), 'swarm-ca'],
 }
 
-/** What a {@link SigningAuthority} must do, wherever its key is. Its profile must allow 90 days. */
+/** The contract of every {@link SigningAuthority}. Its profile must allow 90 days. */
 export function signingAuthorityContract(name: string, setUp: () => Promise<SigningAuthoritySetUp>): void {
   describe(`signing authority: ${name}`, () => {
     const clusterId: ClusterId = testClusterId(3)
@@ -48,7 +48,7 @@ export function signingAuthorityContract(name: string, setUp: () => Promise<Sign
     })
 
     it.each(['worker', 'manager'] as const)(
-      'issues what the grant of a %s says, for the key of the request',
+      'issues a certificate that matches the grant of a %s, for the key of the request',
       async (role) => {
         const csr = await createCsr(createNodeKey())
         const certificate = await authority.issue(csr, grantOf({ role }), { now, signal })
@@ -71,7 +71,7 @@ export function signingAuthorityContract(name: string, setUp: () => Promise<Sign
       },
     )
 
-    it('takes a P-384 key as well, and gives two requests two serial numbers', async () => {
+    it('also accepts a P-384 key, and gives two requests different serial numbers', async () => {
       const csr = await createCsr(createNodeKey('p384'))
       const first = await authority.issue(csr, grantOf(), { now, signal })
       const second = await authority.issue(csr, grantOf(), { now, signal })
@@ -87,7 +87,7 @@ export function signingAuthorityContract(name: string, setUp: () => Promise<Sign
       )
     })
 
-    it('grants no less than the least lifetime and no more than the root has left', async () => {
+    it('refuses a lifetime below the minimum, or beyond the expiry of the root', async () => {
       const csr = await createCsr(createNodeKey())
       const short = grantOf({ lifetimeMs: MIN_LIFETIME_MS - 1 })
       await expect(authority.issue(csr, short, { now, signal })).rejects.toThrowCode('LIFETIME_TOO_SHORT')
@@ -97,7 +97,7 @@ export function signingAuthorityContract(name: string, setUp: () => Promise<Sign
     })
 
     it.each([Number.NaN, Number.POSITIVE_INFINITY, 0, -1])(
-      'takes %s for a mistake of the host, not for a lifetime',
+      'treats a lifetime of %s as a programming error',
       async (lifetime) => {
         const csr = await createCsr(createNodeKey())
         const grant = grantOf({ lifetimeMs: lifetime, [allowShortLifetime]: true })
@@ -106,7 +106,7 @@ export function signingAuthorityContract(name: string, setUp: () => Promise<Sign
       },
     )
 
-    it('does nothing for a caller who gave up, and says why he did', async () => {
+    it('rejects with the reason of an aborted signal', async () => {
       const reason = new Error('shutting down')
       const csr = await createCsr(createNodeKey())
       const given = authority.issue(csr, grantOf(), { now, signal: AbortSignal.abort(reason) })

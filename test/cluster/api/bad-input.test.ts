@@ -33,7 +33,7 @@ const program = ['true'] as const
 const cycle: unknown[] = []
 cycle.push(cycle)
 
-/** A call of a program in JavaScript: the function, its arguments, and what the refusal says. */
+/** A call from untyped JavaScript: the function, its arguments, and the expected message or code. */
 type Call = readonly [call: (...given: never[]) => unknown, given: readonly unknown[], refusal: RegExp | string]
 
 const calls: readonly Call[] = [
@@ -112,7 +112,7 @@ const calls: readonly Call[] = [
   [manager.tasks.ended, [], /^tasks.ended: id is undefined; give an id/],
   [manager.tasks.remove, [{}], /^tasks.remove: id is an object; give an id/],
   [manager.tasks.ended, ['x', { lostAfterMs: 'x' }], /^tasks.ended: lostAfterMs is a text; give a number/],
-  // Without its key the manager would make one that nobody hears of.
+  // Without this check the manager would create a key that the caller never sees.
   [manager.autolock.on, [{ unlockKey: undefined }], /^autolock.on: unlockKey is undefined/],
   [manager.tls.serverOptions, ['h2'], /^tls.serverOptions: protocols is a text; give a list/],
   [manager.tls.serve, [{}, { admit: () => true }], /^tls.serve: server has to be one of node:tls/],
@@ -133,7 +133,7 @@ const calls: readonly Call[] = [
   [externalRoot, [{ urls: 'https://ca.example' }], /^externalRoot: urls is a text; give a list/],
 ]
 
-it('refuses at once what is no argument of a call, in words that name it, and changes nothing', async () => {
+it('refuses an invalid argument at once, names it in the error, and changes nothing', async () => {
   const before = [manager.tokens.list().length, readdirSync(directory)]
   for (const [call, given, refusal] of calls) {
     const error: unknown = await (async () => await call(...(given as never[])))().catch((thrown: unknown) => thrown)
@@ -148,7 +148,7 @@ it('refuses at once what is no argument of a call, in words that name it, and ch
   expect([manager.secrets.list(), manager.tasks.list(), existsSync(path), journal.state]).toEqual([[], [], false, 0])
 })
 
-it('takes keys, tokens and addresses as files hold them', async () => {
+it('accepts keys, tokens and addresses as read from files, with whitespace or as bytes', async () => {
   const unlockKey = createUnlockKey()
   const asRead = Buffer.from(` ${unlockKey}\r\n`) as never
   await journal.lock({ unlockKey: asRead })
@@ -159,14 +159,14 @@ it('takes keys, tokens and addresses as files hold them', async () => {
   const managers = [`${again.address}\n`]
   const late = await testbed.openNode({ directory: 'late', managers, token: Buffer.from(`${made.token}\n`) as never })
   expect(again.nodes.list().map(({ id }) => id)).toContain(late.id)
-  // A task ends also when its function gives what is no result.
+  // A task also ends when its function returns an invalid result.
   late.run(() => ({ exitCode: '1', message: 5 }) as never)
   const { id } = await again.tasks.create({ nodeId: late.id, spec: 1 })
   const { state, message } = await again.tasks.ended(id)
   expect([state, message]).toEqual(['failed', expect.stringMatching(/exitCode is a text/)])
 })
 
-it('opens a directory once, also when it is asked twice at once', async () => {
+it('opens a directory only once, even for two concurrent calls', async () => {
   const options = { directory: join(directory, 'once'), listen: '127.0.0.1:0' }
   const [first, second] = await Promise.allSettled([openManager(options), openManager(options)])
   expect(second).toMatchObject({ reason: { code: 'ALREADY_RUNNING' } })
@@ -174,7 +174,7 @@ it('opens a directory once, also when it is asked twice at once', async () => {
   await first.value.close()
 })
 
-it('ends each call to a closed manager with one code', async () => {
+it('rejects every call to a closed manager with the same code', async () => {
   const closed = await testbed.openManager({ directory: 'closed', listen: '127.0.0.1:2', state: { count } })
   const waiting = closed.tasks.create({ spec: 1 }, { readyWithinMs: 60_000 })
   const calls = [

@@ -10,14 +10,14 @@ import { logThrough } from '../../../packages/cluster/src/manager/startup/etcd-l
 import { hostApiContract, severalManagersContract } from '../../contract/host-api.ts'
 import { ownStateContract } from '../../contract/own-state.ts'
 
-/** The watches of every client after the first manager's can be made slow. */
+/** The watches of all clients after the first manager's can be delayed. */
 function inMemoryEtcd() {
   const etcd = memoryEtcd({ clock: Date })
   let [clients, isSlow] = [0, false]
   const connect = (): EtcdClient => {
     const client = etcd.connect()
     clients += 1
-    // One client founds the cluster, and one is that of its first manager.
+    // The first client founds the cluster, and the second belongs to the first manager.
     if (clients <= 2) return client
     return {
       ...client,

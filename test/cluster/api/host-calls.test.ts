@@ -17,8 +17,8 @@ const cluster = async () => {
   return { manager, worker, openNode: join_ }
 }
 
-describe("what a host's program asks of its manager", () => {
-  it('runs a task on whichever worker has the fewest, and says when there is none', async () => {
+describe("the manager's methods", () => {
+  it('runs a task on the worker with the fewest tasks, and reports when there is no worker', async () => {
     const { manager, worker } = await cluster()
     await expect(manager.tasks.create({ spec: 1 })).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     const nodes = [await worker('a'), await worker('b')]
@@ -29,13 +29,13 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('is one type for every manager, whatever states it has', () => {
+  it('every manager has the same type, regardless of its states', () => {
     const jobs = { initial: 0, decide: (_count: number, more: number) => [more], evolve: (count: number) => count }
     expectTypeOf<Manager<{ readonly jobs: typeof jobs }>>().toExtend<Manager>()
     expectTypeOf<Awaited<ReturnType<typeof openManager>>>().toExtend<Manager>()
   })
 
-  it('waits for a worker as long as it is told to', async () => {
+  it('waits for a worker for the given time', async () => {
     const { manager, worker } = await cluster()
     const none = manager.tasks.create({ spec: 1 }, { readyWithinMs: 300 })
     await expect(none).rejects.toMatchObject({ code: 'NO_NODE_READY' })
@@ -51,7 +51,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('does not take an option that is undefined for one that was left out', async () => {
+  it('does not treat an undefined option as an omitted one', async () => {
     const { manager } = await cluster()
     await expect(manager.tasks.create({ spec: 1, zone: undefined as never })).rejects.toThrow(/zone is undefined/)
     const secret = { name: 'db', value: undefined as never }
@@ -63,7 +63,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('makes a secret at each start of a program, and refuses another value under its name', async () => {
+  it('creates the same secret repeatedly without an error, and refuses another value under its name', async () => {
     const { manager } = await cluster()
     const secret = { name: 'db', value: 'heron', labels: { team: 'shop' } }
     const first = await manager.secrets.create(secret)
@@ -75,7 +75,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('gives a secret another value when it is told to and no task uses the old one', async () => {
+  it('replaces a secret on request if no task uses it', async () => {
     const { manager, worker } = await cluster()
     const first = await manager.secrets.create({ name: 'db', value: 'heron', replace: true })
     expect(await manager.secrets.create({ name: 'db', value: 'heron', replace: true })).toEqual(first)
@@ -91,7 +91,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('changes a secret while a task has it, and shows no value', async () => {
+  it('changes a secret while a task uses it, and never shows a value', async () => {
     const { manager, worker } = await cluster()
     const first = await manager.secrets.create({ name: 'db', value: 'heron' })
     const node = await worker('a')
@@ -116,7 +116,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('gives a task the version of a secret that it asks for, also after an update', async () => {
+  it('gives a task the requested version of a secret, even after an update', async () => {
     const { manager, openNode: join_ } = await cluster()
     const { token } = await manager.tokens.create({ role: 'worker' })
     const node = await join_({ directory: 'a', managers: [manager.address], token })
@@ -139,7 +139,7 @@ describe("what a host's program asks of its manager", () => {
     await manager.close()
   })
 
-  it('waits no longer for the task of a lost node than it is told to, and hears of nodes that come and go', async () => {
+  it('waits only the given time for the task of a lost node, and reports nodes that connect and disconnect', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     const heard: string[] = []
     const manager = await openManager({
@@ -160,7 +160,7 @@ describe("what a host's program asks of its manager", () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('is found again by its nodes when it has moved, with the same tasks', async () => {
+  it('nodes find a manager again after it has moved, and keep their tasks', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     const open = async () => await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0' })
     const first = await open()

@@ -20,7 +20,7 @@ const sum = (more: Partial<JournalOptions<number, { amount: number }>> = {}) =>
     ...more,
   })
 
-it('a journal has its state again after it was closed', async () => {
+it('a journal keeps its state when it is closed and reopened', async () => {
   const journal = await sum()
   await Promise.all([1, 2, 3].map((amount) => journal.append({ amount })))
   expect(journal.state).toBe(6)
@@ -44,7 +44,7 @@ it('a journal keeps bytes, dates, big integers, maps and sets, also in a snapsho
   await journal.close()
   const again = await open()
   expect(again.state).toEqual([event])
-  // Enough for a snapshot, which lets the log before it go.
+  // Enough events for a snapshot, after which the earlier log is dropped.
   for (let round = 0; round < 3; round += 1) await Promise.all(Array.from({ length: 600 }, () => again.append(event)))
   await again.close()
   await using last = await open()
@@ -69,7 +69,7 @@ it('a locked journal opens with its last unlock key and with no other', async ()
   expect(open.state).toBe(5)
 })
 
-it('no file of a journal holds what its events say', async () => {
+it('no file of a journal holds its events in clear text', async () => {
   const open = () => openJournal({ directory, initial: '', evolve: (_last, next: string) => next })
   await using journal = await open()
   await journal.append('kingfisher')
@@ -79,7 +79,7 @@ it('no file of a journal holds what its events say', async () => {
     expect(readFileSync(join(parentPath, name)).includes('kingfisher')).toBe(false)
 })
 
-it('a journal is open once, and says which option it does not have', async () => {
+it('a journal refuses a second opening, and names an unknown option', async () => {
   await using _journal = await sum()
   await expect(sum()).rejects.toMatchObject({ code: 'LOG_BUSY' })
   await expect(sum({ unlockkey: 'x' } as object)).rejects.toThrow(/no option "unlockkey"/)
@@ -95,7 +95,7 @@ it('an event that is not plain data is refused and changes nothing', async () =>
   expect(journal.state).toBe(1)
 })
 
-it('a journal names the option that is missing, and leaves nothing behind', async () => {
+it('a journal names a missing option, and leaves no files behind', async () => {
   const place = join(directory, 'new')
   await expect(sum({ directory: undefined as never })).rejects.toThrow(/^openJournal: directory is/)
   await expect(sum({ directory: place, evolve: undefined as never })).rejects.toThrow(/^openJournal: evolve is/)
@@ -115,7 +115,7 @@ it.each([
   for (const _attempt of [1, 2]) await expect(sum()).rejects.toMatchObject({ code: 'LOG_MISSING' })
 })
 
-it('a journal whose creation was cut short is made at the next opening', async () => {
+it('a journal whose creation was interrupted is created at the next opening', async () => {
   await (await sum()).close()
   rmSync(join(directory, 'log'), { recursive: true })
   writeFileSync(join(directory, 'creating'), '')

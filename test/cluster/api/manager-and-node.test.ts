@@ -18,7 +18,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let directory: string
 beforeAll(() => {
-  // Short: it holds sockets.
+  // The path must be short, because it holds sockets.
   directory = mkdtempSync(join(tmpdir(), 'lw-'))
 })
 afterAll(() => {
@@ -39,12 +39,12 @@ describe("a host's own state in the manager's log", () => {
   }
   const open = (state: object) => found('own-state', { state }) as unknown as Promise<Manager<{ queue: typeof queue }>>
 
-  it('is there again after a restart, also when a manager without its decider ran in between', async () => {
+  it('survives a restart, even if a manager without its decider ran in between', async () => {
     const first = await open({ queue })
     expect(await first.commit('queue', { name: 'a' })).toEqual(['a'])
     await Promise.all([first.commit('queue', { name: 'b' }), first.commit('queue', { name: 'c' })])
     await expect(first.commit('queue', { name: 'b' })).rejects.toMatchObject({ code: 'JOB_QUEUED' })
-    // The lock brings a snapshot, in which the state stands for its events.
+    // Locking makes a snapshot, which holds the state instead of its events.
     const unlockKey = createUnlockKey()
     await first.autolock.on({ unlockKey })
     await first.commit('queue', { name: 'd' })
@@ -60,7 +60,7 @@ describe("a host's own state in the manager's log", () => {
     await last.close()
   })
 
-  it('begins as its own decider says, whatever others began as', async () => {
+  it('starts from the initial state of its own decider, not of another one', async () => {
     const counter = (initial: number) => ({
       initial,
       decide: (_total: number, amount: number) => [amount],
@@ -76,7 +76,7 @@ describe("a host's own state in the manager's log", () => {
 })
 
 describe('a manager in a program', () => {
-  it('is open once, answers its operator, and names the option that it does not have', async () => {
+  it('refuses a second opening, answers its operator, and names an unknown option', async () => {
     await using manager = await found('operated')
     await expect(found('operated')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await manager.secrets.create({ name: 'db', value: 'kingfisher', labels: { team: 'shop' } })
@@ -89,7 +89,7 @@ describe('a manager in a program', () => {
     await expect(found('other', { dir: 'x' })).rejects.toThrow(/no option "dir"/)
   })
 
-  it('tells what an operator should know of, until it is closed', async () => {
+  it('emits events for operators until it is closed', async () => {
     const heard: ManagerEvent[] = []
     const manager = await found('telling', { onEvent: (event: ManagerEvent) => heard.push(event) })
     const service = createServer(manager.tls.serverOptions())
@@ -110,7 +110,7 @@ describe('a manager in a program', () => {
     expect(heard).toEqual(read)
   })
 
-  it('that is closed twice leaves the one that was opened in between alone', async () => {
+  it('does not affect a newly opened manager when it is closed a second time', async () => {
     const first = await found('twice')
     await first.close()
     await using second = await found('twice')
@@ -118,7 +118,7 @@ describe('a manager in a program', () => {
     expect(await callManager(join(directory, 'twice'), { path: 'status' })).toMatchObject({ nodeId: second.id })
   })
 
-  it('opens with its last unlock key alone once it is locked', async () => {
+  it('opens only with its last unlock key once it is locked', async () => {
     const [former, unlockKey] = [createUnlockKey(), createUnlockKey()]
     const manager = await found('locked')
     await manager.autolock.on({ unlockKey: former })
@@ -147,7 +147,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     return await openNode({ directory: join(directory, name), managers: [manager.address], token, ...more })
   }
 
-  it('does a task by a function, whose programs alone find its secrets', async () => {
+  it("runs a task with a function, and only the function's programs can read its secrets", async () => {
     await using node = await joined('worker')
     const script = 'wc -c <"$LEASTWISE_SECRETS_DIR/password"; env | grep -c horse'
     node.run(async (task) => {
@@ -164,7 +164,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
       expect(readdirSync(join('/dev/shm', root))).toEqual([])
   })
 
-  it('ends a task whose function throws, says nothing, says or prints too much, starts what dies, or never ends', async () => {
+  it('ends a task whose function throws, returns nothing, produces too much output, has a killed program, or never ends', async () => {
     const node = await joined('odd')
     const handlers: Readonly<Record<string, TaskHandler>> = {
       throws: () => {
@@ -201,7 +201,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     expect(await node.closed).toBe('closed')
   })
 
-  it('has its identity again without a token, until it is thrown out', async () => {
+  it('keeps its identity after a restart without a token, until it is evicted', async () => {
     const node = await joined('kept')
     await expect(joined('kept')).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     await node.close()
@@ -213,7 +213,7 @@ describe.skipIf(!existsSync('/dev/shm'))('a node in a program', () => {
     await expect(openNode(options)).rejects.toMatchObject({ code: 'TOKEN_NEEDED' })
   })
 
-  it('is told in the time that it was given when no manager answers', async () => {
+  it('fails within the given time when no manager answers', async () => {
     const signal = AbortSignal.timeout(300)
     const refused = joined('lost', { managers: ['127.0.0.1:1'], signal })
     await expect(refused).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let directory: string
 beforeAll(() => {
-  // Short: it holds sockets.
+  // The path must be short, because it holds sockets.
   directory = mkdtempSync(join(tmpdir(), 'lw-'))
 })
 afterAll(() => {
@@ -25,7 +25,7 @@ const open = async (name: string, more: object = {}) =>
   await openManager({ directory: at(name), listen: '127.0.0.1:0', ...more })
 
 describe('openManager', () => {
-  it('keeps the key of the root in a file of its own, and does not open without it', async () => {
+  it('keeps the root key in a separate file, and does not open without it', async () => {
     const root = fileRoot(at('root.key'))
     await (await open('apart', { root })).close()
     expect(statSync(at('root.key')).mode & 0o777).toBe(0o600)
@@ -35,7 +35,7 @@ describe('openManager', () => {
     expect(again.address).toMatch(/^127\.0\.0\.1:\d+$/)
   })
 
-  it('founds a cluster on a CA of its host, and opens it again with the same options', async () => {
+  it("founds a cluster on the host's CA, and reopens it with the same options", async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const pem = `-----BEGIN PRIVATE KEY-----\n${Buffer.from(privateKey).toString('base64')}\n-----END PRIVATE KEY-----\n`
     const ownCa = { certificates: certificate.pem, privateKey: pem }
@@ -57,7 +57,7 @@ describe('openManager', () => {
     await expect(open('older', { log })).rejects.toMatchObject({ code: 'ROLLED_BACK' })
   })
 
-  it('serves operators from afar, and nodes at the address that it advertises', async () => {
+  it('serves remote operators, and serves nodes at the advertised address', async () => {
     const heard: { readonly event: string; readonly operatorAddress?: unknown }[] = []
     await using manager = await open('served', {
       operatorListen: '127.0.0.1:0',
@@ -68,7 +68,7 @@ describe('openManager', () => {
     expect(heard.find(({ event }) => event === 'ready')?.operatorAddress).toMatch(/^127\.0\.0\.1:\d+$/)
   })
 
-  it('takes as many connections as it is told, and no number that would let nobody in', async () => {
+  it('applies the connection limits, and refuses an invalid limit', async () => {
     await using manager = await open('few', { maxConnections: 9, maxConnectionsPerAddress: 2 })
     const [host, port] = manager.address.split(':')
     const callers = [1, 2, 3].map(() => connect(Number(port), host))
@@ -83,12 +83,12 @@ describe('openManager', () => {
       await expect(open('none', { maxConnections })).rejects.toThrow('maxConnections is')
   })
 
-  it('joins other managers with a token and a shared log, and says what is missing', async () => {
+  it('refuses to join other managers without a shared log', async () => {
     const managers = ['127.0.0.1:1']
     await expect(open('joining', { managers, token: 'SWMTKN' })).rejects.toMatchObject({ code: 'USAGE' })
   })
 
-  it('ends when its signal fires, also before it is open', async () => {
+  it('stops when its signal fires, even before it is open', async () => {
     const stop = new AbortController()
     const manager = await open('stopped', { signal: stop.signal })
     stop.abort()

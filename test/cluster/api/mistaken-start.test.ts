@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts'
 
 let directory: string
 beforeEach(() => {
-  // Short: it holds sockets.
+  // The path must be short, because it holds sockets.
   directory = mkdtempSync(join(tmpdir(), 'lw-'))
 })
 afterEach(() => {
@@ -39,7 +39,7 @@ it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ff
   },
 )
 
-it('a cluster that was founded two days in the future takes nodes after a rotation of its root', async () => {
+it('a cluster that was founded two days in the future accepts nodes after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()
@@ -56,7 +56,7 @@ it('a cluster that was founded two days in the future takes nodes after a rotati
   expect(node.clusterId).toBe(manager.clusterId)
 })
 
-describe('the only manager is not told to give up its key file', () => {
+describe('the error does not advise the only manager to delete its key file', () => {
   const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
 
   it.runIf(process.getuid?.() === 0)(
@@ -77,7 +77,7 @@ describe('the only manager is not told to give up its key file', () => {
   })
 })
 
-describe('a join token beside an identity', () => {
+describe('a join token for a directory that has an identity', () => {
   const workerToken = async (manager: Manager): Promise<string> =>
     (await manager.tokens.create({ role: 'worker' })).token
   const start = async (address: string, token: string, events: string[] = []): Promise<Node> =>
@@ -89,7 +89,7 @@ describe('a join token beside an identity', () => {
     const [used, token] = [await workerToken(former), await workerToken(other)]
     const first = await start(former.address, used)
     await first.close()
-    // The node still reaches its former manager by the address that it has kept.
+    // The node still reaches its former manager at the stored address.
     const ended = start(other.address, token).then(async ({ closed }) => await closed)
     await expect(ended).rejects.toThrowCode('TOKEN_OF_ANOTHER_CLUSTER')
     const again = await start(former.address, used)
@@ -142,7 +142,7 @@ describe('a join token beside an identity', () => {
     expect(() => tokenFrom(given, 'optional')).toThrowCode('TOKEN_NEEDED')
   })
 
-  it('refuses a manager whose directory is of another cluster than the manager that it is to join', async () => {
+  it('refuses a manager whose directory belongs to another cluster than the manager that it should join', async () => {
     await (await open('former')).close()
     await using other = await open('other')
     const { token } = await other.tokens.create({ role: 'manager' })

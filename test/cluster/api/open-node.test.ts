@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 
 const LISTEN = '127.0.0.1:0'
 
-describe('a node that is opened', () => {
+describe('openNode', () => {
   let directory: string
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'lw-'))
@@ -18,7 +18,7 @@ describe('a node that is opened', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('shows the name that it was given, and refuses one that no table can show', async () => {
+  it('shows the given name, and refuses a name that a table cannot show', async () => {
     const bed = createTestbed()
     await using manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -30,7 +30,7 @@ describe('a node that is opened', () => {
     await expect.poll(shown, { timeout: 20_000 }).toBe('Würfel 2')
   })
 
-  it('tells of each try to join that failed', async () => {
+  it('reports each failed attempt to join', async () => {
     const events: NodeEvent[] = []
     const silent = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
     onTestFinished(() => {
@@ -57,7 +57,7 @@ describe('a node that is opened', () => {
     await expect(openNode({ ...late, onEvent: (event) => events.push(event) })).rejects.toMatchObject({
       code: 'JOIN_TOKEN_REJECTED',
     })
-    // What ended it was thrown.
+    // The final error was thrown, not announced.
     expect(events).toHaveLength(1)
   })
 })

@@ -22,8 +22,8 @@ const push = (list: unknown[], event: unknown): unknown[] => {
   return list
 }
 
-describe('the text of a state', () => {
-  it('gives an exact copy of any value, and knows when the plain form does, too', () => {
+describe('the encoding of a state', () => {
+  it('copies any value exactly, and reports whether the plain form does, too', () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
@@ -35,21 +35,21 @@ describe('the text of a state', () => {
     )
   })
 
-  it('takes no value that is too deep for the parser of the log', () => {
+  it("refuses a value that is nested too deeply for the log's parser", () => {
     const nested = (levels: number): unknown =>
       Array.from({ length: levels }).reduce((inner) => new Map([[1, inner]]), 0)
     expect(encodeState(decodePlain(encodePlain(nested(MAX_DEPTH)))).flaw).toBeNull()
     expect(() => encodeState(nested(MAX_DEPTH + 1))).toThrow(TypeError)
   })
 
-  it('counts an object once for each place that it has in a snapshot', () => {
+  it('counts an object once for each place where it occurs in a snapshot', () => {
     const doubled = Array.from({ length: 40 }).reduce<unknown>((inner) => [inner, inner], 0)
     expect(encodeState(doubled).bytes).toBeGreaterThan(2 ** 40)
   })
 })
 
 describe('a large state', () => {
-  it('is not copied more for each commit at ten times the size', async () => {
+  it('needs no more copies for each commit when it is ten times as large', async () => {
     const entriesCopied = async (size: number): Promise<number> => {
       const copies = new Set<unknown>()
       const evolve = (map: Map<number, string>, key: number) => {
@@ -71,7 +71,7 @@ describe('a large state', () => {
     expect(await entriesCopied(11_000)).toBeLessThan(16)
   })
 
-  it('is copied each time for a caller that was found to change it', () => {
+  it('is copied each time for a caller that has changed it before', () => {
     const own = ownState({ initial: ['x'.repeat(200_000)], evolve: push })
     const lend = own.lend('state')
     let history = History.EMPTY
@@ -83,7 +83,7 @@ describe('a large state', () => {
     }
   })
 
-  it('is refused when it outgrows its room, and takes an event that makes room', () => {
+  it('is refused when it exceeds its size limit, and accepts an event that shrinks it', () => {
     const own = ownState({
       initial: [],
       evolve: (list: unknown[], text: string) => (text === '' ? [] : push(list, text)),
@@ -94,7 +94,7 @@ describe('a large state', () => {
     expect(add(add(full, ''), 'x'.repeat(10_000)).bytes).toBeLessThan(11_000)
   })
 
-  it('that no snapshot can hold is announced once', async () => {
+  it('is announced once if no snapshot can hold it', async () => {
     await using bed = createTestbed()
     const codes: string[] = []
     const mean = {
@@ -114,7 +114,7 @@ describe('a large state', () => {
 })
 
 describe('stored forms of own state', () => {
-  it('that release 0.2 has left without a state are refused, and opened with recover', () => {
+  it('a snapshot that release 0.2 wrote without a state is refused, and opens with recover', () => {
     const stored = [
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
@@ -125,7 +125,7 @@ describe('stored forms of own state', () => {
     expect(stateAfter(history, { initial: [], evolve: push, recover })).toEqual(['lost', 'later'])
   })
 
-  it('of release 0.3 are read', () => {
+  it('records of release 0.3 can be read', () => {
     const path = new URL('../../vectors/cluster/own-state.json', import.meta.url)
     const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
     const histories = [
@@ -139,7 +139,7 @@ describe('stored forms of own state', () => {
     }
   })
 
-  it('stay as release 0.2 reads them while a journal needs nothing new', () => {
+  it('stay readable for release 0.2 while a journal uses no new feature', () => {
     const own = ownState({ initial: [], evolve: push })
     expect(decodePlain(encodeSnapshot(own.accept('append', History.EMPTY, ['a'], ROOM).after))).toEqual(['a'])
   })

@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts'
 
 const hasMemoryDirectory = existsSync('/dev/shm')
 
-it.skipIf(!hasMemoryDirectory)('a program reads its secrets as files, which are gone when it has ended', async () => {
+it.skipIf(!hasMemoryDirectory)('a program reads its secrets as files, which are removed when it ends', async () => {
   const home = mkdtempSync(join(tmpdir(), 'leastwise-run-'))
   const script =
     'cat "$LEASTWISE_SECRETS_DIR/password" "$LEASTWISE_SECRETS_DIR/key" >seen; echo "$LEASTWISE_SECRETS_DIR" >place'
@@ -22,7 +22,7 @@ it.skipIf(!hasMemoryDirectory)('a program reads its secrets as files, which are 
   rmSync(home, { recursive: true })
 })
 
-it.skipIf(!hasMemoryDirectory)('the end of a program is its exit code or its signal', async () => {
+it.skipIf(!hasMemoryDirectory)('runWithSecrets returns the exit code or the signal of the program', async () => {
   expect(await runWithSecrets({}, ['/bin/sh', '-c', 'exit 3'])).toEqual({ code: 3, signal: null })
   expect(await runWithSecrets({}, ['/bin/sh', '-c', 'kill -TERM $$'])).toEqual({ code: null, signal: 'SIGTERM' })
   await expect(runWithSecrets({}, ['/no/such/program'])).rejects.toMatchObject({ code: 'ENOENT' })
@@ -31,19 +31,19 @@ it.skipIf(!hasMemoryDirectory)('the end of a program is its exit code or its sig
 })
 
 it.skipIf(!hasMemoryDirectory)(
-  'a secret whose name is no file name is refused before anything is started',
+  'a secret whose name is not a valid file name is refused before anything starts',
   async () => {
     await expect(runWithSecrets({ '../x': 'a' }, ['/bin/true'])).rejects.toMatchObject({ code: 'REFERENCE_INVALID' })
   },
 )
 
-it('a directory or a variable with a zero byte is refused, and not quoted', async () => {
+it('a directory or a variable with a zero byte is refused, and the error does not quote it', async () => {
   const key = 'first\0half'
   for (const options of [{ cwd: key }, { env: { KEY: key } }, { env: { [key]: '' } }])
     await expect(runWithSecrets({}, ['true'], options)).rejects.toThrow(/^runWithSecrets: (?!.*first)/)
 })
 
-it('a command is a list, and no text for a shell', async () => {
+it('a command must be a list, not a shell string', async () => {
   for (const command of ['psql -l', [], undefined])
     await expect(runWithSecrets({}, command as never)).rejects.toThrow(/^runWithSecrets: command has to be a list/)
 })

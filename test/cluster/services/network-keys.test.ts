@@ -18,7 +18,7 @@ async function cluster() {
   return { bed, manager, options, join }
 }
 
-/** What a node has been told so far, the newest at the end. */
+/** Collects the key rings that a node receives, oldest first. */
 function ringsOf(node: Node) {
   const rings: NetworkKeys[] = []
   const reading = (async () => {
@@ -44,7 +44,7 @@ describe('network keys', () => {
     expect(numbersOf(one.rings[1])).toEqual([6, [4, 6, 8]])
     expect(one.rings[1]!.keys.get(6)).toEqual(one.rings[0]!.keys.get(6))
 
-    // Once asked for they stay.
+    // The keys stay enabled after a restart without the option.
     await manager.close()
     await bed.openManager({ directory: options.directory, listen: manager.address })
     await bed.advance(12 * HOUR_MS)
@@ -68,7 +68,7 @@ describe('network keys', () => {
     expect(rings).toHaveLength(4)
   })
 
-  it('are there only when the host has asked for them, and reading ends with the node', async () => {
+  it('exist only if the host has enabled them, and reading ends with the node', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -88,13 +88,13 @@ describe('the ring', () => {
     .decide(null, { type: 'change', fresh, evictions: 0, now: 0 })
     .reduce(networkRing.evolve, null)!
 
-  it('prints no key, and gives each a time of its own', () => {
+  it('prints no key, and gives each key its own Lamport time', () => {
     expect(inspect(first, { depth: null })).toContain('value: [secret]')
     expect(wireKeys(first).map(({ lamportTime }) => lamportTime)).toEqual([1n, 2n, 3n, 4n, 5n, 6n])
     expect(wireKeys(first).every(({ key }) => key.length === 16)).toBe(true)
   })
 
-  it('changes also when the clock was years ahead', () => {
+  it('changes even if the clock was years ahead', () => {
     expect(isChangeDue(first, { evictions: 0, now: 11 * HOUR_MS })).toBe(false)
     expect(isChangeDue(first, { evictions: 0, now: 12 * HOUR_MS })).toBe(true)
     expect(isChangeDue(first, { evictions: 0, now: -9e11 })).toBe(true)

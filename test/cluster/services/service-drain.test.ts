@@ -40,7 +40,7 @@ async function openCluster() {
     refusals: (of: string) =>
       events.flatMap((event) => (event.of === of && event.event === 'peer-refused' ? [event.code] : [])),
     troubles: () => events.filter(({ event }) => event === 'peer-refused' || event.endsWith('disconnected')),
-    /** Resolves when both nodes trust the new root alone. */
+    /** Resolves when both nodes trust only the new root. */
     rotate: async (body: object) => {
       await order('root/rotate', body)
       await until('the old root to leave', () => count('api', 'trust-bundle') + count('web', 'trust-bundle') === 4)
@@ -87,7 +87,7 @@ async function expectDrained(lines: readonly Line[], change: () => Promise<void>
   expect(failures).toEqual([])
 }
 
-// A node needs a place in memory.
+// A node needs an in-memory file system.
 describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
   it('drain without a failed request when the server, the client or a manager renews', async () => {
     const { api, web, hub, manager, order, count, troubles } = await openCluster()

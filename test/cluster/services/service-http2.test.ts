@@ -41,7 +41,7 @@ describe('services between nodes over HTTP/2', () => {
     return (server.address() as AddressInfo).port
   }
 
-  /** A gRPC service of `api`, for the zone `web` unless told otherwise, which says who calls. */
+  /** A gRPC service of `api` that answers with the caller's identity. By default it admits the zone `web`. */
   const serveGrpc = async (admit = (peer: Peer | null): boolean => peer?.zone === 'web') => {
     const refusals: Refusal[] = []
     const callers: (Peer | null)[] = []
@@ -91,7 +91,7 @@ describe('services between nodes over HTTP/2', () => {
       })
     })
 
-  it('a gRPC service learns who calls, and lets in only whom it admits', async () => {
+  it('a gRPC service learns who calls, and accepts only admitted callers', async () => {
     const { target, refusals, callers } = await serveGrpc()
     const peer = { nodeId: web.id, role: 'worker', zone: 'web' }
     expect(await ask(clientOf(web, target))).toEqual(peer)
@@ -100,7 +100,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([peer])
   })
 
-  it('a gRPC client says nothing to a service of another zone or role, and is told why', async () => {
+  it('a gRPC client sends nothing to a service of another zone or role, and gets the reason', async () => {
     const { target, callers } = await serveGrpc()
     const code = grpc.status.UNAVAILABLE
     const zone = expect.stringContaining('not of the zone billing') as string
@@ -110,7 +110,7 @@ describe('services between nodes over HTTP/2', () => {
     expect(callers).toEqual([])
   })
 
-  it('a gRPC service that admits callers without a certificate takes them for nobody', async () => {
+  it('a gRPC service that admits callers without a certificate sees their peer as null', async () => {
     const { target, callers } = await serveGrpc(() => true)
     const trust = grpc.credentials.createSsl(Buffer.from(manager.trustBundle))
     const stranger = new grpc.Client(target, trust, { 'grpc.ssl_target_name_override': 'swarm-worker' })
@@ -139,7 +139,7 @@ describe('services between nodes over HTTP/2', () => {
     await expect(ask(client)).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE })
   })
 
-  it('a server of node:http2 learns who calls, by the request, its socket and its session, and another node does not', async () => {
+  it("a node:http2 server identifies the caller by request, socket and session, and another node's tls does not", async () => {
     const callers: (Peer | null)[] = []
     const server = createSecureServer(api.tls.serverOptions(['h2']), ({ socket, stream }, response) => {
       for (const connection of [{ socket }, socket as TLSSocket, stream.session!])

@@ -31,7 +31,7 @@ beforeAll(async () => {
 })
 afterAll(testbed.close)
 
-/** A service that says how it was reached. It never answers the path `/never`. */
+/** A service that answers with how it was reached. It never answers the path `/never`. */
 async function serve(options: ServerOptions = {}, admission: Admission = { admit: () => true }) {
   const sockets: TLSSocket[] = []
   const server = createServer({ ...api.tls.serverOptions(), ...options }, (request, response: ServerResponse) => {
@@ -56,7 +56,7 @@ const CHACHA = 'ECDHE-ECDSA-CHACHA20-POLY1305'
 const OLD = { maxVersion: 'TLSv1.2' } as const
 
 describe('tls.agent behaves as an agent of Node', () => {
-  /** Runs a scene with a stock agent that has the options of the global one, and with ours. */
+  /** Runs a scenario twice: with a stock agent that has the options of the global agent, and with `tls.agent`. */
   async function sideBySide<Seen>(scene: (agent: Agent) => Promise<Seen>, options: AgentOptions = {}): Promise<Seen> {
     const agents = [new Agent({ keepAlive: true, timeout: 5000, ...options, ...trust }), web.tls.agent(callee, options)]
     const seen: Seen[] = []

@@ -10,7 +10,7 @@ import { type Node, openManager, openNode, type Peer, type Refusal } from '@leas
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-// A node needs a place in memory.
+// A node needs an in-memory file system.
 describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluster', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   let manager: Awaited<ReturnType<typeof openManager>>
@@ -39,7 +39,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     rmSync(directory, { recursive: true, force: true })
   })
 
-  /** A service of `api` that says who asks; null where the server was never opened. */
+  /** A service of `api` that answers with the caller's identity. If `admit` is null, `serve` is never called. */
   const serve = async (admit: ((peer: Peer | null) => boolean) | null) => {
     const heard: string[] = []
     const refusals: Refusal[] = []
@@ -67,7 +67,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
       }).on('error', reject)
     })
 
-  it('a server learns node, role and zone of a caller, and a caller that is refused is told so', async () => {
+  it('a server learns the node, role and zone of a caller, and a refused caller gets an error', async () => {
     const { port } = await serve((peer) => peer?.zone === 'web')
     expect(JSON.parse(await ask(web, port))).toEqual({ nodeId: web.id, role: 'worker', zone: 'web' })
     await expect(ask(cron, port)).rejects.toMatchObject({ code: 'PEER_HUNG_UP' })
@@ -76,7 +76,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(manager.nodes.list().find(({ id }) => id === cron.id)).not.toHaveProperty('zone')
   })
 
-  it('a caller says nothing to a service of another zone or role', async () => {
+  it('a caller sends nothing to a service of another zone or role', async () => {
     const { port, heard } = await serve(() => true)
     await expect(ask(web, port, { zone: 'billing' })).rejects.toMatchObject({ code: 'PEER_WRONG_ZONE' })
     await expect(ask(web, port, { role: 'manager' })).rejects.toMatchObject({ code: 'PEER_WRONG_ZONE' })
@@ -86,7 +86,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(() => web.tls.agent({ zones: 'api' } as never)).toThrow(/no option "zones"/)
   })
 
-  it('fetch calls a service, and nobody of another zone', async () => {
+  it('fetch calls a service of the given zone, and of no other zone', async () => {
     const { port, heard } = await serve((peer) => peer?.zone === 'web')
     const url = `https://127.0.0.1:${port}/`
     const dispatcher = web.tls.dispatcher(undici, { zone: 'api' })
@@ -98,7 +98,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/'])
   })
 
-  it('a server that is never opened, or whose admit gives anything but true, lets nobody in', async () => {
+  it('a server admits no caller if it was never opened, or if admit returns anything but true', async () => {
     const forgotten = await serve(null)
     const warned = once(process, 'warning')
     await expect(ask(web, forgotten.port)).rejects.toThrow()
@@ -110,7 +110,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect([...forgotten.heard, ...promising.heard, ...truthy.heard]).toEqual([])
   })
 
-  it('a server is opened once, and needs it again after it was closed', async () => {
+  it('a server can be opened only once, and must be opened again after it was closed', async () => {
     const { port, server, heard } = await serve(() => true)
     expect(() => {
       api.tls.serve(server, { admit: () => true })
@@ -127,7 +127,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/', '/'])
   })
 
-  it('a service hears of a handshake that fails, and not of somebody who only opens the port', async () => {
+  it('a service is notified of a failed handshake, but not of a caller that only opens the port', async () => {
     const { port, refusals } = await serve(() => true)
     const knock = createConnection(port, '127.0.0.1')
     knock.end()
@@ -145,7 +145,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     ])
   })
 
-  it('somebody without a certificate comes in only where admit takes null, and a node of another cluster nowhere', async () => {
+  it('a caller without a certificate is admitted only if admit accepts null, and a node of another cluster never', async () => {
     const anybody = await serve(() => true)
     const trust = { ca: manager.trustBundle, servername: 'swarm-worker', host: '127.0.0.1' }
     const stranger = async (port: number) =>
@@ -169,7 +169,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     }
   })
 
-  it('a node that is thrown out is cut off in the middle of a connection, which the service is told, and comes in no more', async () => {
+  it('the open connection of an evicted node is cut, the service is notified, and the node cannot connect again', async () => {
     const { port, refusals } = await serve(() => true)
     const leaving = await joinAs(manager, 'leaving', 'web')
     expect(JSON.parse(await ask(leaving, port))).toMatchObject({ nodeId: leaving.id })
@@ -193,7 +193,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     await expect.poll(() => refusals).toContainEqual(expect.objectContaining({ peer, code: 'PEER_EVICTED' }))
     expect(await leaving.closed).toBe('evicted')
     await expect(ask(leaving, port)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
-    // With what it has kept of its identity.
+    // The node uses the copy of its identity.
     const again = connect({
       host: '127.0.0.1',
       port,
@@ -213,7 +213,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(answer).toBe('')
   })
 
-  it('a service hears who was refused, from where and why, and so does whoever reads the events of its node', async () => {
+  it("onRefused and the node's events report who was refused, from which address and why", async () => {
     const since = Date.now()
     const refusals: Refusal[] = []
     const server = createServer(api.tls.serverOptions())
@@ -260,7 +260,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(told).toEqual(expected.map(({ peer, code }) => ({ event: 'peer-refused', code, from: address, ...peer })))
   })
 
-  it('a token of a zone that has no proper name, or for a manager, is refused', async () => {
+  it('a token with an invalid zone name, or with a zone for a manager, is refused', async () => {
     await expect(manager.tokens.create({ role: 'worker', zone: 'Not A Zone' })).rejects.toMatchObject({
       code: 'ZONE_MALFORMED',
     })
@@ -268,7 +268,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
   })
 })
 
-/** As somebody has them who copied the node's disk. */
+/** Reads the credentials as an attacker would from a copy of the node's disk. */
 async function credentialsOf(node: Node, directory: string, name = 'leaving') {
   const { openKeyFile } = await import('@leastwise/identity/node')
   const { loadCredentials } = await import('@leastwise/cluster')

@@ -40,7 +40,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     return node
   }
 
-  it('get a task on the ready node that has the fewest, and a refusal when there is none', async () => {
+  it('assign a task to the ready node with the fewest tasks, and refuse it when there is no ready node', async () => {
     const sleep = { zone: 'busy', command: ['/bin/sleep', '60'] }
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     await using _elsewhere = await joined('elsewhere', 'other')
@@ -50,7 +50,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     const tasks = []
     for (let count = 0; count < 6; count += 1) tasks.push(await manager.tasks.create(sleep))
     for (const { id } of nodes) expect(tasks.filter(({ nodeId }) => nodeId === id)).toHaveLength(2)
-    // Ended tasks are no load.
+    // Ended tasks do not count as load.
     const freed = tasks.filter(({ nodeId }) => nodeId === nodes[1]?.id)
     for (const { id } of freed) await manager.tasks.remove(id)
     expect((await manager.tasks.create(sleep)).nodeId).toBe(nodes[1]?.id)
@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
   })
 
-  it('keep their secrets: a task inside reads one, a task outside is refused', async () => {
+  it('limit their secrets: a task inside the zone reads one, and a task outside is refused', async () => {
     await using inside = await joined('inside', 'inner')
     await using outside = await joined('outside', 'outer')
     await using without = await joined('without')
@@ -106,7 +106,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete', service: 'billing' })
   })
 
-  it('are not what a node says of itself: its labels bring it neither tasks nor secrets', async () => {
+  it("do not depend on a node's own labels, which give it neither tasks nor secrets", async () => {
     const credentials = await joinCluster({
       ...{ addresses: [manager.address], token: await tokenFor('outer') },
       ...{ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(30_000) },
@@ -149,7 +149,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await expect(manager.tasks.create({ nodeId: credentials.nodeId, command, secrets })).rejects.toMatchObject({
       code: 'SECRET_WRONG_ZONE',
     })
-    // What everybody may have does arrive, so that the stream is seen to work.
+    // An unlimited secret does arrive, which shows that the stream works.
     await manager.tasks.create({ nodeId: credentials.nodeId, command, secrets: { key: 'any-key' } })
     const values = (): readonly string[] =>
       sets.flatMap(({ changes }) =>
@@ -163,7 +163,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await running
   })
 
-  it('or a node are named for a task, at most one of the two, by names that can be', async () => {
+  it('refuse an invalid zone name, and a task that names both a zone and a node', async () => {
     const command = ['/bin/true']
     await expect(manager.tasks.create({ command, nodeId: 'x', zone: 'y' })).rejects.toMatchObject({ code: 'USAGE' })
     await expect(manager.tasks.create({ command, zone: 'Not A Zone' })).rejects.toMatchObject({

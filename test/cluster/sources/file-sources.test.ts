@@ -12,7 +12,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 const { signal } = new AbortController()
 
 describe('a directory', () => {
-  it('gives files of one generation, at whichever step of the read the kubelet swaps it', async () => {
+  it('returns files of one generation, at whichever step of the read the kubelet swaps it', async () => {
     const { directory, write } = kubeletVolume()
     const source = directorySource(directory)
     const names = ['ca', 'cert', 'key']
@@ -63,7 +63,7 @@ describe('age files', () => {
     expect((await read()).length).toBe(MAX_SECRET_BYTES)
   })
 
-  it('name a damaged identity without repeating it', async () => {
+  it('report a damaged identity without quoting it', async () => {
     const { identity, identityFile, read } = await encrypted('heron')
     writeFileSync(identityFile, identity.slice(0, -1))
     expect(await read().catch(String)).toMatch(/has a damaged AGE-SECRET-KEY; copy it as age-keygen wrote it$/)

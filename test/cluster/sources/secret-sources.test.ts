@@ -20,7 +20,7 @@ secretSourceContract('a volume of Kubernetes', async () => {
     set: (value) => {
       write(value === null ? {} : { password: value, user: 'app' })
     },
-    // What is no ordinary file is read by nobody.
+    // A path that is not a regular file cannot be read.
     fail: () => {
       rmSync(join(directory, 'password'))
       mkdirSync(join(directory, 'password'))
@@ -97,7 +97,7 @@ describe('a Vault', () => {
     return { vault, read: async (path = 'db/prod#password') => await textFrom(source, path) }
   }
 
-  it('is asked as its documentation says', async () => {
+  it('receives requests in its documented form', async () => {
     const { vault, read } = await open({ namespace: 'team' })
     vault.secrets.set('a b/ü#?', { 'x.y': 'odd' })
     expect([await read(), await read('a b/ü#?#x.y')]).toEqual(['heron', 'odd'])
@@ -107,7 +107,7 @@ describe('a Vault', () => {
     })
   })
 
-  it('gives a text and nothing else', async () => {
+  it('provides only fields that are strings', async () => {
     const { read } = await open()
     await expect(read('db/prod#port')).rejects.toThrowCode('SOURCE_FAILED')
     await expect(read('db/prod#nothing')).rejects.toThrowCode('SOURCE_FAILED')
@@ -115,7 +115,7 @@ describe('a Vault', () => {
       await expect(read(path), path).rejects.toThrowCode('SECRET_UNKNOWN')
   })
 
-  it('gets the token from a file, anew each time', async () => {
+  it('gets the token from a file, which is read again each time', async () => {
     const tokenFile = join(tempDir(), 'token')
     writeFileSync(tokenFile, 'old\n', { mode: 0o600 })
     const { vault, read } = await open({ token: undefined, tokenFile })
@@ -126,7 +126,7 @@ describe('a Vault', () => {
     await expect(read()).rejects.toThrowCode('SOURCE_FAILED')
   })
 
-  it('gets no token where it sends on to', async () => {
+  it('does not get the token sent to the target of its redirect', async () => {
     const { vault: other } = await open()
     const { vault, read } = await open()
     vault.instead = (_, response) => {
@@ -144,7 +144,7 @@ describe('a Vault', () => {
     ['nothing', 204, ''],
     ['a sealed Vault', 503, '{"errors":["Vault is sealed"]}'],
     ['a busy one', 429, 'heron'],
-  ])('refuses %s, and repeats nothing of it', async (_, status, body) => {
+  ])('refuses %s, and does not quote the answer', async (_, status, body) => {
     const { vault, read } = await open()
     vault.instead = (_request, response) => {
       response.writeHead(status).end(body)
@@ -154,7 +154,7 @@ describe('a Vault', () => {
     expect(`${String(refused)}${String((refused as Error).cause)}`).not.toContain('heron')
   })
 
-  it('reads no answer without an end, and waits no longer than it is told to', async () => {
+  it('is cut off when its answer is endless, or when the signal fires', async () => {
     const { vault, read } = await open()
     vault.instead = (_, response) => {
       const more = (): void => {
@@ -177,7 +177,7 @@ describe('a Vault', () => {
     await expect(waiting).rejects.toBe(reason)
   })
 
-  it('proves who it is, whatever the environment says', async () => {
+  it('must have a valid certificate, regardless of environment variables', async () => {
     const before = process.env['NODE_TLS_REJECT_UNAUTHORIZED']
     process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0'
     try {
@@ -193,7 +193,7 @@ describe('a Vault', () => {
     }
   })
 
-  it('may do without TLS on this machine alone', async () => {
+  it('may be used without TLS only on this machine', async () => {
     const vault = await mockVault(null)
     vault.secrets.set('db', { password: 'heron' })
     expect(await textFrom(vaultSource({ address: vault.address, token: vault.token }), 'db#password')).toBe('heron')

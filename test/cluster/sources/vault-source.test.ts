@@ -48,7 +48,7 @@ describe('a read of Vault', () => {
     ['has expired, was revoked', 403, { errors: ['2 errors occurred: permission denied, invalid token'] }],
     ['no engine at this mount', 404, { errors: ['no handler for route "heron"'] }],
     ['version 1', 200, { data: { password: 'heron' } }],
-  ])('names the cause "%s" and repeats nothing of the answer', async (cause, status, body) => {
+  ])('names the cause "%s" and does not quote the answer', async (cause, status, body) => {
     const { vault, read } = await open()
     vault.instead = answer(status, body)
     const message = await read().catch(String)
@@ -113,7 +113,7 @@ describe('the token for Vault', () => {
     expect(vault.asked.map(({ url }) => url)).toEqual(Array.from({ length: 2 }, () => '/v1/auth/token/renew-self'))
   })
 
-  it('is left alone if it is not renewable, or if an agent has it', async () => {
+  it('is not renewed if it is not renewable, or if an agent holds it', async () => {
     const { vault, renew } = await open()
     vault.instead = answer(400, { errors: ['lease is not renewable'] })
     expect(await renew(0)).toBe(3_600_000)

@@ -4,10 +4,13 @@ import { openLogStore } from '../../../packages/cluster/src/storage/log-store.ts
 
 const ENTRIES = 5_000
 const TEXT = 'x'.repeat(96)
-/** With the marks of JSON around its text. */
+/** Includes the JSON punctuation around the string. */
 const ENTRY_BYTES = 100
 
-/** At which entries a state was kept whose snapshots take so many bytes, and of which so many can be removed again. */
+/**
+ * Returns the indices at which snapshots were saved. Each takes `snapshotBytes`, and `sizeOf` returns the removable
+ * bytes.
+ */
 async function keptAt(snapshotBytes: number, sizeOf: (count: number) => number = () => 0): Promise<readonly bigint[]> {
   const log = memoryLog()
   const kept: bigint[] = []
@@ -35,7 +38,7 @@ async function keptAt(snapshotBytes: number, sizeOf: (count: number) => number =
 }
 
 describe('a state in a log', () => {
-  it('is kept as a snapshot after 1,000 entries', async () => {
+  it('is saved as a snapshot after 1,000 entries', async () => {
     expect(await keptAt(100)).toEqual([1_000n, 2_000n, 3_000n, 4_000n, 5_000n])
   })
 

@@ -15,7 +15,7 @@ const leaf = fc.oneof(
   fc.bigInt(),
   fc.uint8Array({ maxLength: 40 }).map((bytes) => new Uint8Array(bytes)),
 )
-/** Names that a careless codec takes for its own, or that JavaScript treats specially. */
+/** Names that a careless codec would mistake for its tags, or that JavaScript treats specially. */
 const key = fc.oneof(fc.string({ maxLength: 6 }), fc.constantFrom(...TAGS, '__proto__', 'constructor', 'toJSON', '0'))
 const { value: plain } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
@@ -127,7 +127,7 @@ describe('a list in a journal', () => {
 })
 
 describe('a damaged journal record', () => {
-  /** The value, or the one code that may come instead. */
+  /** Returns the value, or the code of the expected error. */
   const readOrCode = (bytes: Uint8Array): unknown => {
     try {
       return decodePlain(bytes)

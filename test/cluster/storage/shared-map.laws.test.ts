@@ -12,11 +12,11 @@ import {
 
 const key = fc.oneof(
   fc.integer({ min: 0, max: 400 }).map((number) => `task-${number}`),
-  // Their hashes are the same, all 32 bits.
+  // These keys have the same 32-bit hash.
   fc.constantFrom(...collisions()),
 )
 
-/** Eighteen keys of one hash, so that a leaf grows where the bits end. */
+/** Eighteen keys with colliding hashes, so that a leaf has to grow at the deepest level. */
 function collisions(): readonly string[] {
   // FNV-1a by 16-bit units: the second unit can undo any difference of the first within those bits.
   const fnv = (text: string): number => {

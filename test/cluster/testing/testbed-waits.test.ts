@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 
-/** Gives `waits`, or how the promise has ended. */
+/** Returns a function that gives `waits`, or how the promise has settled. */
 function watch(promise: Promise<unknown>): () => unknown {
   let end: unknown = 'waits'
   const note = (value: unknown): void => {
@@ -56,7 +56,7 @@ describe('advance of a testbed ends', () => {
     expect([...value]).toEqual([0, 0, 0, 0, 0])
   })
 
-  it('the patience of a rotation', async () => {
+  it('the timeout of a rotation', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed)
     await manager.secrets.create({ name: 'db', value: 'heron' })
@@ -97,7 +97,7 @@ describe('advance of a testbed ends', () => {
     expect(missed()).toBe(true)
   })
 
-  it('the life of an intermediate, and its manager and node go on working', async () => {
+  it('the lifetime of an intermediate, and its manager and node keep working', async () => {
     await using bed = createTestbed()
     const { manager, node } = await cluster(bed, { issueFrom: 'intermediate' })
     node.run(() => ({ message: 'done' }))

@@ -23,7 +23,7 @@ const queue = {
   evolve: (jobs: readonly string[], { name }: { readonly name: string }): readonly string[] => [...jobs, name],
 }
 
-/** What a host might have written: it does not know whether its managers and nodes are real. */
+/** A host's program. It does not know whether its managers and nodes are real. */
 async function program(open: Pick<Testbed, 'openManager' | 'openNode'>, directory: string): Promise<unknown> {
   const found = (more: { readonly unlockKey?: string } = {}) =>
     open.openManager({ directory: join(directory, 'manager'), listen: LISTEN, state: { queue }, ...more })
@@ -80,7 +80,7 @@ async function program(open: Pick<Testbed, 'openManager' | 'openNode'>, director
 }
 
 describe('a testbed', () => {
-  it('lets a program see what it sees with real managers and nodes', async () => {
+  it('gives a program the same results as real managers and nodes', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     try {
       const seen = [
@@ -104,7 +104,7 @@ describe('a testbed', () => {
     }
   })
 
-  it('takes a join token until its hour is over', async () => {
+  it('accepts a join token until it expires after an hour', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const { token, expiresAt } = await manager.tokens.create({ role: 'worker', uses: 2 })
@@ -117,7 +117,7 @@ describe('a testbed', () => {
     await expect(join('late')).rejects.toMatchObject({ code: 'JOIN_TOKEN_REJECTED' })
   })
 
-  it('wakes a program that sleeps until its turn, at that instant', async () => {
+  it('wakes a sleeping program exactly at its time', async () => {
     const { advance, now, sleep } = createTestbed()
     const stop = new AbortController()
     const turns: number[] = []
@@ -137,7 +137,7 @@ describe('a testbed', () => {
     await expect(program).rejects.toThrow('enough')
   })
 
-  it('tells events by its own clock', async () => {
+  it('stamps events with its own clock', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     await advance(30 * DAY_MS)
@@ -149,7 +149,7 @@ describe('a testbed', () => {
     expect((first?.at ?? 0) - joinedAt).toBeLessThan(DAY_MS)
   })
 
-  it('renews every certificate while a year goes by, and its nodes go on working', async () => {
+  it('renews every certificate while a year passes, and its nodes keep working', async () => {
     const { openManager, openNode, advance, now } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker', uses: 2 })
@@ -197,7 +197,7 @@ describe('a testbed', () => {
     server.close()
   })
 
-  it('refuses a port that is taken, an option that it does not have, and time that goes back', async () => {
+  it('refuses a port in use, an unknown option, and a negative advance', async () => {
     const { openManager, openNode, advance } = createTestbed()
     const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
     const second = { directory: 'second', listen: '127.0.0.1:4242' }
@@ -209,7 +209,7 @@ describe('a testbed', () => {
     await (await openManager(second)).close()
   })
 
-  it('takes the options of a real manager, and names those of a second manager that it refuses', async () => {
+  it('accepts the options of a real manager, and refuses those for a second manager by name', async () => {
     await using bed = createTestbed()
     const stop = new AbortController()
     const manager = await bed.openManager({
@@ -252,7 +252,7 @@ describe('a testbed', () => {
     expect(() => bed.disconnect({ id: 'unknown' })).toThrow(TypeError)
   })
 
-  it('keeps the session of a node while a day goes by', async () => {
+  it('keeps the session of a node while a day passes', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -267,7 +267,7 @@ describe('a testbed', () => {
     expect(events.filter((event) => event !== 'evictions')).toEqual([])
   })
 
-  it('cannot be reached from another one, and leaves no file behind', async () => {
+  it('cannot be reached from another testbed, and leaves no file behind', async () => {
     const [here, elsewhere] = [createTestbed(), createTestbed()]
     await using manager = await here.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
@@ -286,7 +286,7 @@ describe('a testbed', () => {
     expect(existsSync('manager') || existsSync('node')).toBe(false)
   })
 
-  it('keeps no process alive that has forgotten to close it, and lets one wait for its tasks', () => {
+  it('does not keep a process alive that forgot to close it, but lets a process wait for its tasks', () => {
     const program = `
       import { createTestbed } from '@leastwise/cluster/testing'
       const { openManager, openNode, advance } = createTestbed()
@@ -311,7 +311,7 @@ describe('a testbed', () => {
     expect({ stdout, stderr, signal }).toEqual({ stdout: 'done\nNODE_LOST\n', stderr: '', signal: null })
   })
 
-  it('closes all that it opened, also what is still being opened, and opens no more', async () => {
+  it('closes everything that it opened or is still opening, and opens nothing afterwards', async () => {
     const bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })

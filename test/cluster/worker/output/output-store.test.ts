@@ -15,8 +15,8 @@ async function read(store: OutputStore, taskId: string, since = 0): Promise<read
 const textOf = (pieces: readonly TaskOutput[] | null): string =>
   (pieces ?? []).map(({ data }) => Buffer.from(data).toString()).join('')
 
-describe('what a worker keeps of what its tasks print', () => {
-  it('is given back in its order, from any instant on, each piece with an instant of its own', async () => {
+describe('the task output that a worker stores', () => {
+  it('is returned in order from any timestamp on, and each piece has a unique timestamp', async () => {
     const store = createOutputStore(() => 1000)
     const writer = store.open('task')
     for (let at = 0; at < 1000; at += 1) writer.write(at % 2 === 0 ? 'stdout' : 'stderr', Buffer.from(`${at}\n`))
@@ -30,7 +30,7 @@ describe('what a worker keeps of what its tasks print', () => {
     expect(textOf(await read(store, 'task', (all?.[997]?.at ?? 0) + 0.001))).toBe('998\n999\n')
   })
 
-  it('is the last MiB of a task, and whoever missed something is told', async () => {
+  it('is the last MiB of a task, and a reader is told when it has missed output', async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     for (let at = 0; at < 64; at += 1) writer.write('stdout', Buffer.alloc(100_000, 65 + (at % 26)))
@@ -44,7 +44,7 @@ describe('what a worker keeps of what its tasks print', () => {
     expect((await read(store, 'task', all[1]?.at))?.[0]).not.toHaveProperty('missed')
   })
 
-  it('is bounded for all tasks together, and little for one that prints little', async () => {
+  it('is limited for all tasks together, and takes little memory for a task that prints little', async () => {
     const store = createOutputStore(() => 0)
     for (let task = 0; task < 200; task += 1) {
       const writer = store.open(`task${task}`)
@@ -77,7 +77,7 @@ describe('what a worker keeps of what its tasks print', () => {
     expect(await read(store, 'never')).toBeNull()
   })
 
-  it('is followed until the task has ended, and no longer than somebody wants', async () => {
+  it('can be followed until the task ends or the reader stops', async () => {
     const store = createOutputStore(() => 0)
     const writer = store.open('task')
     const stop = new AbortController()

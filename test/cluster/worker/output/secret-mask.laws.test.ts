@@ -6,7 +6,7 @@ import { createSecretMask } from '../../../../packages/cluster/src/worker/output
 const masksOf = (...secrets: readonly (Uint8Array | string)[]) =>
   createSecretMask(secrets.map((value) => Secret.copyOf(Buffer.from(value))))
 
-/** What is shown of a text that is printed in parts of these sizes, the rest at once. */
+/** Returns the masked output for text that is printed in chunks of these sizes, followed by the rest. */
 function shown(
   text: Uint8Array | string,
   sizes: readonly number[],
@@ -23,7 +23,7 @@ function shown(
   return Buffer.concat([...parts, mask.end()]).toString('latin1')
 }
 
-/** The plain way: each byte that belongs to a secret is marked, and each marked stretch replaced. */
+/** The reference implementation: marks each byte that belongs to a secret, and replaces each marked range. */
 function expected(text: string, secrets: readonly string[]): string {
   const marks = Array.from(text, () => false)
   for (const secret of secrets)
@@ -34,8 +34,8 @@ function expected(text: string, secrets: readonly string[]): string {
   ).join('')
 }
 
-describe('secrets in what a task prints', () => {
-  it('are hidden wherever they stand, overlap, or are cut, and nothing else is', () => {
+describe("secrets in a task's output", () => {
+  it('are masked at any position, also when they overlap or are split, and nothing else is masked', () => {
     const letters = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 5 })
     const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '.'), maxLength: 60 })
     const sizes = fc.array(fc.nat(7), { maxLength: 12 })
@@ -47,12 +47,12 @@ describe('secrets in what a task prints', () => {
     )
   })
 
-  it('are hidden without the line end that their file has', () => {
+  it('are masked even without the line ending of their file', () => {
     expect(shown('user=app password=hunter2;\n', [20], 'hunter2\n')).toBe('user=app password=***;\n')
     expect(shown(' \n', [], ' \n')).toBe(' \n')
   })
 
-  it('are hidden to their end when they are large, also one byte at a time, and from their first 4096 bytes when they go on otherwise', () => {
+  it('are masked completely when they are large, in any chunk size, and also when only a prefix over 4096 bytes matches', () => {
     const large = Buffer.from(Array.from({ length: 10_000 }, (_, at) => 33 + ((at * at) % 89)))
     const text = Buffer.concat([Buffer.from('<'), large, Buffer.from('>')])
     expect(shown(text, [5000], large)).toBe('<***>')
@@ -66,7 +66,7 @@ describe('secrets in what a task prints', () => {
     expect(shown(Buffer.concat([large.subarray(0, 5000), Buffer.from('\n')]), [], large)).toBe('***\n')
   })
 
-  it('cost time that grows with what is printed, and not with its square', () => {
+  it('are masked in linear time, not quadratic time', () => {
     const text = Buffer.alloc(4 * 1024 * 1024, 'a')
     const secret = Buffer.concat([Buffer.alloc(4000, 'a'), Buffer.from('b')])
     const before = performance.now()

@@ -8,7 +8,7 @@ import { isRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 
 const missing = tmpfsMissing()
 
-/** The files of a worker that delivers to a root of its own; `sign` says whether it lives. */
+/** Creates a worker's delivery root. `sign` is the state of its liveness socket. */
 async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead' | null } = {}): Promise<string> {
   const root = `/dev/shm/leastwise-${process.geteuid?.() ?? 0}-test-${randomUUID()}`
   mkdirSync(join(root, 'task'), { recursive: true, mode: 0o700 })
@@ -31,11 +31,11 @@ async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead
 describe.skipIf(missing !== null)(
   `a worker that starts on a machine${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
-    it('wipes what dead ones left on tmpfs, and nothing of one that lives or may live', async () => {
+    it('wipes the files that dead workers left on tmpfs, and none of a worker that may be alive', async () => {
       const [dead, living, older, own] = await Promise.all([
         deliveryRoot({ sign: 'dead' }),
         deliveryRoot({ sign: 'answers' }),
-        // Release 0.1.0 put up no sign.
+        // Release 0.1.0 had no liveness socket.
         deliveryRoot(),
         deliveryRoot({ sign: 'dead' }),
       ])
@@ -52,7 +52,7 @@ describe.skipIf(missing !== null)(
       expect(existsSync(dead)).toBe(false)
       expect(told).toContain(dead)
       expect(existsSync(`${alone}.alive`)).toBe(false)
-      // Now it is a living one itself.
+      // Now this worker counts as alive itself.
       const next = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)
       expect(existsSync(own)).toBe(true)
       next()
@@ -60,7 +60,7 @@ describe.skipIf(missing !== null)(
       expect(existsSync(`${own}.alive`)).toBe(false)
     })
 
-    it.runIf(isRoot)('as root wipes also what the workers of other users left', async () => {
+    it.runIf(isRoot)('as root, also wipes the files that the workers of other users left', async () => {
       const theirs = await deliveryRoot({ sign: 'dead' })
       chownSync(theirs, 65_534, 65_534)
       const leave = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)

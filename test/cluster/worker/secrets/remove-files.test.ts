@@ -35,7 +35,7 @@ async function place(...tasks: readonly string[]) {
 }
 
 describe('files that cannot be wiped', () => {
-  it('are announced, cost no other task its wipe, and go as soon as they can', async () => {
+  it('are announced, do not block the wipe of other tasks, and are removed as soon as possible', async () => {
     const { files, stuck, announced, mount } = await place('a', 'b', 'c')
     stuck.add('b')
     await files.takeBackAll()
@@ -55,13 +55,13 @@ describe('files that cannot be wiped', () => {
     stuck.clear()
     await files.takeBack('a')
     await give('a')
-    // Longer than the pause before the attempt that was due.
+    // Longer than the pause before the pending retry.
     await new Promise((resolve) => setTimeout(resolve, 250))
     expect(await mount.list()).toEqual(['a'])
     expect(announced).toHaveLength(2)
   })
 
-  it('are tried once more when the node leaves, which says how many remain', async () => {
+  it('get one more attempt when the node stops, and the remaining ones are counted', async () => {
     const { files, stuck, mount } = await place('a', 'b', 'c')
     for (const taskId of ['a', 'b']) stuck.add(taskId)
     await files.takeBackAll()
@@ -70,7 +70,7 @@ describe('files that cannot be wiped', () => {
     expect(await mount.list()).toEqual(['b'])
   })
 
-  it('are known also while the mount cannot be read', async () => {
+  it('are counted even while the mount cannot be read', async () => {
     const { files, stuck, mount, announced } = await place('a')
     stuck.add('a')
     await files.takeBack('a')

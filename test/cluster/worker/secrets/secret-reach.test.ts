@@ -5,14 +5,14 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 const rejected = (code: string): unknown =>
   expect.objectContaining({ state: 'rejected', error: expect.stringMatching(`^${code}: `) as unknown })
 
-describe('a task whose secrets are for some zones and services alone', () => {
+describe('a task whose secrets are limited to some zones and services', () => {
   const given = (id: string, reach: string, serviceName = ''): AssignmentChange => {
     const change = task(id, ['/bin/true'], 'assigned', { 'leastwise.reach': reach })
     if (change.action !== 'update' || change.item.kind !== 'task') throw new TypeError('expected a task')
     return { ...change, item: { ...change.item, task: { ...change.item.task, serviceName } } }
   }
 
-  it('is refused by a node elsewhere, also when its manager has assigned it', async () => {
+  it('is refused by a node outside of them, even if its manager has assigned it', async () => {
     const { apply, endOf } = await startExecutor(undefined, { zone: 'inner' })
     await apply(
       secret(new TextEncoder().encode('a value')),

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createSecretNews } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 
-it('a program takes up the new value of a rotation when it is the one to use', async () => {
+it('a program takes up the new value of a rotation only when that becomes the current value', async () => {
   const news = createSecretNews(() => 1)
   for (const versions of [{ s1: 1 }, { s1: 1, 's1.next': 2 }, { s1: 2, 's1.previous': 1 }]) {
     const told = new Map(Object.entries(versions))

@@ -65,7 +65,7 @@ async function startWorker(openPlace = inMemory, handler?: TaskHandler) {
   return { ...worker, place, reports, prints, printed: () => printed }
 }
 
-/** Prints the values as they are, which is masked, and in capitals, which is not. */
+/** Prints the values unchanged, which is masked, and in capitals, which is not. */
 const SHOWS =
   'trap "echo told" HUP; while sleep 0.02; do v=$(cat "$LEASTWISE_SECRETS_DIR"/*); echo "[$v]"; echo "<$v>" | tr a-z A-Z; done'
 const HUP = { 'leastwise.signal': 'HUP' }
@@ -75,8 +75,8 @@ const TEMPLATE = { 'leastwise.templates': JSON.stringify({ 'a.json': ['["', { fi
 describe.each([
   ['in memory', inMemory],
   ['on a disk, to develop', onDisk],
-])('a new value for a task that runs, %s', (_, openPlace) => {
-  it('is in its files, and its program is told', async () => {
+])('a new value for a running task, %s', (_, openPlace) => {
+  it('is in its files, and its program is notified', async () => {
     const worker = await startWorker(openPlace)
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS], 'assigned', HUP))
     await worker.prints('<ONE>')
@@ -97,8 +97,8 @@ describe.each([
   })
 })
 
-describe('a task that runs', () => {
-  it('finds the other value of a rotation beside the one that it knows', async () => {
+describe('a running task', () => {
+  it('finds the second value of a rotation beside the current one', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<ONE>')
@@ -110,7 +110,7 @@ describe('a task that runs', () => {
     await worker.prints('<TWO>')
   })
 
-  it('keeps what it has when a manager sends an older value, and one that nobody may have', async () => {
+  it('keeps its value when a manager sends an older value, or a secret that no task was granted', async () => {
     const worker = await startWorker()
     await worker.apply(value('two', 2), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<TWO>')
@@ -126,7 +126,7 @@ describe('a task that runs', () => {
     expect(worker.printed()).not.toContain('ONE')
   })
 
-  it('has a later version also when that has the same value', async () => {
+  it('gets a later version even if its value is the same', async () => {
     const worker = await startWorker()
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
     await worker.prints('<ONE>')
@@ -186,7 +186,7 @@ describe('a task that runs', () => {
     await worker.prints('<["THREE"]THREE>')
   })
 
-  it('fails with a reason when its files are deleted and its namespace cannot show new ones', async (context) => {
+  it('fails with a reason when its files are deleted and its namespace cannot see new ones', async (context) => {
     const worker = await startWorker()
     context.skip(worker.place.capabilities.levels[0] !== 'namespace', 'this machine allows no namespaces')
     await worker.apply(value('one', 1), task('t1', ['sh', '-c', SHOWS]))
@@ -211,7 +211,7 @@ describe('a task that runs', () => {
   })
 })
 
-it('the next worker reports that the tasks of a killed one have no values, also those that were removed', async () => {
+it('the next worker reports that the tasks of a killed worker hold no values, including removed tasks', async () => {
   const data = tempDir()
   const history = await openTaskHistory(data)
   await Promise.all([history.begin('removed'), history.begin('t1')])
@@ -246,7 +246,7 @@ describe('a handler', () => {
 })
 
 describe('a function takes up a new version', () => {
-  /** A function that waits, so that the test can act in its place. */
+  /** Starts a function that waits, so that the test can act in its place. */
   async function startFunction(labels: Readonly<Record<string, string>> = {}) {
     const tasks: HandledTask[] = []
     const worker = await startWorker(inMemory, async (one) => {
@@ -319,7 +319,7 @@ describe('a function takes up a new version', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('when its program has got the signal of the task', async () => {
+  it("when its program has received the task's signal", async () => {
     const { own, update, isTaken } = await startFunction(HUP)
     const program = own.spawn('sh', [
       '-c',

@@ -56,7 +56,7 @@ async function taskWith(first: Readonly<Record<string, string>>, templates: Text
   }
 }
 
-it('the printable values are every form of the present and former values, and no text of a template', async () => {
+it('the printable values are every form of the current and former values, and no text of a template', async () => {
   const { secrets, renew } = await taskWith(
     { db: 'a"b\'ü\n' },
     {
@@ -85,7 +85,7 @@ it('only the last 64 former values stay printable, each with its forms', async (
 
 const INI: Texts = { 'a.ini': ['[a]\nuser = {{ user }}\ndb = {{ db }}', 'ini'] }
 
-it('a value that a template refuses holds back no other secret, also in the same template', async () => {
+it('a value that a template refuses delays no other secret, even in the same template', async () => {
   const { secrets, renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, INI)
   await renew(2, { user: 'bob', db: 'two\nlines' })
   expect(files()).toEqual({ user: 'bob', db: 'one', 'a.ini': '[a]\nuser = bob\ndb = one' })
@@ -103,14 +103,14 @@ it('a task does not get the offered value of a rotation if a template refuses it
   expect(unfit()).toEqual([expect.stringMatching(/^db 2 .*a\.ini/)])
 })
 
-it('a secret that has left the worker holds back no other secret', async () => {
+it('a secret that was removed from the worker delays no other secret', async () => {
   const { held, renew, files } = await taskWith({ user: 'ann', db: 'one' }, {})
   held.delete('db')
   await renew(2, { user: 'bob' })
   expect(files()).toEqual({ user: 'bob', db: 'one' })
 })
 
-it('a full mount leaves a task all its files, and names the versions that it lacks', async () => {
+it('on a full mount a task keeps all its files, and the missing versions are named', async () => {
   const { renew, files, unfit } = await taskWith({ user: 'ann', db: 'one' }, {})
   await expect(renew(2, { db: 'x'.repeat(2000) })).rejects.toMatchObject({ code: 'MOUNT_FULL' })
   expect(files()).toEqual({ user: 'ann', db: 'one' })

@@ -5,7 +5,7 @@ import { createWaker } from '../../../../packages/cluster/src/system/sleepers.ts
 
 type State = Readonly<Record<string, number>>
 
-/** A state that counts for each name, and what those who follow it have to say. */
+/** A state with a counter for each name, and functions to follow it. */
 function counting(names: readonly string[]) {
   let state: State = Object.fromEntries(names.map((name) => [name, 0]))
   const sleepers = new Set<() => void>()
@@ -33,7 +33,7 @@ function counting(names: readonly string[]) {
   }
 }
 
-/** What comes of it, as soon as it comes. */
+/** Collects the values as they arrive. */
 function heard(values: AsyncIterable<number>): readonly number[] {
   const seen: number[] = []
   const following = async (): Promise<void> => {
@@ -43,8 +43,8 @@ function heard(values: AsyncIterable<number>): readonly number[] {
   return seen
 }
 
-describe('many who follow one state', () => {
-  it('are woken by what concerns them, and asked about it once', async () => {
+describe('many followers of one state', () => {
+  it('are woken only by changes that affect them, and each change is examined once', async () => {
     const { follow, add, asked } = counting(['a', 'b', 'c'])
     const seen = ['a', 'b', 'c'].map((name) => heard(follow(name)))
     await turn()
@@ -60,7 +60,7 @@ describe('many who follow one state', () => {
     ])
   })
 
-  it('say nothing of what is no news for them', async () => {
+  it('yield nothing when their look function returns null', async () => {
     const { follow, add } = counting(['a'])
     const seen = heard(
       follow('a', (after, before) => (before === null || after['a']! > before['a']! + 1 ? after['a']! : null)),
@@ -71,7 +71,7 @@ describe('many who follow one state', () => {
     expect(seen).toEqual([0, 3])
   })
 
-  it('learn of everything since they looked last, however late they ask', async () => {
+  it('see all changes since their last read, however late they read', async () => {
     const { follow, add } = counting(['a', 'b'])
     const befores: (number | null)[] = []
     const slow = follow('a', (after, before) => {
@@ -85,7 +85,7 @@ describe('many who follow one state', () => {
     await slow.return?.()
   })
 
-  it('leave nothing behind, also when they are ended while they wait, or fail', async () => {
+  it('are unregistered even when they fail or are ended while they wait', async () => {
     const { follow, sleepers, add } = counting(['a', 'b'])
     const ended = [follow('a'), follow('a')]
     const failing = follow('b', (_after, before) => {

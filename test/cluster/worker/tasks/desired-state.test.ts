@@ -5,7 +5,7 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 const SLEEP = ['/bin/sleep', '60']
 
-/** A task of a stock manager, which says what is to become of it. */
+/** A task from a stock manager, with its desired state. */
 const wanted = (id: string, changes: Partial<Task>): AssignmentChange => {
   const change = task(id, SLEEP)
   if (change.action !== 'update' || change.item.kind !== 'task') throw new Error('not a task')
@@ -13,7 +13,7 @@ const wanted = (id: string, changes: Partial<Task>): AssignmentChange => {
 }
 const value = () => secret(new Uint8Array([1]))
 
-it('a task that is to run no more is ended, and said to be shut down', async () => {
+it('a task that should no longer run is stopped and reported as shut down', async () => {
   const { apply, saw, endOf } = await startExecutor()
   await apply(value(), wanted('t1', {}))
   await saw('task-started', 't1')
@@ -21,7 +21,7 @@ it('a task that is to run no more is ended, and said to be shut down', async () 
   expect(await endOf('t1')).toMatchObject({ state: 'shutdown' })
 })
 
-it('a task waits until it is to run, and one of the past is not started', async () => {
+it('a task waits until its desired state is running, and an ended task is not started', async () => {
   const { announced, told, apply, saw, endOf } = await startExecutor()
   await apply(
     value(),
@@ -36,7 +36,7 @@ it('a task waits until it is to run, and one of the past is not started', async 
   expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
 })
 
-it('a task with restrictions that this worker does not know is rejected by their names', async () => {
+it('a task with restrictions that this worker does not support is rejected, and the error names them', async () => {
   const { apply, endOf } = await startExecutor()
   const change = wanted('t1', {})
   if (change.action !== 'update' || change.item.kind !== 'task') throw new Error('not a task')

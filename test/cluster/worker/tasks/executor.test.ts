@@ -30,9 +30,9 @@ it('the next worker runs a task whose worker was stopped while it stored the sta
 const missing = tmpfsMissing()
 
 describe.skipIf(missing !== null)(
-  `what a worker is assigned${missing === null ? '' : ` (skipped: ${missing})`}`,
+  `the assignments of a worker${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
-    it('leaves no secret in the message that brought it', async () => {
+    it('leave no secret in the received message', async () => {
       const mount = openTmpfsMount(freshRoot())
       const history = await openTaskHistory(tempDir())
       const executor = createExecutor({

@@ -7,7 +7,7 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 const { signal } = new AbortController()
 
-it('a worker begins no task of a session that has ended, and goes by the next complete set', async () => {
+it('a worker starts no task from an ended session, and follows the next complete set', async () => {
   const { worker, announced, endOf, files } = await startExecutor()
   const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
     const changes = [secret(Buffer.from('plover')), ...tasks]
@@ -43,7 +43,7 @@ describe('the confirmation of assignments', () => {
     return { state, check, receive }
   }
 
-  it('serves all earlier sets for a second, and no later set', async () => {
+  it('covers all earlier sets for one second, and no later set', async () => {
     const { state, check, receive } = checkWith(() => 1)
     const [first, second] = [receive(), receive()]
     for (const set of [first, second, second]) await check.confirmed(set, signal)
@@ -55,13 +55,13 @@ describe('the confirmation of assignments', () => {
     expect(state.requests).toBe(3)
   })
 
-  it('is asked for again when the worker was suspended before it read the answer', async () => {
+  it('is requested again if the worker was suspended before it read the answer', async () => {
     const { state, check, receive } = checkWith((request) => (request === 1 ? 60_000 : 1))
     await check.confirmed(receive(), signal)
     expect(state.requests).toBe(2)
   })
 
-  it('comes about also with a manager that is always slow', async () => {
+  it('succeeds even with a manager that is always slow', async () => {
     const { state, check, receive } = checkWith(() => 3000)
     await check.confirmed(receive(), signal)
     expect(state.requests).toBeLessThanOrEqual(3)

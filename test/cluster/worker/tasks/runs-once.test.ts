@@ -6,7 +6,7 @@ import { secret, startExecutor, task } from '../../support/executor-support.ts'
 
 const value = (): Uint8Array => new Uint8Array([1])
 
-/** A job that notes each of its runs. */
+/** A job that records each of its runs. */
 function job() {
   const path = join(tempDir(), 'runs')
   appendFileSync(path, '')
@@ -31,7 +31,7 @@ describe('a task runs once', () => {
     expect(runs()).toBe(0)
   })
 
-  it('when it ended while no manager listened and its worker is started again, which then says how it ended', async () => {
+  it('when it ended while no manager was connected, and the restarted worker reports its end', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', command))
@@ -45,7 +45,7 @@ describe('a task runs once', () => {
     expect(await second.files.list()).toEqual([])
   })
 
-  it('when its worker was stopped in its middle, which says so', async () => {
+  it('when its worker was stopped while it ran, and the error says so', async () => {
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
     await first.saw('task-started', 't1')
@@ -58,12 +58,12 @@ describe('a task runs once', () => {
     expect(second.announced.filter(({ event }) => event === 'task-started')).toEqual([])
   })
 
-  it('when its worker died while it ran: its end is unknown, and reported as that', async () => {
+  it('when its worker died while it ran, and its end is reported as unknown', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     await first.apply(secret(value()), task('t1', ['/bin/sleep', '1000']))
     await first.saw('task-started', 't1')
-    // What a worker that is killed in this moment leaves.
+    // A copy of the files that a worker would leave if it were killed now.
     const left = tempDir()
     cpSync(first.data, left, { recursive: true })
 
@@ -78,7 +78,7 @@ describe('a task runs once', () => {
     expect(runs()).toBe(0)
   })
 
-  it('when the disk of its worker was set back, but the manager knows that the task was begun', async () => {
+  it("when its worker's disk was restored to an earlier state, but the manager knows that the task started", async () => {
     const { command, runs } = job()
     const worker = await startExecutor()
     await worker.apply(secret(value()), task('t1', command, 'running'), task('t2', command, 'starting'))
@@ -90,7 +90,7 @@ describe('a task runs once', () => {
     expect(runs()).toBe(0)
   })
 
-  it('when it was put off before it began: the next worker begins it', async () => {
+  it('when its worker stopped before it started, and the next worker starts it', async () => {
     const { command, runs } = job()
     const first = await startExecutor()
     const blocking = Array.from({ length: 20 }, (_, at) => task(`before-${at}`, ['/bin/true']))
@@ -106,7 +106,7 @@ describe('a task runs once', () => {
 })
 
 describe('a worker that is given many tasks at once', () => {
-  it('hears the end of the first before it starts the last', async () => {
+  it('handles the end of the first task before it starts the last', async () => {
     const worker = await startExecutor()
     const all = Array.from({ length: 20 }, (_, at) => task(`t${at}`, ['/bin/true']))
     await worker.apply(secret(value()), ...all)
@@ -115,7 +115,7 @@ describe('a worker that is given many tasks at once', () => {
     expect(order.indexOf('task-ended')).toBeLessThan(order.lastIndexOf('task-started'))
   })
 
-  it('stops in the middle of them when it is told to', async () => {
+  it('can be stopped before it has started all of them', async () => {
     const worker = await startExecutor()
     const all = Array.from({ length: 200 }, (_, at) => task(`t${at}`, ['/bin/sleep', '1000']))
     await worker.apply(secret(value()), ...all)

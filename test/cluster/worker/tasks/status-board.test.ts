@@ -16,7 +16,7 @@ const shown = (updates: readonly TaskStatusUpdate[] | undefined): readonly strin
   (updates ?? []).map(({ taskId, state }) => `${taskId} ${state}`)
 
 describe('the status board of a worker', () => {
-  it('tells a new session the newest state of every task, in one go', async () => {
+  it('sends a new session the newest state of every task in one batch', async () => {
     const board = createStatusBoard()
     board.post(update('a', 'preparing'))
     board.post(update('b', 'running'))
@@ -28,7 +28,7 @@ describe('the status board of a worker', () => {
     expect((await updates.next()).done).toBe(true)
   })
 
-  it('then tells each change once, and only what changed', async () => {
+  it('then sends each change once, and only the changes', async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })
@@ -43,7 +43,7 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('knows when its readers have passed on what they were given', async () => {
+  it('resolves told() when its readers have processed all updates', async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     await board.told(stop)
@@ -62,7 +62,7 @@ describe('the status board of a worker', () => {
     expect((await more).done).toBe(true)
   })
 
-  it('repeats everything to the session after a lost one', async () => {
+  it('sends all states again after a session was lost', async () => {
     const board = createStatusBoard()
     board.post(update('a', 'complete'))
     const first = new AbortController()
@@ -74,7 +74,7 @@ describe('the status board of a worker', () => {
     second.abort()
   })
 
-  it('says nothing of a task that it was told to forget', async () => {
+  it('sends nothing about a forgotten task', async () => {
     const board = createStatusBoard()
     board.post(update('a', 'running'))
     board.post(update('b', 'running'))
@@ -93,7 +93,7 @@ describe('the status board of a worker', () => {
     expect((await waiting).done).toBe(true)
   })
 
-  it('wakes a session that still waits although an older one waits too', async () => {
+  it('wakes a waiting session even if an older session also waits', async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     const first = board.updates({ signal: stop.signal }).next()
@@ -104,7 +104,7 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('leaves nothing behind on the signal of a session, however long it lasts', async () => {
+  it('leaves no listener on the signal of a long session', async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     let listeners = 0
@@ -122,7 +122,7 @@ describe('the status board of a worker', () => {
     expect(listeners).toBe(0)
   })
 
-  it('keeps nothing of a task that it was told to forget, however long the session lasts', async () => {
+  it('frees the memory of a forgotten task during a long session', async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })
@@ -134,7 +134,7 @@ describe('the status board of a worker', () => {
       return new WeakRef(sent)
     }
     const sent = await sendOne('a')
-    // The latest may still be in the hands of whoever waits for the next.
+    // The waiting reader may still reference the latest update.
     await sendOne('b')
     const waiting = updates.next()
     expect(await isCollected(sent)).toBe(true)

@@ -21,13 +21,13 @@ import {
   type WorkerProcess,
 } from '../../support/cluster-processes.ts'
 
-/** An ordinary user. Not {@link NOBODY}, which every user of the machine looks like inside of a user namespace. */
+/** An ordinary user. It is not {@link NOBODY}, because all users of the machine appear as that in a user namespace. */
 const USER = 54_321
 const AS_USER = ['setpriv', `--reuid=${USER}`, `--regid=${USER}`, '--clear-groups']
-/** As in a container, where tasks are kept apart by users alone. */
+/** As in a container, where tasks are isolated only by their users. */
 const WITHOUT_MOUNTS = ['setpriv', '--bounding-set', '-sys_admin', '--inh-caps', '-sys_admin']
 
-/** Settings of the ordinary user below `/etc`, seen by nobody but the command that is started so. */
+/** Creates settings of the ordinary user below `/etc`. Only the command that is started with this prefix sees them. */
 const WITH_SETTINGS = [
   ...['unshare', '--mount', 'sh', '-c'],
   `mount -t tmpfs -o mode=0755 settings /etc/profile.d && cd /etc/profile.d && mkdir closed && echo open >open &&
@@ -95,12 +95,12 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
     const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
     expect((await worker.process.wait('delivery'))['isolation']).toBe(level)
-    // The worker keeps it open: whoever locked the file relies on that.
+    // The worker keeps the file open, because the process that locked it relies on that.
     expect(readlinkSync(`/proc/${worker.process.pid}/fd/200`)).toBe(sandbox.path('of-root'))
     expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(/^\/dev\/null\n2\d{9}$/)
   })
 
-  it('has no key of whoever started its worker', async ({ skip }) => {
+  it('cannot read the kernel keyring of the process that started its worker', async ({ skip }) => {
     skip(!['x64', 'arm64'].includes(process.arch), 'the numbers of the calls are not known here')
     const [add, keyctl] = KEY_CALLS
     const names = 'my ($t, $n, $v) = ("user", "leastwise-test", "x");'
@@ -112,14 +112,14 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     expect((await runTask(manager, worker, search)).printed).toBe('none')
   })
 
-  it('leaves no process behind that could meet the next one, whose user is another, on each worker', async () => {
+  it('leaves no process behind, and the next task runs as another user, on each worker', async () => {
     const [one, two] = [
       await sandbox.worker(manager, 'one', { through: WITHOUT_MOUNTS }),
       await sandbox.worker(manager, 'two', { through: WITHOUT_MOUNTS }),
     ]
     const users = []
     for (const worker of [one, two, one]) {
-      // Twice out of its process group, and deaf to whatever can be ignored.
+      // The process leaves its process group twice, and ignores SIGTERM and SIGHUP.
       const escape = `setsid sh -c 'trap "" TERM HUP; setsid sleep 1000 & sleep 1000' >/dev/null 2>&1 </dev/null &`
       const { printed } = await runTask(
         manager,
@@ -134,9 +134,9 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it('cannot outrun its end by new processes, and does not outlive a worker that is killed', async () => {
+  it('cannot escape its end by forking, and does not outlive a killed worker', async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
-    // Each process lives for an instant; the last one gives up by itself after some seconds.
+    // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`
     const { printed } = await runTask(manager, worker, `id -u; ${chain}\nsleep 0.2`)
     for (let look = 0; look < 20; look += 1) expect(processesOf(Number(printed))).toEqual([])
@@ -152,11 +152,11 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     await worker.process.kill('SIGKILL')
     await until('the end of the task', () => processesOf(user).length === 0)
     await manager.call('task/rm', { task: id })
-    // It takes away what was delivered.
+    // The next worker removes the delivered files.
     await sandbox.worker(manager, 'outrun', { token: null })
   })
 
-  it('reads a secret with an owner of its own, which no other user of the machine can', async () => {
+  it('reads a secret that has its own owner, and no other user of the machine can', async () => {
     const worker = await sandbox.worker(manager, 'owner')
     const { id } = await manager.call<TaskAnswer>('task/run', {
       node: worker.nodeId,
@@ -208,7 +208,7 @@ describe.skipIf(ordinary !== null)(
       await sandbox[Symbol.asyncDispose]()
     })
 
-    it('finds neither the token and key of its worker, nor the manager beside it, nor what another worker delivered', async ({
+    it("cannot read its worker's token and key, the files of a manager on the same machine, or another worker's secrets", async ({
       skip,
     }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
@@ -232,7 +232,7 @@ describe.skipIf(ordinary !== null)(
       expect(printed).toBe(`open\n${USER}\n1`)
     })
 
-    it("finds nothing of its worker's in a directory that is shared with all that is in it", async ({ skip }) => {
+    it("cannot see its worker's directory inside a shared directory", async ({ skip }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
       const home = sandbox.path('home')
       expect(existsSync(`${home}/two/node.key`)).toBe(true)
@@ -240,7 +240,7 @@ describe.skipIf(ordinary !== null)(
       expect(printed).toBe('1')
     })
 
-    it('works with the programs of the system, its secrets, files of its own and what is shared', async ({ skip }) => {
+    it("can use the system's programs, its secrets, its own files and the shared directories", async ({ skip }) => {
       skip(level !== 'namespace', 'ordinary users cannot make namespaces here')
       const shared = sandbox.path('home/shared')
       const { printed } = await runTask(

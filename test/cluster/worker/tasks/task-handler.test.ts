@@ -17,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, expectTypeOf, it, onTestFinished
 const LISTEN = '127.0.0.1:0'
 const secrets = { password: 'db-password', 'api-key': 'api-key' }
 
-describe('a function that does tasks', () => {
+describe('a function that runs tasks', () => {
   const bed = createTestbed()
   const events: NodeEvent[] = []
   let manager: Awaited<ReturnType<typeof bed.openManager>>
@@ -52,7 +52,7 @@ describe('a function that does tasks', () => {
     await expect(kept.task?.spawn('true')).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
-  it('is told which secrets there are when it asks for another one', async () => {
+  it('gets the names of its secrets in the error when it asks for an unknown one', async () => {
     await using node = await joined('asks')
     node.run((task) => {
       task.secret('of-others')
@@ -61,7 +61,7 @@ describe('a function that does tasks', () => {
     expect(await messageOf(node)).toMatch(/^SECRET_NOT_GRANTED: .*it has none$/)
   })
 
-  it('finds no file of a secret before it starts a program', async () => {
+  it('has no secret files until it starts a program', async () => {
     await using node = await joined('files')
     const root = join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), `leastwise-test-${node.id}`)
     node.run(async (task) => {
@@ -75,7 +75,7 @@ describe('a function that does tasks', () => {
     expect(await messageOf(node, { secrets })).toBe('false 13 api-key\npassword\n')
   })
 
-  it('ends what it has started and not waited for', async () => {
+  it('has its programs killed if it does not await them', async () => {
     await using node = await joined('leaves')
     let left: ReturnType<HandledTask['spawn']> | undefined
     node.run((task) => {
@@ -83,7 +83,7 @@ describe('a function that does tasks', () => {
       return { message: 'done' }
     })
     expect(await messageOf(node, { secrets })).toBe('done')
-    // It ended before it ran, or was killed.
+    // The program never started, or was killed.
     const end = await left?.then(
       ({ signal }) => signal,
       (error: unknown) => (error as { code?: string }).code,
@@ -91,7 +91,7 @@ describe('a function that does tasks', () => {
     expect(['SIGKILL', 'TASK_INVALID']).toContain(end)
   })
 
-  it('ends with its node, and the manager hears of it before the node is gone', async () => {
+  it('ends with its node, and the end is reported to the manager before the node closes', async () => {
     const node = await joined('closes')
     const begun = new EventEmitter()
     node.run(async (_task, { signal }) => {
@@ -107,7 +107,7 @@ describe('a function that does tasks', () => {
     })
   })
 
-  it('gets errors of spawn that quote no input', async () => {
+  it('gets spawn errors that quote no input', async () => {
     await using node = await joined('quotes')
     const key = 'first\0half'
     node.run(async ({ spawn }) => {
@@ -131,7 +131,7 @@ describe('a function that does tasks', () => {
     expect(await messageOf(node, { spec: ['exit 5'] })).toBe('exit code 5')
   })
 
-  it('is reported with the type of a thrown value that is no error', async () => {
+  it('is reported with the type of a thrown value that is not an error', async () => {
     await using node = await joined('throws')
     node.run(({ spec }) => {
       throw spec
@@ -140,7 +140,7 @@ describe('a function that does tasks', () => {
     expect(await messageOf(node, { spec: 4711 })).toMatch(/it threw a value of type number instead of an Error$/)
   })
 
-  it('causes no warning of a leak with many tasks, programs and waits at once', async () => {
+  it('causes no leak warning with many concurrent tasks, programs and waits', async () => {
     const warned: string[] = []
     const hear = ({ message }: Error): unknown => warned.push(message)
     process.on('warning', hear)
@@ -158,7 +158,7 @@ describe('a function that does tasks', () => {
     expect(warned).toEqual([])
   })
 
-  it('is warned about once when it gives what no manager hears of', async () => {
+  it('causes one warning when it returns a value that is not a result', async () => {
     const warned: string[] = []
     const hear = ({ message }: Error): unknown => warned.push(message)
     process.on('warning', hear)
@@ -174,7 +174,7 @@ describe('a function that does tasks', () => {
     expect(warned).toEqual([expect.stringContaining('{ exitCode, message } or nothing')])
   })
 
-  it('is a function, given once, and missed by a task that waits for it', async () => {
+  it('must be a function and is set only once, and a waiting task announces handler-missing', async () => {
     await using node = await joined('late', { onEvent: (event: NodeEvent) => events.push(event) })
     expect(() => {
       ;(node.run as () => void)()
@@ -190,7 +190,7 @@ describe('a function that does tasks', () => {
     }).toThrow(/has a handler already/)
   })
 
-  it('knows the type of its specification where the program says so', async () => {
+  it('gets a typed spec if the program declares the type', async () => {
     interface Job {
       readonly url: string
     }

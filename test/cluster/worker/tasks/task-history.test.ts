@@ -17,7 +17,7 @@ async function open(data = tempDir()) {
 }
 
 describe('the task history of a worker', () => {
-  it('knows after a restart what was begun and how it ended', async () => {
+  it('remembers after a restart which tasks started and how they ended', async () => {
     const { history, data } = await open()
     await Promise.all(['a', 'b', 'c'].map(history.begin))
     await history.end('a', DONE)
@@ -30,7 +30,7 @@ describe('the task history of a worker', () => {
     expect(again.endOf('other')).toBeNull()
   })
 
-  it('opens after a cut in its last line, which nobody relied on', async () => {
+  it('opens when its last line is truncated', async () => {
     const { history, data, path } = await open()
     await history.begin('a')
     await history.close()
@@ -47,7 +47,7 @@ describe('the task history of a worker', () => {
     ['has an end that no task can have', (text: string) => text.replace('["a"]', '["a",{"state":"lost"}]')],
     ['is of a later version', (text: string) => text.replace('"version":1', '"version":2')],
     ['is empty', () => ''],
-  ])('is not taken for another one when it %s', async (_, change) => {
+  ])('is refused when it %s', async (_, change) => {
     const { history, data, path } = await open()
     await history.begin('a')
     await history.begin('b')
@@ -56,7 +56,7 @@ describe('the task history of a worker', () => {
     await expect(openTaskHistory(data)).rejects.toMatchObject({ code: 'JOURNAL_UNREADABLE' })
   })
 
-  it('lets no task begin that it cannot note, and goes on when the disk is back', async () => {
+  it('lets no task start that it cannot record, and continues when the disk works again', async () => {
     const { history, data } = await open()
     await history.close()
     rmSync(data, { recursive: true })

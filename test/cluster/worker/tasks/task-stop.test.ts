@@ -8,7 +8,7 @@ import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
 
 const PASSWORD = 'sand-martin'
-/** No test waits so long in real time, also on a slow machine. */
+/** No test waits this long in real time, even on a slow machine. */
 const LONG_MS = 600_000
 
 const forever = async (): Promise<never> => await new Promise<never>(() => undefined)
@@ -109,7 +109,7 @@ describe.each(STOPS)('a task that is stopped by %s', (_name, stop) => {
     expect(cluster.taskOf(id)?.state).not.toBe('complete')
   })
 
-  it('is given up after ten seconds unless it has a grace period of its own', async () => {
+  it('is abandoned after ten seconds unless it has its own grace period', async () => {
     const signals: AbortSignal[] = []
     const cluster = await openCluster(async (_task, { signal }) => {
       signals.push(signal)
@@ -175,7 +175,7 @@ describe('a task of a node that is closed', () => {
     ])
   })
 
-  it('is not called lost during its grace period, while the node gets no other task', async () => {
+  it('is not reported as lost during its grace period, and the node gets no new task', async () => {
     const done = new AbortController()
     const { bed, manager, node, start, taskOf } = await openCluster(
       async () => await once(done.signal, 'abort').then(() => ({ message: 'paid' })),

@@ -16,10 +16,10 @@ beforeAll(async () => {
   sandbox = new Sandbox()
   reports = sandbox.path('reports')
   mkdirSync(reports)
-  // Tasks with users of their own leave their findings here.
+  // Tasks that run as separate users write their results here.
   chmodSync(reports, 0o1777)
   manager = await sandbox.manager()
-  // Without root a task sees the system and what is shared with it; Node may lie in a user's home.
+  // Without root, a task sees only the system and the shared directories. Node may be in a user's home.
   const shares = [reports, dirname(process.execPath)].flatMap((path) => ['--share', path])
   worker = await sandbox.worker(manager, 'worker', { more: shares })
 })
@@ -48,12 +48,12 @@ const reach = async (id: string, ...states: readonly string[]): Promise<TaskAnsw
     const task = await taskOf(id)
     return task !== null && states.includes(task.state) ? task : null
   })
-/** What is in the directory of the task on tmpfs, with its present set of files; empty when there is no directory. */
+/** Lists the task's directory on tmpfs, with its current set of files; empty if there is no directory. */
 const filesOf = (id: string): readonly string[] =>
   deliveryRoots(worker.nodeId).flatMap((root) => (existsSync(join(root, id)) ? readdirSync(join(root, id)) : []))
 const usersOf = async (name: string): Promise<readonly string[]> =>
   (await manager.call<SecretAnswer>('secret/inspect', { secret: name })).users
-/** How many processes of a group live; one that only waits to be taken note of does not. */
+/** Counts the live processes of a group. Zombies do not count. */
 const livingIn = (group: number): number =>
   readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
@@ -101,7 +101,7 @@ async function look(name: string, ...secrets: readonly string[]): Promise<Look> 
 }
 
 describe.concurrent('a task', () => {
-  it('reads each value byte for byte as it went in, zero bytes and line ends too', async () => {
+  it('reads each value byte for byte, including zero bytes and line endings', async () => {
     const values = {
       'with-newline': Buffer.from('a line\n'),
       'two-newlines': Buffer.from('\n\n'),
@@ -116,7 +116,7 @@ describe.concurrent('a task', () => {
     )
   })
 
-  it('owns its files, which nobody else may read, and finds them under the names that it asked for', async () => {
+  it('owns its files, which no other user may read, and finds them under the requested names', async () => {
     await create('owned', 'x')
     const { uid, gid, files } = await look('owned', 'source=owned', 'source=owned,target=twice.txt,mode=0440')
     expect(Object.keys(files)).toEqual(['owned', 'twice.txt'])
@@ -125,7 +125,7 @@ describe.concurrent('a task', () => {
     if (isRoot) expect(uid).not.toBe(0)
   })
 
-  it.skipIf(!isRoot)('finds owner, group and mode as it asked for them (needs a worker that is root)', async () => {
+  it.skipIf(!isRoot)('gets the requested owner, group and mode (needs a worker that is root)', async () => {
     await create('given', 'x')
     const { files } = await look(
       'given',
@@ -136,7 +136,7 @@ describe.concurrent('a task', () => {
     expect(files['b']).toMatchObject({ uid: 4321, mode: 0o444, sha256: sha256(Buffer.from('x')) })
   })
 
-  it('inherits nothing of the environment of its worker', async () => {
+  it('inherits no environment variable from its worker', async () => {
     const { env } = await look('env')
     expect(env.filter((name) => !['PWD', 'SHLVL', '_', 'OLDPWD'].includes(name))).toEqual([
       'HOME',
@@ -170,7 +170,7 @@ describe.concurrent('a task', () => {
   })
 
   it.each(['no-such-command-anywhere', '/no/such/path', '/etc/passwd'])(
-    'whose command cannot be run (%s) ends badly, and its files are gone',
+    'whose command cannot be run (%s) does not succeed, and its files are gone',
     async (command) => {
       const name = `unrunnable-${command.replaceAll('/', '-').replace(/^-/, '')}`
       await create(name, 'x')
@@ -213,7 +213,7 @@ describe.concurrent('a task', () => {
     expect(await usersOf('removed')).toEqual([])
   })
 
-  it('keeps running when the session of its worker is lost and found again, and is not started twice', async () => {
+  it('keeps running when its worker reconnects, and is not started twice', async () => {
     await using other = new Sandbox()
     const second = await other.manager()
     const runner = await other.worker(second, 'worker')
@@ -236,7 +236,7 @@ describe.concurrent('a task', () => {
     expect(runner.process.events.filter(({ event }) => event === 'task-started')).toHaveLength(1)
   })
 
-  it('is over with its files when its worker is told to stop, however often and from how many sides', async () => {
+  it('has its files removed when its worker gets repeated stop signals', async () => {
     const told = await sandbox.worker(manager, 'told')
     const { name } = await create('of-the-told', 'gone with its task')
     answerOf<TaskAnswer>(
@@ -246,7 +246,7 @@ describe.concurrent('a task', () => {
     expect(deliveryRoots(told.nodeId)).toHaveLength(1)
     const { pid } = told.process
     const ended = told.process.kill('SIGTERM')
-    // Again and again until it is gone. In its very last moment, with everything done, a signal may still be what ends it.
+    // Sends signals until the process is gone. A signal may still end it at the last moment, after all clean-up.
     for (let isThere = true; isThere; ) {
       await new Promise((resolve) => setImmediate(resolve))
       try {

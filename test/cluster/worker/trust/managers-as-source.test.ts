@@ -19,7 +19,7 @@ const DAY_MS = 24 * 60 * 60 * 1000
 const HELLO = ['/bin/echo', 'hello']
 
 describe.skipIf(missing !== null)(
-  `a node that hears from its managers what its operators have signed${missing === null ? '' : ` (skipped: ${missing})`}`,
+  `a node that gets the signed metadata from its managers${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
     let directory: string
     let manager: Manager<Record<string, never>>
@@ -36,7 +36,7 @@ describe.skipIf(missing !== null)(
         now: () => Date.now() + later,
       },
     })
-    /** Puts what is published, or an earlier copy of it, where the manager has it. */
+    /** Copies the published metadata, or an earlier copy of it, to the manager's directory. */
     const bring = (from = 'trust/public'): void => {
       rmSync(place('given'), { recursive: true, force: true })
       cpSync(place(from), place('given'), { recursive: true })
@@ -82,7 +82,7 @@ describe.skipIf(missing !== null)(
       ).close()
     })
 
-    it('takes nothing older from a manager', async () => {
+    it('accepts no older metadata from a manager', async () => {
       cpSync(place('given'), place('older'), { recursive: true })
       await publisher.sign({ greet: null })
       bring()
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it('believes nobody when news are kept back for too long, and comes back by itself when they arrive', async () => {
+    it('trusts no manager when updates are withheld for too long, and reconnects when they arrive', async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
@@ -162,7 +162,7 @@ it('in a testbed, a node starts as soon as a manager has all the signed metadata
     return (await better.tasks.ended(id)).state
   })
   expect(await Promise.all(outcomes)).toEqual(['complete', 'rejected'])
-  // The node looks for new signatures by the clock of the testbed.
+  // The node polls for new signatures on the testbed's clock.
   const seen = readFileSync(join(home, 'seen'))
   await publisher.sign({ leave: { command: ['/bin/echo', 'bye'] } })
   await testbed.advance(6 * 60_000)

@@ -15,7 +15,7 @@ const DAY_MS = 24 * 60 * 60 * 1000
 type AnyManager = Manager<Record<string, never>>
 
 describe.skipIf(missing !== null)(
-  `a node that believes only managers for whom its operators have signed${missing === null ? '' : ` (skipped: ${missing})`}`,
+  `a node that trusts only managers that its operators have signed${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
     let directory: string
     let manager: AnyManager
@@ -51,7 +51,7 @@ describe.skipIf(missing !== null)(
     const sign = async (managers: readonly string[]): Promise<void> => {
       await publisher.setPolicy({ ...(await publisher.policy()), managers })
     }
-    /** A task makes the node look for news. */
+    /** A task makes the node refresh its metadata. */
     const look = async (): Promise<string> => {
       const { id } = await manager.tasks.create({ nodeId: node.id, command: ['/bin/true'] })
       return id
@@ -64,7 +64,7 @@ describe.skipIf(missing !== null)(
       await sign([await manager.pinKey()])
       const { token } = await manager.tokens.create({ role: 'worker' })
       node = await openNode({ ...optionsFor('node', [manager.address]), token })
-      // Key, memory and disk of the manager, the key of the CA among them. What it has not is a key of its own that counts.
+      // The thief has everything of the manager, including the CA key. After a renewal, its own key is not signed.
       cpSync(place('manager'), place('stolen'), { recursive: true, filter: (path) => !path.endsWith('.sock') })
       thief = await openManager({ directory: place('stolen'), listen: '127.0.0.1:0' })
       await renew('stolen', thief)
@@ -76,12 +76,12 @@ describe.skipIf(missing !== null)(
       rmSync(directory, { recursive: true, force: true })
     })
 
-    it('joins nobody else, and tells him nothing', async () => {
+    it('does not join an unsigned manager, and does not spend its token there', async () => {
       const { token, id } = await thief.tokens.create({ role: 'worker' })
       const joining = openNode({ ...optionsFor('victim', [thief.address]), token })
       await expect(joining).rejects.toMatchObject({ code: 'MANAGER_UNSIGNED' })
       expect(thief.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 0 })
-      // Whoever trusts the CA alone takes him for a manager.
+      // A node that trusts only the CA accepts the thief as a manager.
       const { trust: _, ...trusting } = optionsFor('trusting', [thief.address])
       await (await openNode({ ...trusting, token })).close()
     })
@@ -99,7 +99,7 @@ describe.skipIf(missing !== null)(
       await (await openNode(right)).close()
     })
 
-    it('opens no session with anybody else', async () => {
+    it('opens no session with an unsigned manager', async () => {
       await node.close()
       ends.length = 0
       node = await openNode(optionsFor('node', [thief.address]))
@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)(
       await until('it is back', isReady)
     })
 
-    it('leaves a manager for whom nobody signs any more, and comes back when somebody does', async () => {
+    it('disconnects from a manager that is no longer signed, and reconnects when it is signed again', async () => {
       const key = await manager.pinKey()
       await sign(['0'.repeat(64)])
       ends.length = 0
@@ -136,7 +136,7 @@ describe.skipIf(missing !== null)(
     })
 
     it('a node trusts no manager after the policy has expired, also while the source does not answer', async () => {
-      // The node looks for news before it answers, and so knows the last list.
+      // The node refreshes its metadata before it answers, so it knows the last list.
       await manager.tasks.ended(await look())
       isSourceStuck = true
       now = () => Date.now() + 15 * DAY_MS
