@@ -1,9 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import {
-  MAX_MANAGERS,
-  managerEvents,
-  managerList,
-} from '../../../../packages/cluster/src/manager/state/parts/manager-list.ts'
+import { MAX_MANAGERS, managerList } from '../../../../packages/cluster/src/manager/state/parts/manager-list.ts'
 
 describe('the list of managers', () => {
   it('accepts 64 managers and refuses the next, until one has left', () => {
@@ -21,12 +17,12 @@ describe('the list of managers', () => {
   it("records each manager's event generation, also when a snapshot of release 0.1 omitted it", () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managerList.decide(managerList.initial, told).reduce(managerList.evolve, managerList.initial)
-    expect([...managerEvents(first)]).toEqual(managerList.decide(managerList.initial, told))
+    expect([...managerList.history(first)]).toEqual(managerList.decide(managerList.initial, told))
     expect(managerList.decide(first, told)).toEqual([])
     expect(managerList.decide(first, { ...told, again: true })).toHaveLength(1)
     const kept = { type: 'manager-announced', nodeId: 'm1', address: 'a:1' } as const
     const older = managerList.evolve(managerList.initial, kept)
-    expect([...managerEvents(older)]).toEqual([kept])
+    expect([...managerList.history(older)]).toEqual([kept])
     expect(managerList.decide(older, told)).toHaveLength(1)
   })
 })

@@ -11,8 +11,8 @@ import type {
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
-const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
-  decide(state, orders).reduce(evolve, state)
+const after = (state: ClusterState, ...commands: readonly ClusterCommand[]): ClusterState =>
+  decide(state, commands).reduce(evolve, state)
 const announced = (id: string, address: string): ClusterCommand => ({
   part: 'managers',
   command: { type: 'announce', nodeId: id, address },
@@ -34,9 +34,9 @@ describe('while a manager of release 0.1 is in the cluster', () => {
   )
 
   it('updating a secret and pinning a version are refused, and the error names that manager', () => {
-    for (const orders of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
-      expect(() => decide(mixed, orders)).toThrowCode('MANAGER_TOO_OLD')
-      expect(() => decide(mixed, orders)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
+    for (const commands of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
+      expect(() => decide(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
+      expect(() => decide(mixed, commands)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
     }
   })
 
@@ -73,8 +73,8 @@ describe('while a manager of release 0.1 is in the cluster', () => {
 
   it('the refusals end when that manager is updated or removed', () => {
     const gone: ClusterCommand = { part: 'managers', command: { type: 'withdraw', nodeId: nodeId(2) } }
-    for (const order of [announced(nodeId(2), '10.0.0.2:4242'), gone])
-      expect(decide(after(mixed, order), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
+    for (const command of [announced(nodeId(2), '10.0.0.2:4242'), gone])
+      expect(decide(after(mixed, command), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
   })
 })
 

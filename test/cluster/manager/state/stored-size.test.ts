@@ -11,8 +11,8 @@ import { MAX_STORED_BYTES } from '../../../../packages/cluster/src/manager/state
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecret, createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
-const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
-  decide(state, orders).reduce(evolve, state)
+const after = (state: ClusterState, ...commands: readonly ClusterCommand[]): ClusterState =>
+  decide(state, commands).reduce(evolve, state)
 
 const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string, string>> = {}): ClusterCommand => ({
   part: 'secrets',

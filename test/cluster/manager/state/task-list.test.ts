@@ -8,7 +8,6 @@ import {
   type TaskCommand,
   type TaskList,
   type TaskSecret,
-  taskEvents,
   taskList,
 } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 
@@ -103,7 +102,7 @@ describe('the task list', () => {
       ...[report('t1', { state: 'starting', now: 9 }), report('t1', { now: 10 })],
       ...[report('t1', { state: 'failed', now: 11 }), report('t2', { state: 'rejected', now: 12 })],
     )
-    for (const state of [tasks, [...taskEvents(tasks)].reduce(taskList.evolve, taskList.initial)]) {
+    for (const state of [tasks, [...taskList.history(tasks)].reduce(taskList.evolve, taskList.initial)]) {
       expect(findTask(state, 't1')).toMatchObject({ startedAt: 9, endedAt: 11 })
       expect(findTask(state, 't2')).toMatchObject({ endedAt: 12 })
       expect(findTask(state, 't2')).not.toHaveProperty('startedAt')
@@ -209,7 +208,7 @@ describe('the task list', () => {
     const [limit, ends] = [{ type: 'set-history', limit: 2 } as const, ids.slice(1).reverse()]
     const state = after(taskList.initial, limit, ...ids.map((id) => runOf(id)))
     const some = after(state, ...ends.slice(0, 2).map((id) => report(id, { state: 'complete' })))
-    const restored = [...taskEvents(some)].reduce(taskList.evolve, taskList.initial)
+    const restored = [...taskList.history(some)].reduce(taskList.evolve, taskList.initial)
     const next = report('t2', { state: 'complete' })
     expect(taskList.decide(restored, next)).toEqual(taskList.decide(some, next))
     expect(taskList.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
@@ -248,8 +247,8 @@ describe('the task list', () => {
           }
         }
         expect(journal.reduce(taskList.evolve, taskList.initial)).toEqual(state)
-        const restored = [...taskEvents(state)].reduce(taskList.evolve, taskList.initial)
-        expect([...taskEvents(restored)]).toEqual([...taskEvents(state)])
+        const restored = [...taskList.history(state)].reduce(taskList.evolve, taskList.initial)
+        expect([...taskList.history(restored)]).toEqual([...taskList.history(state)])
         for (const earlier of seen) expect(JSON.stringify(listTasks(earlier.state))).toBe(earlier.then)
       }),
     )

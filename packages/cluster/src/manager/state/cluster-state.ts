@@ -1,46 +1,14 @@
-import type { clusterAuthority, evictionBook, membership, operators, recoveries } from '@leastwise/identity'
-import type { secretCatalogue } from '@leastwise/secrets'
-import type { tokenRegistry } from '@leastwise/tokens'
-import { type TokenRegistry } from '@leastwise/tokens'
-import type { hostStates } from './parts/host-state.ts'
-import type { issuerList } from './parts/issuer-list.ts'
-import type { managerList } from './parts/manager-list.ts'
-import type { networkRing } from './parts/network-ring.ts'
-import type { receiptBook } from './parts/receipt-book.ts'
-import type { taskList } from './parts/task-list.ts'
-import type { clusterTrustDomain } from './parts/trust-domain.ts'
+import type { TokenRegistry } from '@leastwise/tokens'
+import type { PARTS } from './all-parts.ts'
 
-/**
- * The state machines of the cluster. Add a new one here and in {@link PARTS}, and add its kinds of events to
- * `event-kinds.ts`.
- */
-interface Deciders {
-  readonly authority: typeof clusterAuthority
-  readonly tokens: typeof tokenRegistry
-  readonly membership: typeof membership
-  readonly operators: typeof operators
-  /** The revocation list for peers that do not have the membership. It is derived from membership and operators. */
-  readonly evictions: typeof evictionBook
-  readonly secrets: typeof secretCatalogue
-  readonly tasks: typeof taskList
-  readonly managers: typeof managerList
-  /** The managers that issue from an intermediate of their own. */
-  readonly issuers: typeof issuerList
-  readonly spiffe: typeof clusterTrustDomain
-  readonly recoveries: typeof recoveries
-  /** Null if the host has not asked for network keys. */
-  readonly networkKeys: typeof networkRing
-  readonly host: typeof hostStates
-  /** Which task got which version of a secret. */
-  readonly receipts: typeof receiptBook
-}
+type Parts = typeof PARTS
 
-export type Name = keyof Deciders
-export type States = { readonly [Part in Name]: ReturnType<Deciders[Part]['evolve']> }
-export type Commands = { readonly [Part in Name]: Parameters<Deciders[Part]['decide']>[1] }
-export type Events = { readonly [Part in Name]: Parameters<Deciders[Part]['evolve']>[1] }
+export type PartName = keyof Parts
+export type States = { readonly [Part in PartName]: Parts[Part]['initial'] }
+export type Commands = { readonly [Part in PartName]: Parameters<Parts[Part]['decide']>[1] }
+export type Events = { readonly [Part in PartName]: Parameters<Parts[Part]['evolve']>[1] }
 
-/** Everything durable in this cluster: state machines side by side, one journal. */
+/** The durable state of the cluster: the state of each part, all from one log. */
 export interface ClusterState extends States {
   /** How many bytes secrets and tasks take in a snapshot. */
   readonly storedBytes: number
@@ -48,7 +16,7 @@ export interface ClusterState extends States {
   readonly lastDrop: object | null
 }
 
-export type CommandTo<Part extends Name> = {
+export type CommandTo<Part extends PartName> = {
   [One in Part]: {
     readonly part: One
     readonly command: Commands[One]
@@ -56,13 +24,12 @@ export type CommandTo<Part extends Name> = {
     readonly now?: number
   }
 }[Part]
-export type EventOf<Part extends Name> = { [One in Part]: { readonly part: One; readonly event: Events[One] } }[Part]
+export type EventOf<Part extends PartName> = {
+  [One in Part]: { readonly part: One; readonly event: Events[One] }
+}[Part]
 
-export type ClusterCommand = CommandTo<Name>
+export type ClusterCommand = CommandTo<PartName>
 export type ClusterEvent =
-  | EventOf<Name>
+  | EventOf<PartName>
   /** In snapshots only: the registry's state is plain data by its contract. */
   | { readonly part: 'tokens-kept'; readonly state: TokenRegistry }
-
-/** The first generation of events that has receipts. */
-export const RECEIPTS_GENERATION = 2

@@ -22,7 +22,7 @@ import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 
 type Parts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
 
-const instantOf = (event: MembershipEvent, now: number): number =>
+const timeOf = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
 
 /**
@@ -31,7 +31,7 @@ const instantOf = (event: MembershipEvent, now: number): number =>
  * @param others - The certificates of operators if a node's certificate is checked, and the reverse.
  * @throws IdentityError `ISSUED_SERIAL_REPEATED`
  */
-function checkNumber(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
+function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterable<LiveCertificate>): void {
   for (const other of others)
     if (other.serial === serial)
       throw new IdentityError(
@@ -49,7 +49,11 @@ function checkNumber(book: EvictionBook, serial: string, others: Iterable<LiveCe
 /** Renewals may fill half of the list. The other half is reserved for evictions that take a right away. */
 const MAX_SUPERSEDED = MAX_EVICTIONS / 2
 
-function listed(book: EvictionBook, event: MembershipEvent, evictions: readonly Eviction[]): readonly EvictionEvent[] {
+function decideEvictions(
+  book: EvictionBook,
+  event: MembershipEvent,
+  evictions: readonly Eviction[],
+): readonly EvictionEvent[] {
   const isRenewal = event.type === 'certificate-recorded' && event.inUse !== true
   if (isRenewal && evictions.length > 0 && book.size >= MAX_SUPERSEDED)
     throw new IdentityError(
@@ -73,15 +77,15 @@ export function decideMembership(parts: Parts, command: MembershipCommand, now: 
   let { membership: members, evictions: book } = parts
   for (const event of membership.decide(members, command)) {
     if (command.type === 'record-certificate')
-      checkNumber(
+      checkSerialIsUnique(
         book,
         command.serial,
         listOperators(parts.operators).flatMap((each) => each.certificates),
       )
-    const evictions = evictionsFrom(members, event, instantOf(event, now))
+    const evictions = evictionsFrom(members, event, timeOf(event, now))
     members = membership.evolve(members, event)
     changes.push({ part: 'membership', event })
-    for (const added of listed(book, event, evictions)) {
+    for (const added of decideEvictions(book, event, evictions)) {
       book = evictionBook.evolve(book, added)
       changes.push({ part: 'evictions', event: added })
     }
@@ -93,7 +97,7 @@ export function decideMembership(parts: Parts, command: MembershipCommand, now: 
 export function decideOperators(parts: Parts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)
-    checkNumber(
+    checkSerialIsUnique(
       parts.evictions,
       command.serial,
       listNodes(parts.membership).flatMap((node) => node.certificates),

@@ -3,13 +3,13 @@ import { systemVerifier } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import { emptyCluster, evolve } from './cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
-import { eventsIn, isKept, readEvents } from './event-kinds.ts'
+import { eventsIn, isSnapshotOnly, readEvents } from './event-kinds.ts'
 
 /**
  * Whether an event is allowed in this state. An event in the log only proves that its author had write access. A
  * manager without the root key must not add a root, or found a cluster where one exists.
  */
-function mayBe({ authority }: ClusterState, change: ClusterEvent): boolean {
+function isAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (change.part !== 'authority') return true
   const { event } = change
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
@@ -30,7 +30,7 @@ export function afterEntry(
 ): { readonly state: ClusterState; readonly events: readonly ClusterEvent[] } {
   let state = before
   const events = eventsIn(data).filter((event) => {
-    if (isKept(event) || !mayBe(state, event)) return false
+    if (isSnapshotOnly(event) || !isAllowed(state, event)) return false
     state = evolve(state, event)
     return true
   })
@@ -45,7 +45,7 @@ export function afterEntry(
 export function inSnapshot(data: Uint8Array): ClusterState {
   let state = emptyCluster
   for (const event of readEvents(data)) {
-    if (!mayBe(state, event)) throw strangeRoot()
+    if (!isAllowed(state, event)) throw untrustedRootError()
     state = evolve(state, event)
   }
   return state
@@ -58,10 +58,10 @@ export function inSnapshot(data: Uint8Array): ClusterState {
  */
 export function checkRoots({ authority }: ClusterState, trustBundle: string): void {
   if (authority.phase === 'unfounded') return
-  if (!comesFromRoots(authority, parseTrustBundle(trustBundle).roots, systemVerifier)) throw strangeRoot()
+  if (!comesFromRoots(authority, parseTrustBundle(trustBundle).roots, systemVerifier)) throw untrustedRootError()
 }
 
-const strangeRoot = (): ClusterError =>
+const untrustedRootError = (): ClusterError =>
   new ClusterError(
     'ROOT_NOT_VOUCHED',
     'the log has a root that is not signed by one that this manager trusts; find out who can write to it, and restore it from a backup',

@@ -19,7 +19,7 @@ const BEGIN = '-----BEGIN'
  * Returns no certificates for invalid PEM. A manager must not be able to block its own removal by writing an invalid
  * certificate into the log.
  */
-function issuersIn(pem: string): readonly Certificate[] {
+function parseIssuers(pem: string): readonly Certificate[] {
   try {
     return parseCertificateChain(pem)
   } catch (error) {
@@ -35,7 +35,7 @@ function nodesBelow({ membership }: ClusterState, managerId: string, kept: strin
   const isBelow = (above: string): boolean => {
     const seen = known.get(above)
     if (seen !== undefined) return seen
-    const found = issuersIn(above).some(
+    const found = parseIssuers(above).some(
       (issuer) => managerOfIntermediate(issuer) === managerId && issuer.serial !== kept,
     )
     known.set(above, found)

@@ -25,7 +25,7 @@ export interface Holding {
   /** The newest version that was refused. */
   readonly refused: number
   readonly held: readonly HeldVersion[]
-  /** The refusals that no later report has cleared. Left out if there are none. */
+  /** The refusals that no later report has cleared. Left out if heldVersion are none. */
   readonly refusals?: readonly Refusal[]
 }
 
@@ -42,10 +42,10 @@ const MAX_HELD = 3
 /** The current version, and the next one of a rotation. */
 const MAX_REFUSALS = 2
 
-const NOTHING: Holding = { last: 0, refused: 0, held: [] }
+const EMPTY_HOLDING: Holding = { last: 0, refused: 0, held: [] }
 
 export const holdingOf = (task: TaskHoldings | null, key: string): Holding =>
-  task !== null && Object.hasOwn(task.secrets, key) ? (task.secrets[key] ?? NOTHING) : NOTHING
+  task !== null && Object.hasOwn(task.secrets, key) ? (task.secrets[key] ?? EMPTY_HOLDING) : EMPTY_HOLDING
 
 export const holdsAnything = ({ secrets }: TaskHoldings): boolean =>
   Object.values(secrets).some(({ held }) => held.length > 0)
@@ -58,18 +58,18 @@ const clears = (state: SecretReportState, version: number, refusal: Refusal): bo
   state === 'taken' ? version >= refusal.version : state === 'held' && version === refusal.version
 
 /** Whether a report has new information. */
-export function isNews(
+export function isNewReport(
   { last, refused, held, refusals = [] }: Holding,
   state: SecretReportState,
   version: number,
 ): boolean {
   if (state === 'refused') return version > refused
   if (version > last || refusals.some((one) => one.version === version && clears(state, version, one))) return true
-  const there = held.find((one) => one.version === version)
-  return there !== undefined && state !== 'held' && (state === 'wiped' || there.takenAt === undefined)
+  const heldVersion = held.find((one) => one.version === version)
+  return heldVersion !== undefined && state !== 'held' && (state === 'wiped' || heldVersion.takenAt === undefined)
 }
 
-/** Returns the holding after a report for which {@link isNews} is true. */
+/** Returns the holding after a report for which {@link isNewReport} is true. */
 export function afterReport(
   { refusals = [], ...rest }: Holding,
   state: SecretReportState,

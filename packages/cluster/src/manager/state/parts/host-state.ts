@@ -1,5 +1,6 @@
 import { ClusterError } from '../../../errors.ts'
 import { History, type OwnRecord } from '../../../storage/own-state/history.ts'
+import type { StatePart } from '../state-part.ts'
 
 export type HostEvent = OwnRecord & { readonly name: string }
 
@@ -16,8 +17,8 @@ const NAME = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
 
 export const historyIn = (states: HostStates, name: string): History => states.get(name) ?? History.EMPTY
 
-export const hostStates = {
-  initial: new Map() as HostStates,
+export const hostStates: StatePart<HostStates, HostCommand, HostEvent> = {
+  initial: new Map(),
 
   decide(_states: HostStates, { name, records }: HostCommand): readonly HostEvent[] {
     if (!NAME.test(name))
@@ -28,8 +29,15 @@ export const hostStates = {
   evolve(states: HostStates, event: HostEvent): HostStates {
     return new Map(states).set(event.name, historyIn(states, event.name).after(event))
   },
-}
 
-export function* hostEvents(states: HostStates): Generator<HostEvent, void, void> {
-  for (const [name, history] of states) for (const record of history.records()) yield { ...record, name }
+  *history(states) {
+    for (const [name, history] of states) for (const record of history.records()) yield { ...record, name }
+  },
+
+  kinds: {
+    // The effect of a host's event is unknown here, so it counts as taking.
+    // Release 0.2 would apply an event with a version to a decider of any version, and drop it in its next snapshot.
+    'host-recorded': { effect: 'takes', generation: ({ version }) => (version === undefined ? 2 : 3) },
+    'host-kept': { effect: 'snapshot-only' },
+  },
 }

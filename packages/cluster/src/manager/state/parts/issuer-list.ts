@@ -1,4 +1,5 @@
 import { ClusterError } from '../../../errors.ts'
+import type { StatePart } from '../state-part.ts'
 
 /** An intermediate that was issued to a manager and has not expired. */
 export interface IssuedIntermediate {
@@ -54,24 +55,24 @@ export type IssuerEvent =
 // Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
 export const MAX_LIVE_INTERMEDIATES = 64
 
-const NOBODY: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
+const EMPTY_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
 
 /** The managers that issue now. */
 export const issuersIn = (list: IssuerList): readonly IssuerRecord[] =>
   [...list.values()].filter(({ isGone }) => !isGone)
 
 const withRecord = (list: IssuerList, managerId: string, change: (record: IssuerRecord) => IssuerRecord): IssuerList =>
-  new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...NOBODY }))
+  new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_RECORD }))
 
 /** The managers that issue from an intermediate of their own, and the intermediates issued to them. */
-export const issuerList = {
-  initial: new Map<string, IssuerRecord>() as IssuerList,
+export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
+  initial: new Map<string, IssuerRecord>(),
 
   decide(list: IssuerList, command: IssuerCommand): readonly IssuerEvent[] {
     switch (command.type) {
       case 'request': {
         const { managerId, csr, proof, now } = command
-        const { issued } = list.get(managerId) ?? NOBODY
+        const { issued } = list.get(managerId) ?? EMPTY_RECORD
         if (issued.some((each) => each.csr === csr)) return []
         if (issued.length >= MAX_LIVE_INTERMEDIATES)
           throw new ClusterError(
@@ -130,15 +131,21 @@ export const issuerList = {
         )
     }
   },
-}
 
-/** The fewest events that lead to `list`, for a snapshot. */
-export function* issuerEvents(list: IssuerList): Generator<IssuerEvent, void, void> {
-  for (const { managerId, pending, issued, isGone } of list.values()) {
-    for (const each of issued) yield { type: 'intermediate-recorded', managerId, ...each }
-    if (pending !== null) yield { type: 'intermediate-requested', managerId, ...pending }
-    if (isGone) yield { type: 'issuer-forgotten', managerId }
-  }
+  *history(list) {
+    for (const { managerId, pending, issued, isGone } of list.values()) {
+      for (const each of issued) yield { type: 'intermediate-recorded', managerId, ...each }
+      if (pending !== null) yield { type: 'intermediate-requested', managerId, ...pending }
+      if (isGone) yield { type: 'issuer-forgotten', managerId }
+    }
+  },
+
+  kinds: {
+    'intermediate-requested': { effect: 'gives', generation: 1 },
+    'intermediate-recorded': { effect: 'gives', generation: 1 },
+    'issuer-forgotten': { effect: 'takes', generation: 1 },
+    'intermediates-ended': { effect: 'gives', generation: 1 },
+  },
 }
 
 /** A statement with its proof. */

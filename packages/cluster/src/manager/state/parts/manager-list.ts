@@ -1,5 +1,6 @@
 import { ClusterError } from '../../../errors.ts'
 import { EVENT_GENERATION } from '../event-generation.ts'
+import type { StatePart } from '../state-part.ts'
 
 /** What a manager announces about itself. */
 export interface ListedManager {
@@ -34,8 +35,8 @@ export type ManagerListEvent =
 export const MAX_MANAGERS = 64
 
 /** The managers of the cluster and their addresses. */
-export const managerList = {
-  initial: new Map<string, ListedManager>() as Managers,
+export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEvent> = {
+  initial: new Map<string, ListedManager>(),
 
   decide(managers: Managers, command: ManagerListCommand): readonly ManagerListEvent[] {
     switch (command.type) {
@@ -58,9 +59,14 @@ export const managerList = {
     else next.delete(event.nodeId)
     return next
   },
-}
 
-export function* managerEvents(managers: Managers): Generator<ManagerListEvent, void, void> {
-  for (const [nodeId, { address, reads }] of managers)
-    yield { type: 'manager-announced', nodeId, address, ...(reads === 1 ? {} : { reads }) }
+  *history(managers) {
+    for (const [nodeId, { address, reads }] of managers)
+      yield { type: 'manager-announced', nodeId, address, ...(reads === 1 ? {} : { reads }) }
+  },
+
+  kinds: {
+    'manager-announced': { effect: 'gives', generation: 1 },
+    'manager-withdrawn': { effect: 'takes', generation: 1 },
+  },
 }

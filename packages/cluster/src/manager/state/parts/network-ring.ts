@@ -1,5 +1,6 @@
 import { Secret } from '@leastwise/secrets'
 import type { NetworkKey } from '@leastwise/swarm'
+import type { StatePart } from '../state-part.ts'
 
 /** Docker's managers use the same interval. */
 const CHANGE_AFTER_MS = 12 * 60 * 60 * 1000
@@ -11,9 +12,9 @@ export const NETWORK_KEY_BYTES = 32
 const HALF = NETWORK_KEY_BYTES / 2
 
 /** The ring has the former key, the one in use and the next one. */
-const IN_USE = 3
+const RING_SIZE = 3
 
-interface KeyFacts {
+interface KeyMetadata {
   /** The keys are numbered in sequence, from 1. */
   readonly number: number
   /** The position of the eviction list when the key was created. A node that was evicted later knows the key. */
@@ -22,7 +23,7 @@ interface KeyFacts {
 
 /** The shared keys with which nodes encrypt what they send each other, the oldest first. */
 export interface NetworkRing {
-  readonly keys: readonly (KeyFacts & { readonly value: Secret })[]
+  readonly keys: readonly (KeyMetadata & { readonly value: Secret })[]
   readonly changedAt: number
 }
 
@@ -37,7 +38,7 @@ export interface NetworkKeysCommand {
 /** The whole ring, which the host seals. */
 export interface NetworkKeysEvent {
   readonly type: 'network-keys-changed'
-  readonly keys: readonly (KeyFacts & { readonly value: Uint8Array })[]
+  readonly keys: readonly (KeyMetadata & { readonly value: Uint8Array })[]
   readonly at: number
 }
 
@@ -51,19 +52,20 @@ export function isChangeDue(
   if (ring === null) return true
   // A clock that was set back must not keep the keys in use for years.
   const age = Math.abs(now - ring.changedAt)
-  const isKnownOutside = ring.keys.some((key) => key.evictions < evictions)
-  return age >= (isKnownOutside ? AFTER_EVICTION_MS : CHANGE_AFTER_MS)
+  const isKnownToEvictedNode = ring.keys.some((key) => key.evictions < evictions)
+  return age >= (isKnownToEvictedNode ? AFTER_EVICTION_MS : CHANGE_AFTER_MS)
 }
 
-export const networkRing = {
-  initial: null as NetworkRing | null,
+/** The state is null if the host has not asked for network keys. */
+export const networkRing: StatePart<NetworkRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
+  initial: null,
 
   decide(ring: NetworkRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
     if (!isChangeDue(ring, command)) return []
     const { fresh, evictions, now } = command
     const kept = (ring?.keys ?? []).slice(1).map((key) => ({ ...key, value: bytesOf(key.value) }))
     const first = (kept.at(-1)?.number ?? 0) + 1
-    const added = fresh.slice(0, IN_USE - kept.length).map((value, at) => ({ number: first + at, evictions, value }))
+    const added = fresh.slice(0, RING_SIZE - kept.length).map((value, at) => ({ number: first + at, evictions, value }))
     return [{ type: 'network-keys-changed', keys: [...kept, ...added], at: now }]
   },
 
@@ -71,18 +73,22 @@ export const networkRing = {
     keys: keys.map((key) => ({ ...key, value: Secret.copyOf(key.value) })),
     changedAt: at,
   }),
-}
 
-export const networkRingEvents = (ring: NetworkRing | null): readonly NetworkKeysEvent[] =>
-  ring === null
-    ? []
-    : [
-        {
-          type: 'network-keys-changed',
-          keys: ring.keys.map((key) => ({ ...key, value: bytesOf(key.value) })),
-          at: ring.changedAt,
-        },
-      ]
+  history: (ring) =>
+    ring === null
+      ? []
+      : [
+          {
+            type: 'network-keys-changed',
+            keys: ring.keys.map((key) => ({ ...key, value: bytesOf(key.value) })),
+            at: ring.changedAt,
+          },
+        ],
+
+  kinds: {
+    'network-keys-changed': { effect: 'takes', generation: 2 },
+  },
+}
 
 /**
  * Converts the keys to the form that nodes receive. Docker engines identify a key by its Lamport time alone, regardless

@@ -8,9 +8,10 @@ import {
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
+import type { StatePart } from '../state-part.ts'
 import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
-import { afterReport, holdingOf, holdsAnything, isNews, refusesAnything, type TaskHoldings } from './holdings.ts'
-import type { TaskEvent } from './task-list.ts'
+import { afterReport, holdingOf, holdsAnything, isNewReport, refusesAnything, type TaskHoldings } from './holdings.ts'
+import type { TaskEvent } from './task-records.ts'
 
 /** The record of which task got which version of a secret, and of the versions that each task has now. */
 export interface ReceiptBook {
@@ -66,14 +67,17 @@ export type ReceiptEvent =
     }
   | { readonly type: 'holdings-kept'; readonly holdings: TaskHoldings; readonly isGone: boolean }
 
+/** The first generation of events that has receipts. */
+export const RECEIPTS_GENERATION = 2
+
 /** How many receipts are kept. An operator who needs more must export them. */
 // Limit (Secrets and tasks): receipts of secrets | $ | the oldest is forgotten
 export const MAX_RECEIPTS = 50_000
 /** How many removed tasks are tracked while they have not wiped all their secrets. */
-const MAX_GONE = 10_000
+const MAX_REMOVED_TASKS = 10_000
 const MAX_REASON_CHARS = 200
 /** Receipts in one event of a snapshot. */
-const KEPT_AT_ONCE = 1000
+const RECEIPTS_PER_EVENT = 1000
 
 /** A task may have a secret twice: as a pinned version, and as the current version. */
 export const keyOf = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
@@ -110,36 +114,40 @@ function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): Rece
   const { taskId, nodeId, state } = receipt
   if (state === 'granted' || taskId === undefined || nodeId === undefined) return book
   const before = lookUp(book.tasks, taskId)
-  const [mine, key] = [
+  const [holdings, key] = [
     before?.nodeId === nodeId ? before : { taskId, nodeId, secrets: {} },
     keyOf(receipt.secretId, receipt.pinned === true),
   ]
-  const holding = afterReport(holdingOf(mine, key), state, receipt)
-  const task = { ...mine, secrets: { ...mine.secrets, [key]: holding } }
+  const holding = afterReport(holdingOf(holdings, key), state, receipt)
+  const task = { ...holdings, secrets: { ...holdings.secrets, [key]: holding } }
   if (isGone(book, taskId) && !holdsAnything(task)) return withoutTask(book, taskId)
   return withTask(book, task)
 }
 
 /** Handles a task that left the task list. Its holdings are kept until its node reports that they were wiped. */
-function withoutRecord(book: ReceiptBook, taskId: string): ReceiptBook {
+function afterTaskRemoved(book: ReceiptBook, taskId: string): ReceiptBook {
   const holdings = lookUp(book.tasks, taskId)
   if (holdings === null) return book
   if (!holdsAnything(holdings)) return withoutTask(book, taskId)
   const gone = withEnded(book.gone, taskId)
-  const [oldest] = gone.places.size > MAX_GONE ? endedIds(gone) : []
+  const [oldest] = gone.places.size > MAX_REMOVED_TASKS ? endedIds(gone) : []
   return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
 }
 
 /** Updates the book when tasks leave the task list, or when their node is removed. */
-export function afterTaskEvent(book: ReceiptBook, event: TaskEvent, ofNode: () => Iterable<string>): ReceiptBook {
+export function afterTaskEvent(
+  book: ReceiptBook,
+  event: TaskEvent,
+  taskIdsOfNode: () => Iterable<string>,
+): ReceiptBook {
   switch (event.type) {
     case 'task-removed':
-      return withoutRecord(book, event.id)
+      return afterTaskRemoved(book, event.id)
     case 'ended-forgotten':
-      return event.ids.reduce(withoutRecord, book)
+      return event.ids.reduce(afterTaskRemoved, book)
     case 'node-forgotten': {
       const left = [...endedIds(book.gone)].filter((id) => lookUp(book.tasks, id)?.nodeId === event.nodeId)
-      return [...ofNode(), ...left].reduce(withoutTask, book)
+      return [...taskIdsOfNode(), ...left].reduce(withoutTask, book)
     }
     case 'history-set':
     case 'task-created':
@@ -148,7 +156,7 @@ export function afterTaskEvent(book: ReceiptBook, event: TaskEvent, ofNode: () =
   }
 }
 
-export const receiptBook = {
+export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> = {
   initial: {
     receipts: emptySharedMap(),
     first: 1,
@@ -157,7 +165,7 @@ export const receiptBook = {
     tasks: emptySharedMap(),
     refusing: emptySharedMap(),
     gone: noEndedTasks,
-  } satisfies ReceiptBook as ReceiptBook,
+  },
 
   decide(book: ReceiptBook, command: ReceiptCommand): readonly ReceiptEvent[] {
     const { type, now: at, secretId, secret, version, pinned, taskId, nodeId } = command
@@ -169,7 +177,7 @@ export const receiptBook = {
     const holding = holdingOf(holdings?.nodeId === nodeId ? holdings : null, keyOf(secretId, pinned))
     // For a removed task, only the wiping of a version that it holds is recorded.
     if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
-    if (!isNews(holding, state, version)) return []
+    if (!isNewReport(holding, state, version)) return []
     const why = reason === '' ? {} : { reason: reason.slice(0, MAX_REASON_CHARS) }
     return [{ type: 'receipt-noted', receipt: { at, state, ...what, ...who, nodeAt, ...why } }]
   },
@@ -189,6 +197,30 @@ export const receiptBook = {
       }
     }
   },
+
+  *history(book) {
+    const { first, before } = book
+    let receipts: Receipt[] = []
+    for (const receipt of receiptsIn(book)) {
+      receipts.push(receipt)
+      if (receipts.length < RECEIPTS_PER_EVENT && receipt.number < book.next - 1) continue
+      // Only the first of these events starts the chain.
+      yield { type: 'receipts-kept', first, before, receipts }
+      receipts = []
+    }
+    for (const holdings of valuesOf(book.tasks))
+      if (!isGone(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
+    for (const id of endedIds(book.gone)) {
+      const holdings = lookUp(book.tasks, id)
+      if (holdings !== null) yield { type: 'holdings-kept', holdings, isGone: true }
+    }
+  },
+
+  kinds: {
+    'receipt-noted': { effect: 'gives', generation: RECEIPTS_GENERATION },
+    'receipts-kept': { effect: 'snapshot-only' },
+    'holdings-kept': { effect: 'snapshot-only' },
+  },
 }
 
 /** Yields the receipts, the oldest first. */
@@ -196,24 +228,5 @@ export function* receiptsIn({ receipts, first, next }: ReceiptBook): Generator<R
   for (let number = first; number < next; number += 1) {
     const receipt = lookUp(receipts, String(number))
     if (receipt !== null) yield receipt
-  }
-}
-
-/** The fewest events that lead to the book. */
-export function* receiptEvents(book: ReceiptBook): Generator<ReceiptEvent, void, void> {
-  const { first, before } = book
-  let receipts: Receipt[] = []
-  for (const receipt of receiptsIn(book)) {
-    receipts.push(receipt)
-    if (receipts.length < KEPT_AT_ONCE && receipt.number < book.next - 1) continue
-    // Only the first of these events starts the chain.
-    yield { type: 'receipts-kept', first, before, receipts }
-    receipts = []
-  }
-  for (const holdings of valuesOf(book.tasks))
-    if (!isGone(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
-  for (const id of endedIds(book.gone)) {
-    const holdings = lookUp(book.tasks, id)
-    if (holdings !== null) yield { type: 'holdings-kept', holdings, isGone: true }
   }
 }

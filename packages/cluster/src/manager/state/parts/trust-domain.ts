@@ -7,6 +7,7 @@ import {
   type TrustDomain,
 } from '@leastwise/identity'
 import { ClusterError } from '../../../errors.ts'
+import type { StatePart } from '../state-part.ts'
 
 /** The cluster's trust domain; null if it has none. */
 export type ClusterTrustDomain = TrustDomain | null
@@ -21,8 +22,8 @@ export interface TrustDomainEvent {
 }
 
 /** The trust domain is set only once, because peers trust the cluster's workloads by that name. */
-export const clusterTrustDomain = {
-  initial: null as ClusterTrustDomain,
+export const clusterTrustDomain: StatePart<ClusterTrustDomain, TrustDomainCommand, TrustDomainEvent> = {
+  initial: null,
 
   decide(state: ClusterTrustDomain, { trustDomain }: TrustDomainCommand): readonly TrustDomainEvent[] {
     if (state === trustDomain) return []
@@ -35,10 +36,13 @@ export const clusterTrustDomain = {
   },
 
   evolve: (_state: ClusterTrustDomain, { trustDomain }: TrustDomainEvent): ClusterTrustDomain => trustDomain,
-}
 
-export const trustDomainEvents = (trustDomain: ClusterTrustDomain): readonly TrustDomainEvent[] =>
-  trustDomain === null ? [] : [{ type: 'trust-domain-set', trustDomain }]
+  history: (trustDomain) => (trustDomain === null ? [] : [{ type: 'trust-domain-set', trustDomain }]),
+
+  kinds: {
+    'trust-domain-set': { effect: 'gives', generation: 1 },
+  },
+}
 
 /** The SPIFFE ID of a node. It identifies the node and carries no other information. */
 export const spiffeIdOfNode = (trustDomain: TrustDomain, nodeId: NodeId): SpiffeId =>

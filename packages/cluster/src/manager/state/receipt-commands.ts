@@ -1,21 +1,24 @@
 import { inspectSecret } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
 
-type Noted = Extract<ClusterCommand, { readonly part: 'receipts' }>
+type CommandToReceipts = Extract<ClusterCommand, { readonly part: 'receipts' }>
 
 /**
  * Returns the commands that record a receipt for each event that grants a version of a secret.
  *
  * @param state - The state after the events.
  */
-export const grantOrders = ({ secrets }: ClusterState, events: readonly ClusterEvent[]): readonly Noted[] =>
-  events.flatMap((change): readonly Noted[] => {
+export const receiptCommands = (
+  { secrets }: ClusterState,
+  events: readonly ClusterEvent[],
+): readonly CommandToReceipts[] =>
+  events.flatMap((change): readonly CommandToReceipts[] => {
     if (change.part === 'tasks' && change.event.type === 'task-created') {
       const { id: taskId, nodeId, createdAt: now, secrets: references } = change.event.task
       return references.map(({ secretId, name: secret, version: pinned }) => {
         const version = pinned ?? inspectSecret(secrets, secretId)?.valueVersion ?? 1
-        const what = { secretId, secret, version, pinned: pinned !== undefined }
-        return { part: 'receipts', command: { type: 'grant', ...what, taskId, nodeId, now } }
+        const granted = { secretId, secret, version, pinned: pinned !== undefined }
+        return { part: 'receipts', command: { type: 'grant', ...granted, taskId, nodeId, now } }
       })
     }
     if (change.part !== 'secrets' || change.event.type !== 'value-updated') return []

@@ -1,0 +1,152 @@
+import { MAX_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
+import { cutMessage, WORKER_STOPS } from '../../../contract/task-message.ts'
+import { ClusterError } from '../../../errors.ts'
+import { endedIds } from './ended-tasks.ts'
+import {
+  findTask,
+  hasEnded,
+  isBeingStopped,
+  LIVING_STATES,
+  type TaskEvent,
+  type TaskList,
+  type TaskRecord,
+  type TaskReport,
+  tasksOn,
+} from './task-records.ts'
+
+export type TaskCommand =
+  | ({ readonly type: 'run'; readonly now: number } & Pick<
+      TaskRecord,
+      | 'command'
+      | 'env'
+      | 'id'
+      | 'nodeId'
+      | 'secretSignal'
+      | 'secrets'
+      | 'service'
+      | 'spec'
+      | 'stopGraceMs'
+      | 'templates'
+    >)
+  | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
+  | { readonly type: 'remove'; readonly id: string }
+  | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
+  | { readonly type: 'set-history'; readonly limit: number }
+
+// Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
+const MAX_COMMAND_BYTES = 64 * 1024
+/** Half of the changes that a node accepts in one assignment set. The other half is for secrets. */
+// Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
+const MAX_TASKS_OF_NODE = 50_000
+// Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
+const MAX_HISTORY = 100_000
+/**
+ * After the history limit was lowered, each task that ends removes at most this many ended tasks. So the size of a log
+ * entry does not grow with the history.
+ */
+const MAX_FORGOTTEN_PER_ENTRY = 100
+
+/** Returns the ended tasks that exceed the history limit when one more task ends. */
+function idsBeyondHistory({ ended, history }: TaskList): readonly string[] {
+  const ids: string[] = []
+  const surplus = Math.min(ended.places.size + 1 - history, MAX_FORGOTTEN_PER_ENTRY)
+  if (surplus <= 0) return ids
+  for (const id of endedIds(ended)) if (ids.push(id) === surplus) break
+  return ids
+}
+
+function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' }>): readonly TaskEvent[] {
+  if (findTask(tasks, command.id) !== null)
+    throw new ClusterError('TASK_INVALID', 'a task with this id exists; use a fresh id')
+  if (tasksOn(tasks, command.nodeId).size >= MAX_TASKS_OF_NODE)
+    throw new ClusterError(
+      'NODE_FULL',
+      `a node has at most ${MAX_TASKS_OF_NODE} tasks, ended ones included; remove some, or choose another node`,
+    )
+  const { env, spec, templates } = command
+  const otherInput =
+    (spec ?? '') + (env === undefined && templates === undefined ? '' : JSON.stringify([env, templates]))
+  const bytes = command.command.reduce((sum, word) => sum + Buffer.byteLength(word) + 1, Buffer.byteLength(otherInput))
+  if (
+    (command.command.length === 0) === (spec === undefined) ||
+    command.command[0] === '' ||
+    bytes > MAX_COMMAND_BYTES ||
+    command.command.some((word) => word.includes('\0'))
+  ) {
+    throw new ClusterError(
+      'TASK_INVALID',
+      `a task needs either a command or a spec, without zero bytes, and at most ${MAX_COMMAND_BYTES} bytes with its templates and variables; correct it`,
+    )
+  }
+  if (spec !== undefined && env !== undefined)
+    throw new ClusterError('TASK_INVALID', 'variables are for commands; put what a handler is to know into the spec')
+  if (spec !== undefined && command.secretSignal !== undefined)
+    throw new ClusterError('TASK_INVALID', 'a signal is for commands; a handler follows `task.secrets.watch`')
+  if ((command.stopGraceMs ?? 0) > MAX_STOP_GRACE_MS)
+    throw new ClusterError('TASK_INVALID', 'the grace period of a task is at most one hour; give a shorter one')
+  const files = [...command.secrets.map((secret) => secret.target), ...Object.keys(templates ?? {})]
+  if (new Set(files).size !== files.length) {
+    throw new ClusterError('TASK_INVALID', 'two secrets of the task have the same target; give each its own')
+  }
+  const { id, nodeId, secrets, secretSignal, service, stopGraceMs, now: createdAt } = command
+  const task: TaskRecord = {
+    id,
+    nodeId,
+    command: command.command,
+    ...(spec === undefined ? {} : { spec }),
+    ...(service === undefined ? {} : { service }),
+    secrets,
+    ...(secretSignal === undefined ? {} : { secretSignal }),
+    ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
+    ...(templates === undefined ? {} : { templates }),
+    ...(env === undefined ? {} : { env }),
+    createdAt,
+    state: 'assigned',
+    exitCode: null,
+    message: '',
+  }
+  return [{ type: 'task-created', task }]
+}
+
+function decideReport(
+  tasks: TaskList,
+  { id, nodeId, state, exitCode, message, now: at }: Extract<TaskCommand, { type: 'report' }>,
+): readonly TaskEvent[] {
+  const task = findTask(tasks, id)
+  // A node may report only on its own tasks, and an ended task never changes its state again.
+  if (task?.nodeId !== nodeId || hasEnded(task)) return []
+  // A living task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
+  // node can report once that its worker stops.
+  const isFirstStopReport = state === task.state && message === WORKER_STOPS && !isBeingStopped(task)
+  if (
+    LIVING_STATES.includes(state) &&
+    LIVING_STATES.indexOf(state) <= LIVING_STATES.indexOf(task.state) &&
+    !isFirstStopReport
+  )
+    return []
+  const reported = { type: 'task-reported', id, state, exitCode, message: cutMessage(message), at } as const
+  const ids = LIVING_STATES.includes(state) ? [] : idsBeyondHistory(tasks)
+  return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
+}
+
+/** Validates a task command, and returns its events. */
+export function decideTasks(tasks: TaskList, command: TaskCommand): readonly TaskEvent[] {
+  switch (command.type) {
+    case 'run':
+      return decideRun(tasks, command)
+    case 'report':
+      return decideReport(tasks, command)
+    case 'remove':
+      if (findTask(tasks, command.id) === null)
+        throw new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
+      return [{ type: 'task-removed', id: command.id }]
+    case 'forget-node': {
+      const { nodeId, now: orphanedAt } = command
+      return tasksOn(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
+    }
+    case 'set-history':
+      if (!Number.isSafeInteger(command.limit) || command.limit < 1 || command.limit > MAX_HISTORY)
+        throw new ClusterError('USAGE', `the task history has 1 to ${MAX_HISTORY} tasks; choose a number in this range`)
+      return command.limit === tasks.history ? [] : [{ type: 'history-set', limit: command.limit }]
+  }
+}

@@ -1,0 +1,86 @@
+import {
+  catalogueHistory,
+  inspectSecret,
+  MAX_VERSIONS,
+  type SecretCatalogueCommand,
+  type SecretCatalogueEvent,
+  type SecretCatalogueState,
+  type SecretDetails,
+  type SecretVersion,
+  secretCatalogue,
+  secretVersions,
+} from '@leastwise/secrets'
+import type { StatePart } from '../state-part.ts'
+import { jsonBytes } from '../stored-size.ts'
+
+/** The names, ids and timestamps of a secret. */
+const SECRET_BYTES = 512
+/** The number and the timestamps of one more version of a secret. */
+const VERSION_BYTES = 512
+
+const sizeOfValue = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)
+
+type Named = Pick<SecretDetails, 'labels' | 'services' | 'zones'>
+
+const sizeOfNames = ({ labels, zones = [], services = [] }: Named): number => jsonBytes([labels, zones, services])
+
+type Version = Pick<SecretVersion, 'retiredAt' | 'sizeBytes'>
+
+const sizeOfVersion = ({ retiredAt, sizeBytes }: Version): number =>
+  VERSION_BYTES + (retiredAt === undefined ? sizeOfValue(sizeBytes) : 0)
+
+const sizeOfVersions = (versions: readonly Version[], secret: Named): number =>
+  versions.reduce((sum, one) => sum + sizeOfVersion(one), SECRET_BYTES - VERSION_BYTES + sizeOfNames(secret))
+
+function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent): number {
+  if (event.type === 'secret-created') return SECRET_BYTES + sizeOfValue(event.value.length) + sizeOfNames(event)
+  if (event.type === 'secret-restored') return sizeOfVersions(event.versions, event)
+  const secret = 'id' in event ? inspectSecret(secrets, event.id) : null
+  if (secret === null) return 0
+  const versions = secretVersions(secrets, secret.id)
+  const sizeOf = (wanted: number | undefined): number =>
+    sizeOfValue(versions.find(({ valueVersion }) => valueVersion === wanted)?.sizeBytes ?? 0)
+  switch (event.type) {
+    case 'secret-labelled':
+      return jsonBytes(event.labels) - jsonBytes(secret.labels)
+    case 'secret-removed':
+      return -sizeOfVersions(versions, secret)
+    case 'value-updated': {
+      // When the list is full, the oldest version without a value is dropped.
+      const row = versions.length < MAX_VERSIONS ? VERSION_BYTES : 0
+      return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
+    }
+    case 'version-retired':
+      return -sizeOf(event.valueVersion)
+    case 'value-switched':
+    case 'task-granted':
+    case 'task-released':
+      return 0
+  }
+}
+
+/** The secrets with their versions, and the grants to tasks. The size of a grant is counted with its task. */
+export const secretsPart: StatePart<SecretCatalogueState, SecretCatalogueCommand, SecretCatalogueEvent> = {
+  ...secretCatalogue,
+  history: catalogueHistory,
+  kinds: {
+    // Release 0.1 ignores these fields, and would give the secret to any task.
+    'secret-created': {
+      effect: 'gives',
+      generation: ({ services, zones }) => (services === undefined && zones === undefined ? 1 : 2),
+    },
+    'secret-labelled': { effect: 'gives', generation: 1 },
+    'value-updated': { effect: 'takes', generation: 2 },
+    'value-switched': { effect: 'gives', generation: 2 },
+    'version-retired': { effect: 'takes', generation: 2 },
+    'secret-restored': { effect: 'snapshot-only' },
+    'secret-removed': { effect: 'takes', generation: 1 },
+    // Release 0.1 would give the task the current value, not the pinned version.
+    'task-granted': {
+      effect: 'gives',
+      generation: ({ references }) => (references.some(({ version }) => version !== undefined) ? 2 : 1),
+    },
+    'task-released': { effect: 'gives', generation: 1 },
+  },
+  sizeChange,
+}

@@ -1,0 +1,160 @@
+import type { GrantReference, Template } from '@leastwise/secrets'
+import type { TaskState } from '@leastwise/swarm'
+import { WORKER_STOPS } from '../../../contract/task-message.ts'
+import {
+  emptySharedMap,
+  lookUp,
+  type SharedMap,
+  valuesOf,
+  withEntry,
+  withoutEntry,
+} from '../../../storage/shared-map.ts'
+import { type EndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
+
+/** One secret as a task asked for it; `uid` and `gid` are null when the worker may choose. */
+export interface TaskSecret extends GrantReference {
+  readonly name: string
+}
+
+export interface TaskRecord {
+  readonly id: string
+  readonly nodeId: string
+  readonly command: readonly string[]
+  /** The input for a node's handler, as a JSON string. A task with a spec has no command. */
+  readonly spec?: string
+  /** The service that the task belongs to. */
+  readonly service?: string
+  readonly secrets: readonly TaskSecret[]
+  /** The signal that tells the task's program about new secrets. */
+  readonly secretSignal?: string
+  /**
+   * The time between SIGTERM and SIGKILL; absent for the default. Managers of release 0.2 store it but do not use it.
+   */
+  readonly stopGraceMs?: number
+  /** Templates by file name. */
+  readonly templates?: Readonly<Record<string, Template>>
+  /** Environment variables by name. */
+  readonly env?: Readonly<Record<string, Template>>
+  readonly createdAt: number
+  /** The state that the node last reported. */
+  readonly state: TaskState
+  readonly exitCode: number | null
+  readonly message: string
+  /** When the node's reports of the start and of the end arrived. Tasks of release 0.1 have neither field. */
+  readonly startedAt?: number
+  readonly endedAt?: number
+}
+
+/** A node's report about a task. */
+export type TaskReport = Pick<TaskRecord, 'exitCode' | 'id' | 'message' | 'state'>
+
+export type TaskEvent =
+  | { readonly type: 'task-created'; readonly task: TaskRecord }
+  | ({ readonly type: 'task-reported'; readonly at?: number } & TaskReport)
+  | { readonly type: 'task-removed'; readonly id: string }
+  /**
+   * A node was removed, together with its grants. With `orphanedAt` its ended tasks stay, and the others become
+   * `orphaned`. Releases before 0.3 neither write nor read that field: they remove all tasks of the node.
+   */
+  | { readonly type: 'node-forgotten'; readonly nodeId: string; readonly orphanedAt?: number }
+  | { readonly type: 'ended-forgotten'; readonly ids: readonly string[] }
+  | { readonly type: 'history-set'; readonly limit: number }
+
+/** All tasks, by id and by node. A change costs the same with a hundred thousand tasks as with ten. */
+export interface TaskList {
+  readonly byId: SharedMap<TaskRecord>
+  readonly byNode: SharedMap<SharedMap<TaskRecord>>
+  /** How many tasks of each node have not ended. */
+  readonly living: SharedMap<number>
+  readonly ended: EndedTasks
+  /** How many ended tasks are remembered. */
+  readonly history: number
+}
+
+export const findTask = (tasks: TaskList, id: string): TaskRecord | null => lookUp(tasks.byId, id)
+
+const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
+
+/** The tasks of one node: the same object for as long as none of them changes. */
+export const tasksOn = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
+  lookUp(tasks.byNode, nodeId) ?? NO_TASKS
+
+/** How many tasks a node has that have not ended. */
+export const livingOn = (tasks: TaskList, nodeId: string): number => lookUp(tasks.living, nodeId) ?? 0
+
+/** The oldest first. */
+export const byAge = (a: TaskRecord, b: TaskRecord): number => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
+
+export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOf(tasks.byId)].sort(byAge)
+
+/** Returns the counts of living tasks after a task of the node is changed, added or removed. */
+function livingAfter(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
+  const isLiving = (task: TaskRecord | null): number => (task === null || hasEnded(task) ? 0 : 1)
+  const change = isLiving(after) - isLiving(before)
+  if (change === 0) return tasks.living
+  const count = livingOn(tasks, nodeId) + change
+  return count === 0 ? withoutEntry(tasks.living, nodeId) : withEntry(tasks.living, nodeId, count)
+}
+
+export function withTask(tasks: TaskList, task: TaskRecord): TaskList {
+  const { id, nodeId } = task
+  const ofNode = withEntry(tasksOn(tasks, nodeId), id, task)
+  return {
+    ...tasks,
+    byId: withEntry(tasks.byId, id, task),
+    byNode: withEntry(tasks.byNode, nodeId, ofNode),
+    living: livingAfter(tasks, nodeId, findTask(tasks, id), task),
+    ended: hasEnded(task) ? withEnded(tasks.ended, id) : tasks.ended,
+  }
+}
+
+function withoutTask(tasks: TaskList, task: TaskRecord): TaskList {
+  const { id, nodeId } = task
+  const ofNode = withoutEntry(tasksOn(tasks, nodeId), id)
+  return {
+    ...tasks,
+    byId: withoutEntry(tasks.byId, id),
+    byNode: ofNode.size === 0 ? withoutEntry(tasks.byNode, nodeId) : withEntry(tasks.byNode, nodeId, ofNode),
+    living: livingAfter(tasks, nodeId, task, null),
+    ended: withoutEnded(tasks.ended, id),
+  }
+}
+
+export const withoutTasks = (tasks: TaskList, gone: Iterable<TaskRecord | null>): TaskList => {
+  let left = tasks
+  for (const task of gone) if (task !== null) left = withoutTask(left, task)
+  return left
+}
+
+/** The states of a task that has not ended, in the order in which they may occur. */
+export const LIVING_STATES: readonly TaskState[] = [
+  'new',
+  'pending',
+  'assigned',
+  'accepted',
+  'preparing',
+  'ready',
+  'starting',
+  'running',
+]
+
+export const TASK_STATES: readonly TaskState[] = [
+  ...LIVING_STATES,
+  'complete',
+  'shutdown',
+  'failed',
+  'rejected',
+  'remove',
+  'orphaned',
+]
+
+/** Ended tasks need nothing any more: no process, no secret. */
+export const hasEnded = (task: TaskRecord): boolean => !LIVING_STATES.includes(task.state)
+
+/** Whether the node has reported more than accepting and preparing the task. */
+export const hasBegun = ({ state }: TaskRecord): boolean =>
+  LIVING_STATES.indexOf(state) >= LIVING_STATES.indexOf('starting') || !LIVING_STATES.includes(state)
+
+/** Whether the task is in its grace period because its worker stops. */
+export const isBeingStopped = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
+  LIVING_STATES.includes(task.state) && task.message === WORKER_STOPS
