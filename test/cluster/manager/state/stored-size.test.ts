@@ -82,6 +82,16 @@ describe('the size of secrets and tasks in a snapshot', () => {
     expect([...historyOf(state)].reduce(evolve, emptyCluster).storedBytes).toBe(state.storedBytes)
   })
 
+  it('counts the labels of a relabelled secret twice, as a snapshot holds them', () => {
+    const labels = { note: 'x'.repeat(4000) }
+    const state = after(emptyCluster, secretOf('s1', new Uint8Array(1)), {
+      part: 'secrets',
+      command: { type: 'update-labels', id: 's1', labels, version: 1, now: 2 },
+    })
+    expect(state.storedBytes).toBeGreaterThan(8000)
+    expect(after(state, remove('s1')).storedBytes).toBe(0)
+  })
+
   it('counts every version of a value, and the same after a snapshot', () => {
     const change = (command: Readonly<Record<string, unknown>>): ClusterCommand =>
       ({ part: 'secrets', command: { id: 's1', now: 1.7e12, ...command } }) as ClusterCommand

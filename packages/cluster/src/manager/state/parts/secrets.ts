@@ -22,7 +22,11 @@ const sizeOfValue = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)
 
 type Named = Pick<SecretDetails, 'labels' | 'services' | 'zones'>
 
-const sizeOfNames = ({ labels, zones = [], services = [] }: Named): number => jsonBytes([labels, zones, services])
+/** A snapshot can hold the labels twice: in `secret-created` and in `secret-labelled`. */
+const sizeOfLabels = (labels: Named['labels']): number => 2 * jsonBytes(labels)
+
+const sizeOfNames = ({ labels, zones = [], services = [] }: Named): number =>
+  sizeOfLabels(labels) + jsonBytes([zones, services])
 
 type Version = Pick<SecretVersion, 'retiredAt' | 'sizeBytes'>
 
@@ -42,7 +46,7 @@ function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent):
     sizeOfValue(versions.find(({ valueVersion }) => valueVersion === wanted)?.sizeBytes ?? 0)
   switch (event.type) {
     case 'secret-labelled':
-      return jsonBytes(event.labels) - jsonBytes(secret.labels)
+      return sizeOfLabels(event.labels) - sizeOfLabels(secret.labels)
     case 'secret-removed':
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
