@@ -1,6 +1,9 @@
+import type { ManagerOptions } from '../manager/startup/manager-options.ts'
+import type { AnyDecider } from '../storage/own-state/any-decider.ts'
+import type { NodeOptions } from '../worker/node-options.ts'
 import type { Journal, JournalOptions } from './journal.ts'
-import type { AnyDecider, Manager, ManagerOptions } from './open-manager.ts'
-import type { Node, NodeOptions } from './open-node.ts'
+import type { Manager } from './open-manager.ts'
+import type { Node } from './open-node.ts'
 
 // Whoever imports this package for one of these, or for its types alone, neither waits for the code of the others nor keeps it in memory.
 

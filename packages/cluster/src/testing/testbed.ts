@@ -1,33 +1,16 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Clock } from '@leastwise/base'
-import {
-  type AnyDecider,
-  asKeysError,
-  type Manager,
-  type ManagerOptions,
-  managerOf,
-  settingsOf,
-} from '../api/open-manager.ts'
-import { type Node, type NodeOptions, nodeOptions, openNodeWith } from '../api/open-node.ts'
+import { type Node, openNodeWith } from '../api/open-node.ts'
 import type { openManager, openNode } from '../api/opening.ts'
-import { decidersOf } from '../api/state-calls.ts'
-import type { ManagerAnnouncement } from '../contract/events.ts'
-import { ClusterError, codeOf } from '../errors.ts'
-import { createEventStream } from '../events/event-stream.ts'
-import type { KeyOutside, LocalRootSigner } from '../manager/ports/root-signer.ts'
-import { publicMetadata } from '../manager/server/public-metadata.ts'
-import { authorityOf } from '../manager/startup/first-start.ts'
-import type { ManagerSettings } from '../manager/startup/manager-settings.ts'
-import { serveCluster } from '../manager/startup/serve.ts'
-import type { Serving } from '../manager/startup/serving.ts'
+import { ClusterError } from '../errors.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
-import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
+import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
 import { createSourceCalls } from './source-calls.ts'
 import { createTestClock, keepAlive } from './test-clock.ts'
+import { createManagerOpener } from './testbed-managers.ts'
 
 /**
  * Managers and nodes for the tests of a program, in this process. Pass {@link Testbed.openManager} and {@link Testbed.openNode} where the program takes the ones of
@@ -94,7 +77,7 @@ export function createTestbed(): Testbed {
   const network = createMemoryNetwork()
   const sourceCalls = createSourceCalls()
   const take = createTurnstile()
-  const managers = new Map<string, ManagerMemory>()
+  const startManager = createManagerOpener({ clock, network, sourceCalls, take })
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
   /** By the id of the node. */
   const connectionsOf = new Map<string, NodeConnections>()
@@ -102,85 +85,6 @@ export function createTestbed(): Testbed {
   const renewals = new Map<string, number>()
   const over = createSharedAbort()
   const openings = { managers: new Set<Promise<Pick<Node, 'close'>>>(), nodes: new Set<Promise<Node>>() }
-
-  /** The memory of the manager in a directory. A founding that failed leaves none. */
-  const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
-    const known = managers.get(path)
-    if (known !== undefined) return known
-    settings.unlockKey(false)
-    const authority = await authorityOf({ ...settings, ...key }, clock.now())
-    const memory = await foundInMemory(clock.now(), { tokensFor: [], ...(authority === null ? {} : { authority }) })
-    managers.set(path, memory)
-    return memory
-  }
-
-  const startManager = async <const States extends Readonly<Record<string, AnyDecider>>>(
-    options: ManagerOptions<States>,
-  ): Promise<Manager<States>> => {
-    const settings = settingsOf(options)
-    const deciders = decidersOf(options.state)
-    const { listen, advertise, issueFrom, trustDomain, networkKeys, sources, root, trustPublic, signal } = settings
-    if (settings.join !== null)
-      throw new TypeError(
-        'openManager of a testbed: a cluster in a testbed has one manager; leave out the options managers and token',
-      )
-    signal.throwIfAborted()
-    const path = resolve(settings.directory)
-    const leave = take(`the manager in ${path}`)
-    const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
-    const stopped = new AbortController()
-    let rootSigner: LocalRootSigner | null = null
-    let serving: Serving | null = null
-    let ended: Promise<void> | null = null
-    const end = async (): Promise<void> => {
-      stopped.abort()
-      signal.removeEventListener('abort', stop)
-      try {
-        await serving?.close()
-        await rootSigner?.[Symbol.asyncDispose]()
-      } finally {
-        events.close()
-        leave()
-      }
-    }
-    const close = async (): Promise<void> => {
-      ended ??= end()
-      await ended
-    }
-    const stop = (): void => {
-      close().catch(() => undefined)
-    }
-    try {
-      if (root?.kind === 'signer') rootSigner = await root.open()
-      const key = { rootSigner, externalCa: root?.kind === 'external-ca' ? root.settings : null }
-      const memory = await memoryAt(path, settings, key)
-      const unlockKey = settings.unlockKey(await memory.isLocked())
-      const opened = await memory.open(unlockKey === 'wait' ? null : unlockKey)
-      serving = await serveCluster(opened, {
-        ...{ listen, advertise, issueFrom, trustDomain, networkKeys, sources: sourceCalls.watch(sources), ...key },
-        ...{ clock, events, openDoor: network.doorFor(advertise) },
-        ...(trustPublic === null ? {} : { metadata: publicMetadata(trustPublic) }),
-        fail: (error) => {
-          events.announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
-          stop()
-        },
-      })
-      signal.throwIfAborted()
-      signal.addEventListener('abort', stop)
-      const { clusterId, nodeId, address } = serving
-      events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
-      const sleep: Clock['sleep'] = async (...given) => {
-        await keepAlive(clock.sleep(...given))
-      }
-      return managerOf(
-        { ...serving, clock: { now: serving.clock.now, sleep } },
-        { deciders, signal: stopped.signal, close },
-      )
-    } catch (error) {
-      await close()
-      throw asKeysError(error)
-    }
-  }
 
   const openManagerHere: typeof openManager = async (options) => {
     over.signal.throwIfAborted()
@@ -191,7 +95,7 @@ export function createTestbed(): Testbed {
 
   const openNodeHere = async (options: NodeOptions): Promise<Node> => {
     over.signal.throwIfAborted()
-    const { directory, signal = over.signal } = nodeOptions(options)
+    const { directory, signal = over.signal } = validateNodeOptions(options)
     const path = resolve(directory)
     const { memory, connections } = nodes.get(path) ?? { memory: emptyNode(), connections: network.connectNode() }
     nodes.set(path, { memory, connections })
@@ -207,7 +111,9 @@ export function createTestbed(): Testbed {
         },
       },
       {
-        ...{ clock, openLink: connections.openLink, kill: over.signal },
+        clock,
+        openLink: connections.openLink,
+        kill: over.signal,
         openHome: async (settings, beginTrust) => {
           const leave = take(`the node in ${path}`)
           const free = (): void => {

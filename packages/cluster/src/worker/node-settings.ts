@@ -1,11 +1,16 @@
+import { resolve } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { Clock, HeldEvictions } from '@leastwise/identity'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNode } from '../contract/events.ts'
+import { ClusterError } from '../errors.ts'
 import type { ServiceTls } from '../services/service-types.ts'
-import type { Address } from '../system/address.ts'
+import { type Address, formatAddress, parseAddress } from '../system/address.ts'
+import { typedCredential } from '../system/typed-text.ts'
+import type { NodeOptions } from './node-options.ts'
 import type { DeliveryPlace } from './secrets/delivery-place.ts'
+import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 import type { TaskHandler } from './tasks/task-handler.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
 import type { AskManagers } from './trust/manager-source.ts'
@@ -19,17 +24,14 @@ export interface JoinedNode {
   readonly tls: ServiceTls
 }
 
-/** What a node needs to join and to work. */
-export interface NodeSettings extends LinkOptions {
-  readonly directory: string
+/** What a node needs to join and to work. An option that needs no conversion reaches its user as it was given. */
+export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' | 'onEvent' | 'token' | 'trust'> {
   /** The addresses of managers; one is enough. */
   readonly managers: readonly [Address, ...Address[]]
   /** Is asked for more addresses before each new attempt. */
   readonly findManagers?: () => readonly string[]
   /** Needed when the node has no identity yet. Otherwise it is `optional`, and only compared with the identity. */
   readonly token: (need?: 'optional') => string
-  /** The node's name. The default is the host name of this machine. */
-  readonly name?: string
   /** A directory in memory for secrets; null lets the node choose one. */
   readonly secrets: string | null
   /** Allows secrets on the disk if the system has no in-memory file system for them. */
@@ -82,4 +84,33 @@ export interface NodeHome
   readonly recoveryKey: PendingKey | null
   /** Called once, after everything else has ended. An evicted node deletes its stored state. */
   readonly leave: (end: 'evicted' | 'stopped') => Promise<void>
+}
+
+/** Parses a node's options and fills in the defaults. The command, `openNode` and the testbed all use it. */
+export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'announce' | 'signal'> {
+  const { directory, managers, token, name, share = [], trust, ...given } = options
+  const addresses = (): readonly [Address, ...Address[]] => {
+    const given: unknown = typeof managers === 'function' ? managers() : managers
+    const [first, ...others] = Array.isArray(given) ? given.map(String).map(parseAddress) : []
+    if (first === undefined)
+      throw new TypeError("openNode: managers has to be an array of addresses, such as ['HOST:PORT']")
+    return [first, ...others]
+  }
+  return {
+    ...given,
+    directory,
+    managers: addresses(),
+    ...(typeof managers === 'function' ? { findManagers: () => addresses().map(formatAddress) } : {}),
+    token: () => {
+      if (token === undefined)
+        throw new ClusterError('TOKEN_NEEDED', 'this node has not joined yet; give it a join token')
+      return typedCredential('join token', token)
+    },
+    ...(name === undefined ? {} : { name }),
+    secrets: null,
+    writeSecretsToDisk: options[dangerouslyWriteSecretsToDisk] === true,
+    serveAt: null,
+    share: share.map((path) => resolve(path)),
+    ...(trust === undefined ? {} : { trust: () => trust }),
+  }
 }

@@ -4,57 +4,26 @@ import { ClusterError } from '../../errors.ts'
 import { ROOT_KEY_FILE } from '../../manager/ca/root/root-key-file.ts'
 import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
 import { usingEtcd } from '../../manager/log/etcd/etcd-client.ts'
-import { parseAdvertised } from '../../manager/server/advertised.ts'
-import { connectionLimits } from '../../manager/server/connection-limits.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { isFounded } from '../../manager/startup/found.ts'
+import { type ManagerSettings, resolveManagerOptions } from '../../manager/startup/manager-settings.ts'
 import { startManager } from '../../manager/startup/start-manager.ts'
-import { type Address, parseAddress } from '../../system/address.ts'
-import { anchorOptions, anchorSettings } from '../flags/anchor-flags.ts'
-import { countOf, type Given, misfit, textOf } from '../flags/command.ts'
-import { etcdOptions, etcdSettings } from '../flags/etcd-flags.ts'
-import { externalCaOptions, externalCaSettings, FOR_NEXT_ROOT } from '../flags/external-ca-flags.ts'
-import { hsmOptions, hsmSettings } from '../flags/hsm-flags.ts'
-import { ISSUE_FROM, issueFromIn, TRUST_DOMAIN, trustDomainIn } from '../flags/issuing-flags.ts'
-import { ownCaOf, ownCaOptions } from '../flags/own-ca-flags.ts'
-import { SECRET_SOURCE, sourcesIn } from '../flags/source-flags.ts'
+import { parseAddress } from '../../system/address.ts'
+import { anchorSettings } from '../flags/anchor-flags.ts'
+import { type Given, listOf, misfit, textOf } from '../flags/command.ts'
+import { etcdSettings } from '../flags/etcd-flags.ts'
+import { externalCaSettings } from '../flags/external-ca-flags.ts'
+import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
+import { hsmSettings } from '../flags/hsm-flags.ts'
+import { issueFromIn, trustDomainIn } from '../flags/issuing-flags.ts'
+import { ownCaOf } from '../flags/own-ca-flags.ts'
+import { managerFlags } from '../flags/process-flags.ts'
+import { sourcesIn } from '../flags/source-flags.ts'
 import { tokenFrom } from '../flags/token-flags.ts'
 import { afterFounding, whileLocked } from '../help/next-steps.ts'
 import { announcer } from '../output/announce.ts'
 
-const EXPOSE = 'dangerously-expose-manager-to-the-internet'
-
-const string = { type: 'string' } as const
-const boolean = { type: 'boolean' } as const
-
-export const managerOptions = {
-  data: string,
-  listen: string,
-  'operator-listen': string,
-  advertise: string,
-  [EXPOSE]: boolean,
-  [FOR_NEXT_ROOT]: boolean,
-  [ISSUE_FROM]: string,
-  [ROOT_KEY_FILE]: string,
-  [TRUST_DOMAIN]: string,
-  'max-connections': string,
-  'max-connections-per-address': string,
-  'trust-public': string,
-  'network-keys': boolean,
-  [SECRET_SOURCE]: { type: 'string', multiple: true } as const,
-  ...Object.fromEntries(
-    [...ownCaOptions, ...hsmOptions, ...etcdOptions, ...anchorOptions, ...externalCaOptions].map(
-      (option) => [option, string] as const,
-    ),
-  ),
-  join: string,
-  token: string,
-  'token-file': string,
-  json: boolean,
-}
-
-const exposed = (address: Address, expose: boolean): Address =>
-  expose ? { ...address, [dangerouslyExposeManagerToTheInternet]: true } : address
+export const managerOptions = parserOptionsOf(managerFlags)
 
 /** Returns where the command line puts the root key; null for the managers' log. */
 function rootPlaceIn(given: Given): RootPlace | null {
@@ -71,20 +40,18 @@ function rootPlaceIn(given: Given): RootPlace | null {
   return file === null ? null : fileRoot(file)
 }
 
-/** Runs a manager until it is told to stop. */
-export async function runManager(given: Given, command: CommandName): Promise<number> {
+/** Turns the flags into the options of `openManager`, and resolves them as `openManager` does. */
+function settingsFrom(given: Given, command: CommandName): ManagerSettings {
   const directory = textOf(given, 'data')
-  const listenText = textOf(given, 'listen')
-  if (directory === undefined || listenText === undefined || given.positionals.length > 0) {
+  const listen = textOf(given, 'listen')
+  if (directory === undefined || listen === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
       `${misfit(given, ['data', 'listen'])}usage: ${command} manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see ${command} help`,
     )
   }
-  const listen = exposed(parseAddress(listenText), given.options[EXPOSE] === true)
-  const operatorsText = textOf(given, 'operator-listen')
-  const operatorListen =
-    operatorsText === undefined ? null : exposed(parseAddress(operatorsText), given.options[EXPOSE] === true)
+  // A wrong address is reported before any file is read.
+  for (const address of [listen, ...listOf(given, 'operator-listen')]) parseAddress(address)
   const etcd = etcdSettings(given, command)
   const anchoring = anchorSettings(given)
   const issueFrom = issueFromIn(given)
@@ -96,10 +63,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
       'USAGE',
       'an external CA cannot make the intermediate of a manager; leave --issue-from out, or keep the key of the root in an HSM or a file',
     )
-  const limits = connectionLimits({
-    maxConnections: countOf(given, 'max-connections') ?? undefined,
-    maxConnectionsPerAddress: countOf(given, 'max-connections-per-address') ?? undefined,
-  })
+  const plain = optionsFrom(managerFlags, given)
   const join = textOf(given, 'join')
   // Without `--join` the manager would ignore the token and found its own cluster.
   if (
@@ -115,7 +79,29 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
       'USAGE',
       '--ca-cert and --ca-key are for a new cluster that keeps its key in the log; for this one, give them to root rotate',
     )
-  const advertise = textOf(given, 'advertise')
+  const log = etcd === null ? anchoring : usingEtcd(() => etcdLog(etcd))
+  const [first, ...others] = join?.split(',') ?? []
+  const isExposed = given.options['dangerously-expose-manager-to-the-internet'] === true
+  const settings = resolveManagerOptions({
+    ...plain,
+    directory,
+    listen,
+    issueFrom,
+    sources,
+    ...(log === null ? {} : { log }),
+    ...(root === null ? {} : { root }),
+    ...(trustDomain === null ? {} : { trustDomain }),
+    ...(first === undefined ? {} : { managers: [first, ...others] }),
+    ...(isExposed ? { [dangerouslyExposeManagerToTheInternet]: true } : {}),
+  })
+  // The command reads the token's file only when the token is needed, and reports a missing `--ca-key` at the founding.
+  return { ...settings, ownCa, join: settings.join && { ...settings.join, token: (need) => tokenFrom(given, need) } }
+}
+
+/** Runs a manager until it is told to stop. */
+export async function runManager(given: Given, command: CommandName): Promise<number> {
+  const settings = settingsFrom(given, command)
+  const { directory } = settings
   const print = announcer(given.options['json'] === true, command)
   const stop = new AbortController()
   const halt = (): void => {
@@ -125,16 +111,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
   process.on('SIGINT', halt)
   const isNew = !isFounded(directory)
   const manager = await startManager({
-    ...{ directory, listen, operatorListen, anchoring, root, ownCa, issueFrom, trustDomain, limits },
-    advertise: advertise === undefined ? null : parseAdvertised(advertise),
-    trustPublic: textOf(given, 'trust-public') ?? null,
-    networkKeys: given.options['network-keys'] === true,
-    sources,
-    shared: etcd === null ? null : usingEtcd(() => etcdLog(etcd)),
-    join:
-      join === undefined
-        ? null
-        : { managers: join.split(',').map(parseAddress), token: (need) => tokenFrom(given, need) },
+    ...settings,
     tokensFor: command === 'leastwise' ? [] : ['worker', 'manager'],
     onToken: ({ role, token }) => {
       print({ event: 'join-token', role, token })
@@ -146,7 +123,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
   })
   if (command === 'leastwise' && given.options['json'] !== true) {
     if (manager.serving() === null) process.stdout.write(whileLocked(directory))
-    else if (isNew && join === undefined) process.stdout.write(afterFounding(directory))
+    else if (isNew && settings.join === null) process.stdout.write(afterFounding(directory))
   }
   const failure = await manager.ended
   if (failure !== null) throw failure

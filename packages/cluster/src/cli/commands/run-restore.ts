@@ -3,19 +3,14 @@ import { ClusterError } from '../../errors.ts'
 import { restoreManager } from '../../manager/startup/restore.ts'
 import { json, print } from '../../system/print.ts'
 import { type Given, misfit, textOf } from '../flags/command.ts'
-import { etcdOptions, etcdSettings } from '../flags/etcd-flags.ts'
+import { etcdSettings } from '../flags/etcd-flags.ts'
+import { parserOptionsOf } from '../flags/flag-table.ts'
+import { restoreFlags } from '../flags/process-flags.ts'
 import { readStandardInput } from '../flags/standard-input.ts'
 import { typedUnlockKey } from '../flags/unlock-key.ts'
 import { afterRestoring } from '../help/next-steps.ts'
 
-const string = { type: 'string' } as const
-
-export const restoreOptions = {
-  data: string,
-  digest: string,
-  ...Object.fromEntries(etcdOptions.map((option) => [option, string] as const)),
-  json: { type: 'boolean' },
-} as const
+export const restoreOptions = parserOptionsOf(restoreFlags)
 
 /** Restores a manager from a backup. The unlock key is read from standard input. */
 export async function runRestore(given: Given, command: CommandName): Promise<number> {

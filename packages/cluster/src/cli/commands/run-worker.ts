@@ -3,26 +3,17 @@ import type { NodeAnnouncement } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
 import { parseAddress } from '../../system/address.ts'
+import { resolveNodeOptions } from '../../worker/node-settings.ts'
 import { runNode, thrownOut } from '../../worker/run-node.ts'
 import { type Given, misfit, textOf } from '../flags/command.ts'
+import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
+import { workerFlags } from '../flags/process-flags.ts'
 import { sharedDirectories } from '../flags/shared-directories.ts'
 import { tokenFrom } from '../flags/token-flags.ts'
-import { trustGiven, trustOptions } from '../flags/trust-flags.ts'
+import { trustGiven } from '../flags/trust-flags.ts'
 import { announcer } from '../output/announce.ts'
 
-const string = { type: 'string' } as const
-
-export const workerOptions = {
-  data: string,
-  join: string,
-  token: string,
-  'token-file': string,
-  secrets: string,
-  serve: string,
-  share: { type: 'string', multiple: true },
-  ...trustOptions,
-  json: { type: 'boolean' },
-} as const
+export const workerOptions = parserOptionsOf(workerFlags)
 
 /** Runs a worker until it is told to stop or is evicted. */
 export async function runWorker(given: Given, command: CommandName): Promise<number> {
@@ -49,12 +40,10 @@ export async function runWorker(given: Given, command: CommandName): Promise<num
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
   const end = await runNode({
-    directory: data,
-    managers: [parseAddress(address)],
+    ...resolveNodeOptions({ ...optionsFrom(workerFlags, given), directory: data, managers: [address], share }),
     token: (need) => tokenFrom(given, need),
     secrets: textOf(given, 'secrets') ?? null,
     serveAt,
-    share,
     ...(trust === null ? {} : { trust }),
     echo: process.stderr,
     announce,

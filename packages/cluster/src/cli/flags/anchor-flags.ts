@@ -3,9 +3,6 @@ import { fileAnchor } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
 import { type Given, textOf } from './command.ts'
 
-/** The options of `manager` that are about the anchor. */
-export const anchorOptions = ['anchor', 'accept-rolled-back-log'] as const
-
 /**
  * Returns the new epoch for which the operator accepts a refused log, or null.
  *

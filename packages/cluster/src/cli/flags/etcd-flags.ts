@@ -8,7 +8,7 @@ import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
 
 /** The options of `manager` that are about etcd. */
-export const etcdOptions = ['engine', 'etcd', 'etcd-ca', 'etcd-cert', 'etcd-key', 'etcd-name'] as const
+const etcdOptions = ['engine', 'etcd', 'etcd-ca', 'etcd-cert', 'etcd-key', 'etcd-name'] as const
 
 /**
  * Parses the etcd options; null for the default engine.

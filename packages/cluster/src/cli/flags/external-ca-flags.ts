@@ -6,7 +6,7 @@ import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey, namedSecretLine } from './file-flags.ts'
 
 /** The options of `manager` that are about an external CA. */
-export const externalCaOptions = [
+const externalCaOptions = [
   'external-ca',
   'external-ca-root',
   'external-ca-server-root',
@@ -16,7 +16,7 @@ export const externalCaOptions = [
 ] as const
 
 /** A flag that says that the external CA signs under the next root. */
-export const FOR_NEXT_ROOT = 'external-ca-for-next-root'
+const FOR_NEXT_ROOT = 'external-ca-for-next-root'
 
 const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)
 

@@ -4,7 +4,7 @@ import { type Given, textOf } from './command.ts'
 import { namedSecretLine } from './file-flags.ts'
 
 /** The options of `manager` that are about an HSM. */
-export const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
+const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
 
 /**
  * Parses the HSM options; null when none is given.

@@ -4,7 +4,7 @@ import { ClusterError } from '../../errors.ts'
 import { type Given, textOf } from './command.ts'
 
 /** The option of `manager` that chooses the issuer of workers' certificates. */
-export const ISSUE_FROM = 'issue-from'
+const ISSUE_FROM = 'issue-from'
 
 /** @throws ClusterError `USAGE` */
 export function issueFromIn(given: Given): IssueFrom {
@@ -14,7 +14,7 @@ export function issueFromIn(given: Given): IssueFrom {
 }
 
 /** The option of `manager` that gives nodes SPIFFE IDs. */
-export const TRUST_DOMAIN = 'spiffe-trust-domain'
+const TRUST_DOMAIN = 'spiffe-trust-domain'
 
 // The host names that a name constraint in an intermediate can express. The SPIFFE standard also allows underscores.
 const HOST = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/

@@ -3,9 +3,6 @@ import type { OwnCa } from '../../manager/ca/root/new-root.ts'
 import type { Given } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
 
-/** The options that name a CA to import, as in `docker swarm ca`. */
-export const ownCaOptions = ['ca-cert', 'ca-key'] as const
-
 /**
  * Reads the files that the options name; null when neither was given.
  *

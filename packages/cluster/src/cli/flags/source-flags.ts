@@ -8,7 +8,7 @@ import { vaultSource } from '../../sources/vault-source.ts'
 import { bytesAt } from '../../system/read-file.ts'
 import { type Given, listOf } from './command.ts'
 
-export const SECRET_SOURCE = 'secret-source'
+const SECRET_SOURCE = 'secret-source'
 
 const ROOTS = 'the file of server-roots'
 

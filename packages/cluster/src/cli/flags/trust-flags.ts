@@ -7,10 +7,6 @@ import type { NodeTrust } from '../../worker/trust/node-trust.ts'
 import { type Given, textOf } from './command.ts'
 import { namedBytes } from './file-flags.ts'
 
-const string = { type: 'string' } as const
-
-export const trustOptions = { 'trust-root': string, 'trust-source': string, 'trust-zone': string } as const
-
 const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
   if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(place)) return directorySource(resolve(place))
   if (/^https?:/i.test(place) && URL.canParse(place)) return httpSource(place, { signal })

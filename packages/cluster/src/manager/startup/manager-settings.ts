@@ -1,20 +1,29 @@
-import type { TrustDomain } from '@leastwise/identity'
-import type { Anchoring } from '@leastwise/raftlog'
+import { parseTrustDomain, type TrustDomain } from '@leastwise/identity'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import { type Anchoring, RaftLogError } from '@leastwise/raftlog'
 import type { Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import type { CommandName } from '../../contract/command-name.ts'
-import type { ManagerEvent } from '../../contract/events.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
-import type { Address } from '../../system/address.ts'
+import { ClusterError } from '../../errors.ts'
+import { type Address, parseAddress } from '../../system/address.ts'
+import { privateKeyIn } from '../../system/private-key.ts'
+import { typedCredential } from '../../system/typed-text.ts'
 import type { OwnCa } from '../ca/root/new-root.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import type { Sources } from '../secrets/sources/outside.ts'
-import type { ConnectionLimits } from '../server/connection-limits.ts'
+import { parseAdvertised } from '../server/advertised.ts'
+import type { AnyManagerOptions } from './manager-options.ts'
 import type { SharedLog } from './shared-log.ts'
 
-/** How a manager is started, by a host's program or from the command line. */
-export interface ManagerSettings {
-  readonly directory: string
+/**
+ * How a manager is started, by a host's program or from the command line. An option that needs no conversion reaches
+ * its user as it was given.
+ */
+export type ManagerSettings = Converted & Omit<AnyManagerOptions, keyof Converted | 'log' | 'managers' | 'token'>
+
+/** The settings that are parsed, have a default, or differ between a program and the command. */
+interface Converted {
   readonly listen: Address
   /** The address for remote operators; null for none. */
   readonly operatorListen: Address | null
@@ -32,11 +41,6 @@ export interface ManagerSettings {
   /** Where secrets are kept outside of the cluster. */
   readonly sources: Sources
   readonly trustDomain: TrustDomain | null
-  /** Gives the cluster a ring of network keys, if it has none. */
-  readonly networkKeys: boolean
-  /** The operators' `trust/public`, for nodes that have no other source of it; null for none. */
-  readonly trustPublic: string | null
-  readonly limits: ConnectionLimits
   /** Null to found a cluster at the first start. */
   readonly join: JoinAsManager | null
   /** A new cluster gets a join token that never expires for each of these roles. */
@@ -50,7 +54,6 @@ export interface ManagerSettings {
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
   /** The name of the command that messages tell the operator to run. */
   readonly command: CommandName
-  readonly onEvent?: (event: ManagerEvent) => void
   /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
 }
@@ -59,4 +62,60 @@ export interface ManagerSettings {
 export interface JoinAsManager {
   readonly managers: readonly Address[]
   readonly token: (need?: 'optional') => string
+}
+
+const asBytes = (key: string | Uint8Array): Uint8Array =>
+  typeof key === 'string' ? new TextEncoder().encode(key) : key
+
+function keyFor(isLocked: boolean, unlockKey: string | undefined): Uint8Array | null {
+  if (isLocked && unlockKey === undefined)
+    throw new RaftLogError('KEYS_LOCKED', 'the manager is locked; give its unlock key')
+  if (!isLocked && unlockKey !== undefined)
+    throw new ClusterError('NOT_LOCKED', 'the manager is not locked; open it without an unlock key, then lock it')
+  return unlockKey === undefined ? null : asBytes(typedCredential('unlock key', unlockKey))
+}
+
+function joinWith(managers: readonly string[] | undefined, token: string | undefined): JoinAsManager | null {
+  if (managers === undefined && token === undefined) return null
+  // Without the one or the other it would found a cluster of its own.
+  if (managers === undefined || managers.length === 0)
+    throw new TypeError(
+      "openManager: managers is missing or empty; give the addresses of managers to join, such as ['HOST:PORT'], or leave the token out",
+    )
+  return {
+    managers: managers.map(parseAddress),
+    token: () => {
+      if (token === undefined)
+        throw new ClusterError('TOKEN_NEEDED', 'this manager has not joined yet; give it a join token')
+      return typedCredential('join token', token)
+    },
+  }
+}
+
+/** Parses a manager's options and fills in the defaults. The command, `openManager` and the testbed all use it. */
+export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettings {
+  const { log = null, managers, token, ownCa, unlockKey, advertise, operatorListen, trustDomain, ...given } = options
+  const expose = given[dangerouslyExposeManagerToTheInternet]
+  const reach = expose === undefined ? {} : { [dangerouslyExposeManagerToTheInternet]: expose }
+  return {
+    ...given,
+    listen: { ...parseAddress(given.listen), ...reach },
+    operatorListen: operatorListen === undefined ? null : { ...parseAddress(operatorListen), ...reach },
+    advertise: advertise === undefined ? null : parseAdvertised(advertise),
+    ...(log !== null && 'anchor' in log ? { anchoring: log, shared: null } : { anchoring: null, shared: log }),
+    root: given.root ?? null,
+    ownCa:
+      ownCa === undefined
+        ? null
+        : { certificates: ownCa.certificates, privateKey: privateKeyIn(asBytes(ownCa.privateKey), 'ownCa.privateKey') },
+    issueFrom: given.issueFrom ?? 'root',
+    trustDomain: trustDomain === undefined ? null : parseTrustDomain(trustDomain),
+    sources: given.sources ?? {},
+    join: joinWith(managers, token),
+    tokensFor: [],
+    onToken: () => undefined,
+    unlockKey: (isLocked) => keyFor(isLocked, unlockKey),
+    command: 'leastwise',
+    signal: given.signal ?? new AbortController().signal,
+  }
 }

@@ -15,11 +15,11 @@ import { serveOperator } from '../server/operator-server.ts'
 import { publicMetadata } from '../server/public-metadata.ts'
 import { firstStart } from './first-start.ts'
 import { isFounded } from './found.ts'
-import type { ManagerSettings } from './manager-settings.ts'
+import type { JoinAsManager, ManagerSettings } from './manager-settings.ts'
 import { serveCluster } from './serve.ts'
 import type { Serving } from './serving.ts'
 import { eventOperation, statusOf, statusOperation } from './status.ts'
-import { isLocked, openManager } from './unlocking.ts'
+import { isLocked, type Opened, openManager } from './unlocking.ts'
 
 /** A manager that runs until it is closed. */
 export interface RunningManager {
@@ -32,10 +32,42 @@ export interface RunningManager {
   readonly close: () => Promise<void>
 }
 
+/** Compares the join token of a manager that has already joined with its cluster. */
+async function checkJoinToken(
+  { managers, token }: JoinAsManager,
+  { keys }: Opened,
+  { clock, clusterId, events }: Serving,
+  stopping: { readonly signal: AbortSignal; readonly refuse: (error: unknown) => void },
+): Promise<void> {
+  await checkUnusedToken({
+    ...stopping,
+    announce: events.announce,
+    clock,
+    clusterId,
+    token: () => token('optional'),
+    addresses: managers.map(formatAddress),
+    trustBundle: Buffer.from(keys.identity().trustBundle),
+  })
+}
+
+const readyEvent = (
+  { keys, engine }: Opened,
+  { clusterId, nodeId, address }: Serving,
+  operatorAddress: string | null,
+): ManagerAnnouncement => ({
+  event: 'ready',
+  clusterId,
+  nodeId,
+  address,
+  ...(operatorAddress === null ? {} : { operatorAddress }),
+  autolock: keys.locked(),
+  ...(engine.repairedBytes === null ? {} : { repaired: engine.repairedBytes }),
+})
+
 /** Opens the manager in a directory. At the first start it founds a cluster or joins one. */
 export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
-  const { directory, listen, operatorListen, root, trustPublic } = settings
-  const metadata = trustPublic === null ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
+  const { directory, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
+  const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
   // Validates the socket's path before anything is created.
   operatorSocket(directory)
   const takeBack = prepareDataDirectory(directory)
@@ -51,48 +83,25 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
 
   const condition = (): 'locked' | 'starting' => (isStarting ? 'starting' : 'locked')
   let hadIdentity = true
+  const fail = (error: unknown): void => {
+    failure ??= asError(error)
+    announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+    // A manager that cannot store its state, or that was evicted, must not admit any node.
+    close().catch(() => undefined)
+  }
   const open = async (unlockKey: Uint8Array | null): Promise<void> => {
     const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
-    const { shared, anchoring, advertise, issueFrom, networkKeys, sources, trustDomain, limits } = settings
     const opened = await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal })
     let opening: Serving
-    const fail = (error: unknown): void => {
-      failure ??= asError(error)
-      announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
-      // A manager that cannot store its state, or that was evicted, must not admit any node.
-      close().catch(() => undefined)
-    }
     try {
-      opening = await serveCluster(opened, {
-        ...{
-          listen,
-          advertise,
-          externalCa,
-          rootSigner,
-          issueFrom,
-          networkKeys,
-          sources,
-          trustDomain,
-          limits,
-          events,
-          ...metadata,
-        },
-        fail,
-      })
+      opening = await serveCluster(opened, { settings, externalCa, rootSigner, events, fail, ...metadata })
     } catch (error) {
       await opened.engine.close()
       throw error
     }
     let operatorAddress: string | null = null
     try {
-      if (settings.join !== null && hadIdentity) {
-        const { managers, token } = settings.join
-        await checkUnusedToken({
-          ...{ announce, signal, refuse: fail, clock: opening.clock, clusterId: opening.clusterId },
-          ...{ token: () => token('optional'), addresses: managers.map(formatAddress) },
-          trustBundle: Buffer.from(opened.keys.identity().trustBundle),
-        })
-      }
+      if (join !== null && hadIdentity) await checkJoinToken(join, opened, opening, { signal, refuse: fail })
       if (operatorListen !== null) operatorAddress = await opening.serveOperators(operatorListen, find)
       signal.throwIfAborted()
     } catch (error) {
@@ -100,14 +109,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
       throw failure ?? error
     }
     serving = opening
-    const { clusterId, nodeId, address } = opening
-    announce({
-      event: 'ready',
-      ...{ clusterId, nodeId, address },
-      ...(operatorAddress === null ? {} : { operatorAddress }),
-      autolock: opened.keys.locked(),
-      ...(opened.engine.repairedBytes === null ? {} : { repaired: opened.engine.repairedBytes }),
-    })
+    announce(readyEvent(opened, opening, operatorAddress))
   }
 
   let unlocking: Promise<void> | null = null
@@ -179,10 +181,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
       // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
       await proveAddresses(operatorListen === null ? [listen] : [listen, operatorListen])
-      const { shared, anchoring, join, ownCa, tokensFor } = settings
-      const tokens = await firstStart(directory, {
-        ...{ shared, anchoring, join, tokensFor, externalCa, rootSigner, ownCa, signal },
-      })
+      const tokens = await firstStart(directory, { ...settings, externalCa, rootSigner, signal })
       tokens.forEach(settings.onToken)
     }
     const unlockKey = settings.unlockKey(await isLocked(directory))

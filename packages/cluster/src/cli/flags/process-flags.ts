@@ -1,0 +1,102 @@
+import type { AnyManagerOptions } from '../../manager/startup/manager-options.ts'
+import type { NodeOptions } from '../../worker/node-options.ts'
+import type { Flag } from './flag-table.ts'
+
+// The flags of the commands that run a process. The parser, the help and the options all come from these tables. They
+// are data only, so that the help loads no manager.
+
+const etcd = [
+  ['--engine etcd', 'keep the log in etcd, where several managers share it'],
+  ['--etcd https://HOST:PORT,...', 'where etcd answers'],
+  ['--etcd-ca FILE', 'the root certificate of its servers'],
+  ['--etcd-cert FILE', 'the certificate to show there'],
+  ['--etcd-key FILE', 'the key of that certificate'],
+  ['--etcd-name NAME', 'the name in the certificates of the servers, where it is not their host'],
+] as const
+
+export const json = ['--json', 'print for machines: one object a line'] as const
+
+export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
+  ['--data DIR', 'where it keeps its state and its keys; the directory is made when it is missing'],
+  ['--listen HOST:PORT', 'where nodes reach it'],
+  ['--advertise HOST:PORT', 'the address that nodes are told, where it is another one', { option: 'advertise' }],
+  ['--operator-listen HOST:PORT', 'where operators on other machines reach it', { option: 'operatorListen' }],
+  ['--anchor FILE', 'a file elsewhere that remembers how far the log had come, so that an older copy is refused'],
+  ['--accept-rolled-back-log EPOCH', 'take an older log although it was refused; the refusal named the epoch'],
+  ['--ca-cert FILE', 'found the cluster on a root of your own, or on an intermediate followed by its root'],
+  ['--ca-key FILE', 'the key of that CA'],
+  ...etcd,
+  ['--join HOST:PORT,...', 'join the managers that share a log in etcd'],
+  ['--token-file FILE', 'the join token for that'],
+  ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
+  ['--external-ca https://HOST:PORT,...', 'servers of cfssl that have the key of the root'],
+  ['--external-ca-root FILE', 'the root of that CA, to found the cluster on'],
+  ['--external-ca-server-root FILE', "the roots of the servers' own certificates"],
+  ['--external-ca-client-cert FILE', 'the certificate to show there'],
+  ['--external-ca-client-key FILE', 'the key of that certificate'],
+  ['--external-ca-auth-key-file FILE', 'the key with which requests are authenticated'],
+  ['--external-ca-for-next-root', 'the servers have the key of the next root, not of this one'],
+  ['--hsm-library FILE', 'the PKCS #11 library of an HSM that has the key of the root'],
+  ['--hsm-token LABEL', 'the token in it'],
+  ['--hsm-key LABEL', 'the key in that token'],
+  ['--hsm-pin-file FILE', 'the PIN of that token'],
+  ['--root-key-file FILE', 'keep the key of the root in a file of this machine alone'],
+  ['--issue-from intermediate', 'sign for workers with an intermediate of its own'],
+  ['--spiffe-trust-domain DOMAIN', 'nodes are workloads spiffe://DOMAIN/node/ID'],
+  [
+    '--trust-public DIR',
+    "the operators' trust/public, from which workers read what is signed",
+    { option: 'trustPublic' },
+  ],
+  [
+    '--network-keys',
+    'give nodes shared keys for what they send each other; the overlay networks of Docker use them',
+    { option: 'networkKeys' },
+  ],
+  [
+    '--secret-source name=NAME,directory=DIR',
+    'where secrets are kept outside of the cluster, for secret create --from NAME:FILE; may be repeated',
+    { multiple: true },
+  ],
+  ['--secret-source name=NAME,directory=DIR,identity-file=FILE', 'the same for files of age'],
+  [
+    '--secret-source name=NAME,address=https://HOST:PORT',
+    'the same for Vault; with token-file=FILE, mount=PATH, namespace=NAME and server-roots=FILE as needed',
+  ],
+  ['--max-connections N', 'connections of nodes and others in all; 10000 unless given', { option: 'maxConnections' }],
+  [
+    '--max-connections-per-address N',
+    'those from one address whose callers are not known yet; 1024 unless given',
+    { option: 'maxConnectionsPerAddress' },
+  ],
+  ['--dangerously-expose-manager-to-the-internet', 'listen on a public address'],
+  json,
+]
+
+export const workerFlags: readonly Flag<NodeOptions>[] = [
+  ['--data DIR', 'where it keeps its identity; the directory is made when it is missing'],
+  ['--join HOST:PORT', 'a manager of its cluster'],
+  ['--token-file FILE', 'the join token; needed at the first start only'],
+  ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
+  ['--secrets DIR', 'where in memory the secrets of tasks lie; /dev/shm unless given'],
+  ['--serve HOST:PORT', 'a service for the other nodes of the cluster, which says who asks'],
+  [
+    '--share DIR',
+    'a directory that tasks may use although the worker is not root; may be repeated',
+    { multiple: true },
+  ],
+  [
+    '--trust-root FILE',
+    'run only what the operators with this root have signed; also its SHA-256, which trust status prints',
+  ],
+  ['--trust-source PLACE', 'the directory, or the URL, that has their signatures; the managers unless given'],
+  ['--trust-zone ZONE', 'where this machine is, for work that they allow in certain zones only'],
+  json,
+]
+
+export const restoreFlags: readonly Flag[] = [
+  ['--data DIR', 'where the manager is to be; the directory is made when it is missing'],
+  ['--digest HEX', 'what backup printed; another backup is refused, also an older one'],
+  ...etcd,
+  json,
+]

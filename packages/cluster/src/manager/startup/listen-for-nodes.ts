@@ -1,0 +1,151 @@
+import type { TLSSocket } from 'node:tls'
+import { createTrigger, type PeerIdentity } from '@leastwise/identity'
+import { hotTls, systemRandom } from '@leastwise/identity/node'
+import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
+import { codeOf } from '../../errors.ts'
+import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
+import { pinnedKey } from '../ca/issuing/pinned-key.ts'
+import { renewOwn } from '../ca/issuing/renew-own.ts'
+import { formerRootsDrain } from '../ca/root/exposed-root.ts'
+import { createRotationDriver } from '../ca/root/rotation-driver.ts'
+import { isWorkload, tlsOf } from '../keys/identity-views.ts'
+import type { ManagerIdentity } from '../keys/manager-keys.ts'
+import { createPushing } from '../nodes/eviction/pushing.ts'
+import { createIdentifying } from '../nodes/identify.ts'
+import { noteUse } from '../nodes/note-use.ts'
+import { createStanding } from '../nodes/standing.ts'
+import { createTrustedRoots } from '../nodes/trusted-roots.ts'
+import { advertisedAt } from '../server/advertised.ts'
+import { connectionLimits } from '../server/connection-limits.ts'
+import { createManagerTls } from '../server/manager-tls.ts'
+import { type OpenNodeDoor, openNodeDoor } from '../server/node-listener.ts'
+import { createSwarmManager } from '../server/swarm-manager.ts'
+import { foundedCluster } from '../state/founded-cluster.ts'
+import type { ManagerSettings } from './manager-settings.ts'
+import type { OpenParts } from './open-parts.ts'
+
+/** Options of {@link listenForNodes}. */
+export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
+  readonly settings: ManagerSettings
+  /** Opens the listener for nodes. The default listens on the network. */
+  readonly openDoor?: OpenNodeDoor
+  /** Fires when the manager stops. */
+  readonly signal: AbortSignal
+}
+
+/** The listener for nodes, and the parts that depend on its connections or its certificate. */
+export type Listening = Awaited<ReturnType<typeof listenForNodes>>
+
+/** Connects the manager's certificate, the authorization of peers and the node protocol, and starts to listen. */
+export async function listenForNodes(parts: OpenParts, { settings, signal, ...ports }: ListenOptions) {
+  const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
+  const { listen: where, advertise } = settings
+  const tls = hotTls(tlsOf(keys.identity()))
+  const trustedRoots = createTrustedRoots(store)
+  const identifying = createIdentifying({ state: store.state, clusterId, trustedRoots, now })
+  const standing = createStanding(clusterId, () => store.state().membership, identifying.issuerCounts)
+  const identify = (socket: TLSSocket): PeerIdentity | null => {
+    const peer = identifying.identify(socket)
+    // The certificate of a rejected peer says nothing about the node that it names.
+    if (peer !== null && standing.arrived(peer)) {
+      rotation.saw(socket)
+      noteUse(store, peer)
+    }
+    return peer
+  }
+
+  // The address is known only after listening has begun, and nodes must never get an empty list.
+  let address = advertisedAt(advertise ?? where, where.port)
+  const manager = createSwarmManager({
+    store,
+    issuing,
+    presence,
+    now,
+    announce,
+    managers: () => {
+      const others = [...store.state().managers].filter(([other]) => other !== nodeId)
+      return [
+        { nodeId, address: address.here, weight: 1 },
+        ...others.map(([other, { address: at }]) => ({ nodeId: other, address: at, weight: 1 })),
+      ]
+    },
+  })
+  const assignmentsFailed = (failed: string, code: string): void => {
+    announce({ event: 'assignments-failed', nodeId: failed, code })
+  }
+  const sessions = createSessionRegistry({ random: systemRandom })
+  const logs = createLogBroker({ clock, random: systemRandom })
+  const pushing = createPushing({ clusterId, store, identity: keys.identity, clock })
+  const renewal = createTrigger()
+  // The certificate from the founding has no SPIFFE ID, so the manager needs a new one.
+  if (store.state().spiffe !== null && !isWorkload(keys.identity())) renewal.request()
+  const adopt = (identity: ManagerIdentity): void => {
+    tls.update(tlsOf(identity))
+    services.adopt(identity)
+    pushing.adopted()
+  }
+  const identity = createOwnIdentity({
+    nodeId,
+    store,
+    keys,
+    adopt,
+    now,
+    next: async (key) => {
+      const kept = key === 'new' ? null : pinnedKey(keys)
+      return await renewOwn({
+        nodeId,
+        store,
+        issueNow: issuing.issueNow,
+        signal,
+        ...(kept === null ? {} : { kept }),
+        trustBundle: keys.identity().trustBundle,
+      })
+    },
+  })
+  // The driver must exist before the first connection, since it is told of each connection.
+  const rotation = createRotationDriver({
+    ...parts,
+    identity,
+    load: issuing.load,
+    recheck: () => recheck(),
+  })
+  const services = createManagerTls(keys.identity(), {
+    identifying,
+    standing,
+    announce,
+    members: () => store.state().membership,
+    roots: { present: trustedRoots, formerRootsDrain: () => formerRootsDrain(foundedCluster(store.state())) },
+  })
+  const recheck = (): number => swarm.recheck().length + services.recheck()
+  const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
+  const swarm = await (ports.openDoor ?? openNodeDoor)(where, {
+    tls,
+    routes: createSwarmRoutes(
+      { ...manager, evictions: pushing, assignmentsFailed, ...metadata },
+      { clock, sessions, logs, ...standing },
+    ),
+    identify,
+    limits: connectionLimits(settings),
+    authorize: standing.authorizeConnection,
+    onRefused: ({ address: from, nodeId: of, error }) => {
+      const whose = of === undefined ? {} : { nodeId: of }
+      announce({ event: 'connection-refused', from, ...whose, code: codeOf(error) ?? 'INTERNAL' })
+    },
+  })
+  address = advertisedAt(advertise ?? where, swarm.port)
+  return {
+    address: address.elsewhere,
+    swarm,
+    manager,
+    logs,
+    tls,
+    services,
+    trustedRoots,
+    standing,
+    recheck,
+    pushing,
+    identity,
+    renewal,
+    rotation,
+  }
+}

@@ -1,0 +1,37 @@
+import type { Versioned } from './rules.ts'
+
+/**
+ * A decider with any commands, events and state.
+ *
+ * The result of each fault:
+ *
+ * - `decide` or `evolve` throws: The call rejects with that error. Nothing is written.
+ * - `evolve` returns nothing or a promise: `TypeError`. Nothing is written.
+ * - an event is not plain data: `TypeError`. Nothing is written.
+ * - the next state is not plain data: `TypeError` for a small state. For a large one the log keeps the events in place
+ *   of a snapshot, and a manager announces `background-failed` with `STATE_NOT_KEPT`.
+ * - the events of one call take more than 16 MiB, or 1 MiB with etcd: `ENTRY_TOO_LARGE`.
+ * - all states together would take more than 256 MiB: `STATE_TOO_LARGE`. Events that make room are still taken.
+ * - `evolve` fails on a stored event: `STATE_UNREADABLE` for this state. The log keeps all of its events.
+ *
+ * A state of up to 4 KiB is small. `decide`, `commit` and `state` give copies of it, and a change to a copy has no
+ * effect.
+ *
+ * A large state is not copied for each call, so a commit costs the same however large the state is. Only read what you
+ * get of it:
+ *
+ * - A change to it never reaches the log, a snapshot or another manager. Later calls in this process can show it until
+ *   the next copy is made. Code that is found to change a large state gets a copy each time from then on, which is
+ *   slow.
+ * - If `evolve` works in place, later events can change what you got. Read them right after the `await`, or keep a
+ *   `structuredClone`.
+ * - A process holds up to four copies of it, and a journal two. They are built anew after `evolve` has thrown, and
+ *   after another manager was faster with the same state.
+ */
+export interface AnyDecider extends Pick<Versioned, 'migrate' | 'previous' | 'version'> {
+  /** See {@link Versioned.recover}. */
+  readonly recover?: (state: never, event: never, error: unknown) => unknown
+  readonly initial: unknown
+  readonly decide: (state: never, command: never) => readonly unknown[]
+  readonly evolve: (state: never, event: never) => unknown
+}

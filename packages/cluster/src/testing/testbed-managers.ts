@@ -1,0 +1,116 @@
+import { resolve } from 'node:path'
+import type { Clock } from '@leastwise/base'
+import { asKeysError, type Manager, managerOf } from '../api/open-manager.ts'
+import type { openManager } from '../api/opening.ts'
+import { decidersOf } from '../api/state-calls.ts'
+import type { ManagerAnnouncement } from '../contract/events.ts'
+import { codeOf } from '../errors.ts'
+import { createEventStream } from '../events/event-stream.ts'
+import type { KeyOutside, LocalRootSigner } from '../manager/ports/root-signer.ts'
+import { publicMetadata } from '../manager/server/public-metadata.ts'
+import { authorityOf } from '../manager/startup/first-start.ts'
+import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
+import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/manager-settings.ts'
+import { serveCluster } from '../manager/startup/serve.ts'
+import type { Serving } from '../manager/startup/serving.ts'
+import type { AnyDecider } from '../storage/own-state/any-decider.ts'
+import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
+import type { createMemoryNetwork } from './memory-network.ts'
+import type { createSourceCalls } from './source-calls.ts'
+import { type createTestClock, keepAlive } from './test-clock.ts'
+
+/** The parts of a testbed that its managers use. */
+interface TestbedParts {
+  readonly clock: ReturnType<typeof createTestClock>
+  readonly network: ReturnType<typeof createMemoryNetwork>
+  readonly sourceCalls: ReturnType<typeof createSourceCalls>
+  /** Reserves a name, and returns the function that releases it. */
+  readonly take: (name: string) => () => void
+}
+
+/** Returns an `openManager` whose managers keep their state in memory, by the name of their directory. */
+export function createManagerOpener({ clock, network, sourceCalls, take }: TestbedParts): typeof openManager {
+  const managers = new Map<string, ManagerMemory>()
+
+  /** The memory of the manager in a directory. A founding that failed leaves none. */
+  const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
+    const known = managers.get(path)
+    if (known !== undefined) return known
+    settings.unlockKey(false)
+    const authority = await authorityOf({ ...settings, ...key }, clock.now())
+    const memory = await foundInMemory(clock.now(), { tokensFor: [], ...(authority === null ? {} : { authority }) })
+    managers.set(path, memory)
+    return memory
+  }
+
+  return async <const States extends Readonly<Record<string, AnyDecider>>>(
+    options: ManagerOptions<States>,
+  ): Promise<Manager<States>> => {
+    const settings = resolveManagerOptions(validateManagerOptions(options))
+    const deciders = decidersOf(options.state)
+    const { advertise, sources, root, trustPublic, signal } = settings
+    if (settings.join !== null)
+      throw new TypeError(
+        'openManager of a testbed: a cluster in a testbed has one manager; leave out the options managers and token',
+      )
+    signal.throwIfAborted()
+    const path = resolve(settings.directory)
+    const leave = take(`the manager in ${path}`)
+    const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
+    const stopped = new AbortController()
+    let rootSigner: LocalRootSigner | null = null
+    let serving: Serving | null = null
+    let ended: Promise<void> | null = null
+    const end = async (): Promise<void> => {
+      stopped.abort()
+      signal.removeEventListener('abort', stop)
+      try {
+        await serving?.close()
+        await rootSigner?.[Symbol.asyncDispose]()
+      } finally {
+        events.close()
+        leave()
+      }
+    }
+    const close = async (): Promise<void> => {
+      ended ??= end()
+      await ended
+    }
+    const stop = (): void => {
+      close().catch(() => undefined)
+    }
+    try {
+      if (root?.kind === 'signer') rootSigner = await root.open()
+      const key = { rootSigner, externalCa: root?.kind === 'external-ca' ? root.settings : null }
+      const memory = await memoryAt(path, settings, key)
+      const unlockKey = settings.unlockKey(await memory.isLocked())
+      const opened = await memory.open(unlockKey === 'wait' ? null : unlockKey)
+      serving = await serveCluster(opened, {
+        ...key,
+        settings: { ...settings, sources: sourceCalls.watch(sources) },
+        clock,
+        events,
+        openDoor: network.doorFor(advertise),
+        ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
+        fail: (error) => {
+          events.announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+          stop()
+        },
+      })
+      signal.throwIfAborted()
+      signal.addEventListener('abort', stop)
+      const { clusterId, nodeId, address } = serving
+      events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
+      const sleep: Clock['sleep'] = async (...given) => {
+        await keepAlive(clock.sleep(...given))
+      }
+      return managerOf(
+        { ...serving, clock: { now: serving.clock.now, sleep } },
+        { deciders, signal: stopped.signal, close },
+      )
+    } catch (error) {
+      await close()
+      throw asKeysError(error)
+    }
+  }
+}
