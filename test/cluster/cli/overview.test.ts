@@ -20,7 +20,9 @@ import type { OperationContext } from '../../../packages/cluster/src/manager/ope
 import { newCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceBoard } from '../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'
+import { VERSION } from '../../../packages/cluster/src/system/version.ts'
 import { manualClock } from '../../support/manual-clock.ts'
+import { createSecretWithId, runTask } from '../support/cluster-support.ts'
 
 const DAY_MS = 86_400_000
 
@@ -82,11 +84,34 @@ it('the overview of a cluster begins with what needs an operator, and counts wor
     '',
     'Cluster c1 is ready.',
   ])
-  expect(page(seen).slice(-3)).toEqual([
+  expect(page(seen).slice(-5)).toEqual([
     'WORKERS  READY  DOWN  DUPLICATED',
     'zone db  1      1     -',
     'no zone  -      -     1',
+    '',
+    'There are no tasks.',
   ])
+  await store.commit(() => [
+    createSecretWithId('s1', 'db'),
+    ...['t1', 't2', 't3'].flatMap((id) => runTask(id, 's1', late)),
+    {
+      part: 'tasks',
+      command: { type: 'report', id: 't1', nodeId: late, state: 'failed', exitCode: 1, message: '', now },
+    },
+  ])
+  expect(page(overview()).slice(-2)).toEqual(['TASKS  ASSIGNED  FAILED', 'all    2         1'])
+  expect(overview().managers).toMatchObject([{ id: nodeId, version: VERSION }])
+  expect(
+    page(overview())
+      .find((line) => line.startsWith(nodeId))
+      ?.split(' ')
+      .at(-1),
+  ).toBe(VERSION)
+  // A manager of an earlier release answers with neither tasks nor versions.
+  const { tasks: _, managers, ...rest } = overview()
+  const older = page({ ...rest, managers: managers.map(({ version: __, ...manager }) => manager) })
+  expect(older.find((line) => line.startsWith(nodeId))).toMatch(/ -$/)
+  expect(older.at(-1)).toBe('no zone  -      -     1')
   now += 3 * DAY_MS
   expect(page(overview())[1]).toContain('the first certificate has ended')
 })

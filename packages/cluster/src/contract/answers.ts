@@ -39,7 +39,13 @@ export interface OverviewAnswer {
   readonly warnings: readonly Warning[]
   /** Null while the root stays. */
   readonly rotation: RootAnswer | null
-  readonly managers: readonly (NodeAnswer & { readonly address: string | null })[]
+  readonly managers: readonly (NodeAnswer & {
+    readonly address: string | null
+    /** Absent for a manager that does not run, and for releases before 0.3. */
+    readonly version?: string
+  })[]
+  /** How many tasks are in each state that occurs, remembered ended tasks included. Absent before release 0.3. */
+  readonly tasks?: readonly { readonly state: TaskState; readonly count: number }[]
   /** How many workers there are of each zone and state; null for those of no zone. */
   readonly workers: readonly {
     readonly zone: string | null
@@ -176,6 +182,12 @@ export interface AwaitedTask extends TaskAnswer {
   readonly nodeState?: Exclude<NodeAnswer['state'], 'ready'>
 }
 
+/** A task in a list. */
+export interface ListedTask extends AwaitedTask {
+  /** The host name that its node reports. Absent if the manager does not know it, as after the node was removed. */
+  readonly host?: string
+}
+
 /** What comes between the lines of a task whose end is waited for, and after the last. */
 export interface TaskProgress {
   readonly task: AwaitedTask
@@ -185,7 +197,7 @@ export interface TaskProgress {
 }
 
 /** Everything about one task. */
-export interface TaskDetails extends AwaitedTask {
+export interface TaskDetails extends ListedTask {
   /** Of its node; left out for none. */
   readonly zone?: string
   readonly startedAt: number | null
@@ -206,7 +218,11 @@ export interface NodeAnswer {
   readonly zone?: string
   /** The name of its machine, as the node says; null until this manager has heard it. */
   readonly host: string | null
-  /** When a node that is gone was last heard; null while it is connected, and if this manager has not heard it since it started. */
+  /**
+   * When the node was last heard; null while it is connected, and if this manager never saw it connected. The manager
+   * keeps this time and `host` over a restart. After a crash, the time of a node that was connected can be a minute too
+   * early, and the changes of the last second can be lost. With over 1,000 nodes that is a second for each 1,000.
+   */
   readonly heardAt: number | null
 }
 

@@ -1,4 +1,4 @@
-import type { AgentEvent } from '@leastwise/swarm'
+import type { AgentEvent, TaskState } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
 
 /**
@@ -45,6 +45,21 @@ export type ManagerAnnouncement =
   | { readonly event: 'node-connected'; readonly nodeId: string }
   /** A node has disconnected. Its tasks may still run. */
   | { readonly event: 'node-disconnected'; readonly nodeId: string }
+  /** A node was removed from the cluster: by an operator, or by a root rotation. Each running manager announces it once. */
+  | { readonly event: 'node-removed'; readonly nodeId: string; readonly reason: string }
+  /**
+   * A task has ended. `state` is `complete`, `failed`, `rejected` or `shutdown` as its node reported, `orphaned` if its
+   * node was removed, or `remove` if the task was removed before its end. Each running manager announces it once. A
+   * manager that was cut off from etcd may find only that a task is gone, and then says `remove`.
+   */
+  | {
+      readonly event: 'task-ended'
+      readonly taskId: string
+      readonly nodeId: string
+      readonly service?: string
+      readonly state: TaskState
+      readonly exitCode: number | null
+    }
   /** Two machines use the identity of this node. It waits until an operator approves or removes it. */
   | { readonly event: 'identity-duplicated'; readonly nodeId: string }
   /** A node could not get its tasks and secrets. It asks again. */

@@ -5,8 +5,16 @@ import { createWaker, createWatch } from '../system/sleepers.ts'
 import { createFollow, type Follow } from './follow.ts'
 import { encodePlain } from './plain-data.ts'
 
+/** One step of a durable state. */
+export interface Change<State, Event> {
+  readonly before: State
+  readonly after: State
+  /** The events of one log entry; null if a snapshot has replaced several entries. */
+  readonly events: readonly Event[] | null
+}
+
 /** A state whose changes are stored in a sealed log. Each change is decided, made durable, and then published. */
-export interface LogStore<State, Command> {
+export interface LogStore<State, Command, Event = unknown> {
   /** Returns the durable state. */
   readonly state: () => State
   /** Resolves when `state` includes every change that any manager had acknowledged before the call. */
@@ -21,6 +29,8 @@ export interface LogStore<State, Command> {
   readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
   /** For thousands of watchers, each of which wants only the changes that affect it. */
   readonly follow: Follow<State>
+  /** Calls the listener with each later change, in order and without a gap, once `state` includes it. */
+  readonly onChange: (listener: (change: Change<State, Event>) => void) => void
   /** Returns a snapshot of the state. Its index is `atLeast` or later. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
 }
@@ -80,7 +90,7 @@ export async function openLogStore<State, Command, Event>(
   log: SealedLog,
   { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf }: StoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
-): Promise<LogStore<State, Command>> {
+): Promise<LogStore<State, Command, Event>> {
   const kept = await log.loadSnapshot()
   let durable = kept === null ? initial : restore(kept.data)
   let durableIndex = kept?.index ?? 0n
@@ -113,10 +123,13 @@ export async function openLogStore<State, Command, Event>(
     onBroken(broken)
   }
 
-  const publish = (state: State, index: bigint): void => {
+  const listeners: ((change: Change<State, Event>) => void)[] = []
+  const publish = (state: State, index: bigint, events: readonly Event[]): void => {
+    const change = { before: durable, after: state, events }
     durable = state
     durableIndex = index
     wakeAll()
+    for (const listener of listeners) listener(change)
   }
   const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, TERM)
 
@@ -178,7 +191,7 @@ export async function openLogStore<State, Command, Event>(
             throw broken ?? error
           })
           bytesSince += entry.length
-          publish(reached, last)
+          publish(reached, last, events)
           // The snapshot is not awaited. A log that changes its data key waits for the writes, and accepts no snapshot
           // meanwhile.
           keepSnapshot().catch(fail)
@@ -187,6 +200,9 @@ export async function openLogStore<State, Command, Event>(
       // A command that changed nothing also waits, since the state that it saw may not be durable yet.
       await lastWrite
       return durable
+    },
+    onChange: (listener) => {
+      listeners.push(listener)
     },
     watch: createWatch(() => durable, sleepers),
     follow: createFollow(() => durable, sleepers),

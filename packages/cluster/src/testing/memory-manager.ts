@@ -3,6 +3,7 @@ import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { unsignedIn } from '../manager/ca/issuing/unsigned.ts'
 import { type ManagerKeys, managerKeys, openSealed } from '../manager/keys/manager-keys.ts'
 import { fileEngine } from '../manager/log/engine.ts'
+import type { SightingsFile } from '../manager/nodes/sightings-file.ts'
 import type { Engine } from '../manager/ports/engine.ts'
 import { type GenesisOptions, newCluster } from '../manager/startup/genesis.ts'
 import { namesIn, type Opened } from '../manager/startup/unlocking.ts'
@@ -32,6 +33,13 @@ async function reopened(log: SealedLog): Promise<SealedLog> {
 export async function foundInMemory(now: number, options: GenesisOptions): Promise<ManagerMemory> {
   const file = await openKeyFile('/node.key', { files: memoryFiles() })
   let log = memoryLog()
+  let sightings: Uint8Array | null = null
+  const sightingsFile: SightingsFile = {
+    read: async () => await Promise.resolve(sightings),
+    write: async (bytes) => {
+      sightings = await Promise.resolve(bytes)
+    },
+  }
   /** The engine for this manager's log. The log is not encrypted, so locking changes only the key of the key file. */
   const engineOf = (keys: ManagerKeys): Engine => ({
     ...fileEngine(log, keys),
@@ -62,7 +70,7 @@ export async function foundInMemory(now: number, options: GenesisOptions): Promi
       const content = await file.load(wrapper)
       if (content === null) throw new TypeError('the key file was saved when the cluster was founded')
       const keys = managerKeys({ file, wrapper, content, sealed: await openSealed(content, wrapper) })
-      return { ...namesIn(content), keys, engine: engineOf(keys) }
+      return { ...namesIn(content), keys, sightingsFile, engine: engineOf(keys) }
     },
   }
 }

@@ -41,6 +41,7 @@ import {
   type PresenceBoard,
 } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { VERSION } from '../../../../packages/cluster/src/system/version.ts'
 import { stillClock, testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 
 interface Node {
@@ -131,6 +132,7 @@ it('managers learn which nodes are connected to the others, and forget the nodes
     while (board.get(nodeId) !== presence) await new Promise<void>((resolve) => setImmediate(resolve))
   }
   await seen(second.nodeId, 'ready')
+  expect(board.versionOf(second.nodeId)).toBe(VERSION)
   there.set('w1', 'ready')
   await seen('w1', 'ready')
   there.set('w1', 'disconnected')
@@ -147,7 +149,16 @@ it('managers learn which nodes are connected to the others, and forget the nodes
   await expect(telling).rejects.toBeDefined()
   await heard()
   expect([board.get('w2'), board.get(second.nodeId)]).toEqual(['down', undefined])
+  expect(board.versionOf(second.nodeId)).toBeNull()
+  expect(board.seen('w2')).toEqual({ host: 'host-2', heardAt: expect.any(Number) as number })
   stop.abort()
+})
+
+it('a statement without a valid version still reports its nodes', () => {
+  const statement = { clusterId: 'c', managerId: 'm', nodes: ['w1'], at: 1 }
+  expect(decodePresence(encodePresence({ ...statement, version: '1.2.3-rc.1' }))?.version).toBe('1.2.3-rc.1')
+  for (const version of [undefined, 3, '', '1 2', '\u001b[2J', '1'.repeat(65)])
+    expect(decodePresence(encodePresence({ ...statement, version } as PresenceStatement))).toStrictEqual(statement)
 })
 
 it('a presence statement counts only if a manager of the cluster signed it for itself, recently, and it is no replay', async () => {

@@ -10,7 +10,7 @@ import { formatDuration } from '../../system/duration.ts'
 import { command, type Style } from '../flags/command.ts'
 import { conditionInWords, unreachableLogInWords } from '../output/condition-in-words.ts'
 import { rootInWords } from '../output/root-in-words.ts'
-import { table } from '../output/table.ts'
+import { hostInWords, table } from '../output/table.ts'
 
 /** `cluster` is absent for a manager of an earlier release, and for a locked manager. */
 interface Answer extends StatusAnswer {
@@ -70,6 +70,12 @@ function workersOf(workers: OverviewAnswer['workers']): string {
   )
 }
 
+const tasksOf = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
+  table(
+    ['TASKS', ...tasks.map(({ state }) => state.toUpperCase())],
+    [['all', ...tasks.map(({ count }) => String(count))]],
+  )
+
 function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Style): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
@@ -91,15 +97,19 @@ function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Sty
       node.thisManager ? `${node.id} *` : node.id,
       node.state,
       node.address ?? '-',
-      node.host ?? '-',
+      hostInWords(node.host),
       instant(node.notAfter),
+      node.version ?? '-',
     ])
-    parts.push(withHeading(table(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL'], managers)))
+    parts.push(withHeading(table(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL', 'VERSION'], managers)))
     parts.push(
       cluster.workers.length === 0
         ? 'There is no worker yet. Let one join: leastwise token create worker'
         : withHeading(workersOf(cluster.workers)),
     )
+    const { tasks } = cluster
+    if (tasks !== undefined && tasks.length > 0) parts.push(withHeading(tasksOf(tasks)))
+    else if (tasks !== undefined && cluster.workers.length > 0) parts.push('There are no tasks.')
   }
   return parts.filter((part) => part !== '').join('\n\n')
 }
@@ -107,7 +117,7 @@ function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Sty
 /** The `status` command of `leastwise`. */
 export const overviewCommand = command<Answer>({
   name: 'status',
-  summary: 'show the cluster: what needs you first, then managers and workers',
+  summary: 'show the cluster: what needs you first, then managers, workers and tasks',
   ask: () => ({ path: 'status', body: { cluster: true } }),
   show,
 })

@@ -16,6 +16,12 @@ function forPeople(name: string, value: unknown): readonly [string, unknown] {
   return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
 }
 
+/** Whether a command prints this event. Scripts read `leastwise-orchestrator`, which lacks two kinds. */
+export const isPrinted = (announcement: Announcement, command: CommandName): boolean =>
+  command === 'leastwise' ||
+  // A worker has always printed its own `task-ended`, which has no `nodeId`.
+  !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
+
 /** An event as a line for people; `leastwise-orchestrator` writes numbers as they are. */
 export function lineOf(
   { at, event, ...facts }: Announcement & { readonly at: number },
@@ -57,6 +63,7 @@ function lineWriter(write: (text: string) => void): (line: string) => void {
 export function announcer(json: boolean, command: CommandName): (announcement: Announcement) => void {
   const write = lineWriter((text) => process.stdout.write(text))
   return (announcement) => {
+    if (!isPrinted(announcement, command)) return
     const event = { at: Date.now(), ...announcement }
     write(`${json ? inJson(event) : lineOf(event, { command })}\n`)
   }

@@ -11,6 +11,26 @@ export function table(headings: readonly string[], rows: readonly (readonly stri
   return [line(headings), ...rows.map(line)].join('\n')
 }
 
+const CUT = '...'
+
+/** Cuts the end of a string that is longer than `width`. */
+export const cutEnd = (text: string, width: number): string =>
+  text.length <= width ? text : text.slice(0, width - CUT.length).replace(/[\uD800-\uDBFF]$/, '') + CUT
+
+/** Cuts the middle of a name that is longer than `width`. Names often differ only at their start or at their end. */
+export function cutMiddle(name: string, width: number): string {
+  if (name.length <= width) return name
+  const end = Math.floor((width - CUT.length) / 2)
+  return name.slice(0, width - CUT.length - end) + CUT + name.slice(name.length - end)
+}
+
+/**
+ * Formats a host name as one word. A node chooses its name. With spaces it could imitate other columns, and with wide
+ * or invisible characters it could shift them.
+ */
+export const hostInWords = (host: string | null | undefined, width = 24): string =>
+  cutMiddle(host?.replaceAll(/[^!-~]/gu, '?') ?? '', width) || '-'
+
 /** Formats one item, with one line for each field. */
 export const facts = (rows: readonly (readonly [name: string, value: string])[]): string =>
   rows.map(([name, value]) => `${name.padEnd(9)}${value}`).join('\n')

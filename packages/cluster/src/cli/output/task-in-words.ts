@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import type { AwaitedTask } from '../../contract/answers.ts'
+import type { AwaitedTask, TaskAnswer } from '../../contract/answers.ts'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
 
 /** The exit codes that a shell and the launcher of tasks use in place of the command's own. */
@@ -52,3 +52,7 @@ export function reasonFor(task: AwaitedTask): string {
   const meaning = exitCode === null ? null : meaningOf(exitCode)
   return waitsFor(task) ?? (meaning === null ? said : `${said} (${meaning})`)
 }
+
+/** What the task does, as its command or its specification says. */
+export const workOf = ({ command, spec }: TaskAnswer): string =>
+  spec === undefined ? command.join(' ') : JSON.stringify(spec)

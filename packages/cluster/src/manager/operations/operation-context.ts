@@ -10,7 +10,7 @@ import type { PresenceBoard } from '../state/presence-board.ts'
 export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clusterId' | 'presence' | 'sleep'> {
   /** Null when the log has the key of the root. */
   readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen'>
+  readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
   /** The sources of secret values that are stored outside the cluster. */
   readonly outside: Outside
   /** Reads what tasks print. */

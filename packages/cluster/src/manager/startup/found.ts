@@ -13,9 +13,9 @@ import { type GenesisOptions, newCluster } from './genesis.ts'
 /** The paths of a manager's durable state inside its data directory. */
 export const statePlaces = (
   dataDirectory: string,
-): { readonly state: string; readonly keyFile: string; readonly log: string } => {
+): { readonly state: string; readonly keyFile: string; readonly log: string; readonly sightings: string } => {
   const state = join(dataDirectory, 'state')
-  return { state, keyFile: join(state, 'node.key'), log: join(state, 'log') }
+  return { state, keyFile: join(state, 'node.key'), log: join(state, 'log'), sightings: join(state, 'sightings') }
 }
 
 export const isFounded = (dataDirectory: string): boolean => existsSync(statePlaces(dataDirectory).state)

@@ -7,6 +7,7 @@ import { managerKeys, openSealed } from '../keys/manager-keys.ts'
 import { fileEngine } from '../log/engine.ts'
 import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { throwWithWayOut } from '../log/rollback-refusal.ts'
+import { type SightingsFile, sightingsFileAt } from '../nodes/sightings-file.ts'
 import type { Needs } from '../ports/parts.ts'
 import { statePlaces } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
@@ -14,6 +15,7 @@ import type { ManagerSettings } from './manager-settings.ts'
 /** What an unlocked manager works on. */
 export interface Opened extends Needs<'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
+  readonly sightingsFile: SightingsFile
 }
 
 const noKeyFile = (): ClusterError =>
@@ -51,6 +53,7 @@ export async function openManager(
   if (content === null) throw noKeyFile()
   const { clusterId, nodeId } = namesIn(content)
   const keys = managerKeys({ file, wrapper: used, content, sealed: await openSealed(content, used) })
+  const sightingsFile = sightingsFileAt(places.sightings)
   const bytes = keys.companion(MEMBERSHIP)
   if ((bytes !== null) !== (shared !== null)) {
     throw new ClusterError(
@@ -75,8 +78,8 @@ export async function openManager(
       }
       wrapper.forget()
     }
-    return { clusterId, nodeId, keys, engine: fileEngine(log, keys) }
+    return { clusterId, nodeId, keys, sightingsFile, engine: fileEngine(log, keys) }
   }
   const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
-  return { clusterId, nodeId, keys, engine }
+  return { clusterId, nodeId, keys, sightingsFile, engine }
 }

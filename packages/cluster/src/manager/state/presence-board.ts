@@ -1,18 +1,35 @@
+import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { NodePresence } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 /** The longest DNS name. A node may report a longer name. */
 const MAX_HOST_CHARS = 253
 
+/** What a manager knows of a node besides its state. A field is null if the manager does not know it. */
+export interface Sighting {
+  /** The host name that the node reported. It is the node's own claim, and may be any string. */
+  readonly host: string | null
+  /** When the node was last heard; null while it is connected. */
+  readonly heardAt: number | null
+}
+
+/** What another manager reports. */
+export interface PresenceReport {
+  readonly nodes: readonly string[]
+  /** The nodes' host names, in the same order. */
+  readonly hosts?: readonly string[]
+  readonly version?: string
+}
+
 /** Tracks where nodes are connected: to this manager, or to another manager that reports them. */
 export interface PresenceBoard {
   /** The node's presence; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
-  /**
-   * The host name that the node reported, and, for a disconnected node, when it was last heard. A field is null if this
-   * manager does not know it.
-   */
-  readonly seen: (nodeId: string) => { readonly host: string | null; readonly heardAt: number | null }
+  readonly seen: (nodeId: string) => Sighting
+  /** Records a sighting from before the manager's start. The node's presence stays unknown. */
+  readonly recall: (nodeId: string, sighting: Sighting) => void
+  /** Resolves when a sighting may have changed since it last resolved. It serves one caller. */
+  readonly untilSighting: Trigger['wake']
   /** Records a node's host name, and whether it is a Docker engine, which runs images and not programs. */
   readonly named: (nodeId: string, host: string, isEngine?: boolean) => void
   readonly isEngine: (nodeId: string) => boolean
@@ -25,8 +42,10 @@ export interface PresenceBoard {
   readonly forget: (nodeId: string) => void
   /** The nodes that are connected to this manager. */
   readonly here: () => readonly string[]
-  /** Records the nodes that another manager reports, with their host names. Null means that it no longer reports. */
-  readonly elsewhere: (managerId: string, nodes: readonly string[] | null, hosts?: readonly string[]) => void
+  /** Records the report of another manager. Null means that it no longer reports. */
+  readonly elsewhere: (managerId: string, report: PresenceReport | null) => void
+  /** The version of another manager; null unless its current report names one. */
+  readonly versionOf: (managerId: string) => string | null
   /**
    * Sets the time from which the reports of the other managers are complete. It is infinite while their reports cannot
    * be received.
@@ -42,7 +61,11 @@ export interface PresenceBoard {
   readonly watchHere: (options: { readonly signal: AbortSignal }) => AsyncGenerator<readonly string[], void, void>
 }
 
-export function createPresenceBoard(now: () => number = Date.now): PresenceBoard {
+/** @param isMember - Sightings are kept only of members. Another manager may still report a removed node. */
+export function createPresenceBoard(
+  now: () => number = Date.now,
+  isMember: (nodeId: string) => boolean = () => true,
+): PresenceBoard {
   const own = new Map<string, NodePresence>()
   const hosts = new Map<string, string>()
   const engines = new Set<string>()
@@ -50,11 +73,14 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
   const lastHeard = new Map<string, number>()
   /** For each other manager, the host names of its nodes. */
   const others = new Map<string, ReadonlyMap<string, string>>()
+  const versions = new Map<string, string>()
+  const sighted = createTrigger()
   const sleepers = new Set<() => void>()
   let changes = 0
   let currentFrom = 0
   const tell = (): void => {
     changes += 1
+    sighted.request()
     for (const wake of [...sleepers]) wake()
   }
   const here = (): readonly string[] =>
@@ -72,8 +98,16 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
   }
   const get = (nodeId: string): NodePresence | undefined =>
     own.get(nodeId) === 'ready' || managerOf(nodeId) !== null ? 'ready' : own.get(nodeId)
+  const recall = (nodeId: string, { host, heardAt }: Sighting): void => {
+    if (!isMember(nodeId)) return
+    if (host !== null) hosts.set(nodeId, host)
+    if (heardAt !== null) lastHeard.set(nodeId, heardAt)
+  }
   return {
     managerOf,
+    recall,
+    untilSighting: sighted.wake,
+    versionOf: (managerId) => versions.get(managerId) ?? null,
     get,
     currentFrom: (at) => {
       currentFrom = at
@@ -81,10 +115,11 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
     isCurrent: () => now() >= currentFrom,
     isEngine: (nodeId) => engines.has(nodeId),
     seen: (nodeId) => ({
-      host: hosts.get(nodeId) ?? hostElsewhere(nodeId),
-      heardAt: managerOf(nodeId) !== null ? null : (lastHeard.get(nodeId) ?? null),
+      host: (own.get(nodeId) === 'ready' ? null : hostElsewhere(nodeId)) ?? hosts.get(nodeId) ?? null,
+      heardAt: get(nodeId) === 'ready' ? null : (lastHeard.get(nodeId) ?? null),
     }),
     named: (nodeId, given, isEngine = false) => {
+      if (!isMember(nodeId)) return
       if (isEngine) engines.add(nodeId)
       else engines.delete(nodeId)
       const host = given.slice(0, MAX_HOST_CHARS)
@@ -103,12 +138,21 @@ export function createPresenceBoard(now: () => number = Date.now): PresenceBoard
       engines.delete(nodeId)
       lastHeard.delete(nodeId)
       if (own.delete(nodeId)) tell()
+      else sighted.request()
     },
     here,
     repeat: tell,
-    elsewhere: (managerId, nodes, names = []) => {
-      if (nodes === null) others.delete(managerId)
-      else others.set(managerId, new Map(nodes.map((nodeId, at) => [nodeId, names[at] ?? ''])))
+    elsewhere: (managerId, report) => {
+      const hostAt = (at: number): string => report?.hosts?.[at]?.slice(0, MAX_HOST_CHARS) ?? ''
+      const nodes = new Map(report?.nodes.map((nodeId, at) => [nodeId, hostAt(at)]))
+      for (const [nodeId, host] of others.get(managerId) ?? [])
+        if (!nodes.has(nodeId) && own.get(nodeId) !== 'ready')
+          recall(nodeId, { host: host === '' ? null : host, heardAt: now() })
+      if (report === null) others.delete(managerId)
+      else others.set(managerId, nodes)
+      if (report?.version === undefined) versions.delete(managerId)
+      else versions.set(managerId, report.version)
+      sighted.request()
     },
     watchHere: async function* ({ signal }) {
       while (!signal.aborted) {

@@ -3,11 +3,11 @@ import type { SealedLog, Snapshot } from '@leastwise/raftlog'
 import { type LogStore, openLogStore } from '../../storage/log-store.ts'
 import { writeList } from '../../storage/plain-data.ts'
 import { decide, emptyCluster, evolve, historyOf } from './cluster-decider.ts'
-import type { ClusterCommand, ClusterState } from './cluster-state.ts'
+import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
 import { afterEntry, inSnapshot } from './validate-events.ts'
 
 /** The cluster's state and the only way to change it. */
-export type Store = LogStore<ClusterState, ClusterCommand>
+export type Store = LogStore<ClusterState, ClusterCommand, ClusterEvent>
 
 /** After this many bytes of a snapshot, the writer yields to the event loop. */
 const BYTES_PER_TURN = 1024 * 1024

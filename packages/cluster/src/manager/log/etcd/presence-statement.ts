@@ -18,6 +18,8 @@ export interface PresenceStatement {
    * first. Earlier releases omit this field.
    */
   readonly holder?: string
+  /** The manager's version. Releases before 0.3 omit this field. */
+  readonly version?: string
 }
 
 const LABEL = 'leastwise-orchestrator presence v1'
@@ -35,10 +37,18 @@ export function encodePresence({ hosts, ...statement }: PresenceStatement): Uint
 const isTexts = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.every((each) => typeof each === 'string')
 
+const isVersion = (value: unknown): value is string => typeof value === 'string' && /^[\w.+-]{1,64}$/.test(value)
+
 export function decodePresence(bytes: Uint8Array): PresenceStatement | null {
   const said = saidIn(bytes, LABEL, MAX_PRESENCE_BYTES)
   const known = fieldsIn(said, { clusterId: 'string', managerId: 'string', at: 'number' })
-  const { nodes, holder, hosts } = Object(said) as Readonly<Record<string, unknown>>
+  const { nodes, holder, hosts, version } = Object(said) as Readonly<Record<string, unknown>>
   if (known === null || !Number.isSafeInteger(known.at) || !isTexts(nodes)) return null
-  return { ...known, nodes, ...(typeof holder === 'string' ? { holder } : {}), ...(isTexts(hosts) ? { hosts } : {}) }
+  return {
+    ...known,
+    nodes,
+    ...(typeof holder === 'string' ? { holder } : {}),
+    ...(isTexts(hosts) ? { hosts } : {}),
+    ...(isVersion(version) ? { version } : {}),
+  }
 }

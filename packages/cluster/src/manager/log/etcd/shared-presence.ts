@@ -1,5 +1,6 @@
 import type { Clock } from '@leastwise/raftlog'
 import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
+import { VERSION } from '../../../system/version.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
 import type { Needs } from '../../ports/parts.ts'
@@ -58,6 +59,7 @@ export async function tellPresence(options: SharedPresenceOptions): Promise<void
         hosts: nodes.map((node) => presence.seen(node).host ?? ''),
         at: clock.now(),
         holder,
+        version: VERSION,
       })
       const value = encodeSigned(signed(statement, identity()))
       if (value.length <= MAX_PRESENCE_BYTES)
@@ -95,7 +97,7 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
     // Any writer of etcd can replay an old statement of a manager, but cannot sign a new one.
     if (heard === null || heard.at < (newest.get(managerId) ?? 0)) return
     newest.set(managerId, heard.at)
-    presence.elsewhere(managerId, heard.nodes, heard.hosts)
+    presence.elsewhere(managerId, heard)
   }
   try {
     const now = await etcd.range(range, { signal })

@@ -4,7 +4,7 @@ import { MAX_FRAME_ENTRIES, type Snapshot } from '@leastwise/raftlog'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
 import { createFollow } from '../../../storage/follow.ts'
-import { entryOf } from '../../../storage/log-store.ts'
+import { type Change, entryOf } from '../../../storage/log-store.ts'
 import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
 import { decide, emptyCluster, evolve } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
@@ -76,10 +76,16 @@ export async function openSharedStore(
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
 
-  const publish = (state: ClusterState, index: bigint): void => {
+  const listeners: Parameters<Store['onChange']>[0][] = []
+  const publish = (
+    state: ClusterState,
+    index: bigint,
+    changes: readonly Change<ClusterState, ClusterEvent>[],
+  ): void => {
     durable = state
     durableIndex = index
     wakeAll()
+    for (const change of changes) for (const listener of listeners) listener(change)
   }
 
   /** Resolves when `remember` has saved every entry that took something away. The next call retries a failed save. */
@@ -102,19 +108,21 @@ export async function openSharedStore(
       if (step.kind === 'snapshot') {
         const state = inSnapshot(step.snapshot.data)
         if (durable.authority.phase !== 'unfounded') checkRoots(state, trustBundleOf(durable.authority))
-        publish(state, step.snapshot.index)
+        publish(state, step.snapshot.index, [{ before: durable, after: state, events: null }])
       } else {
         const last = step.entries.at(-1)
         if (last === undefined) continue
         let state = durable
+        const changes: Change<ClusterState, ClusterEvent>[] = []
         for (const { data, index } of step.entries) {
           const applied = afterEntry(state, data)
+          if (isOpen) changes.push({ before: state, after: applied.state, events: applied.events })
           state = applied.state
           if (isOpen && takesAway(applied.events)) takenAt = index
         }
         // The caller of the command gets the error if this fails.
         beRemembered().catch(() => undefined)
-        publish(state, last.index)
+        publish(state, last.index, changes)
       }
     }
   }
@@ -235,6 +243,9 @@ export async function openSharedStore(
         queue.push({ plan, resolve, reject })
         void work()
       }),
+    onChange: (listener) => {
+      listeners.push(listener)
+    },
     watch: createWatch(() => durable, sleepers),
     follow: createFollow(() => durable, sleepers),
   }

@@ -2,9 +2,11 @@ import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/ident
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
 import { valuesOf } from '../../../storage/shared-map.ts'
+import { VERSION } from '../../../system/version.ts'
 import { hasTwoHolders } from '../../nodes/two-holders.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
+import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
@@ -80,6 +82,21 @@ export async function currentOverview(context: OperationContext): Promise<Overvi
   return { ...overview, warnings: [...log, ...signing, ...overview.warnings] }
 }
 
+function countTasks({ tasks }: ClusterState): NonNullable<OverviewAnswer['tasks']> {
+  const counts = new Map(TASK_STATES.map((state) => [state, 0]))
+  for (const { state } of valuesOf(tasks.byId)) counts.set(state, (counts.get(state) ?? 0) + 1)
+  return [...counts].flatMap(([state, count]) => (count === 0 ? [] : [{ state, count }]))
+}
+
+function describeManager(context: OperationContext, node: NodeRecord): OverviewAnswer['managers'][number] {
+  const version = node.nodeId === context.nodeId ? VERSION : context.presence.versionOf(node.nodeId)
+  return {
+    ...nodeAnswer(context, node),
+    address: context.store.state().managers.get(node.nodeId)?.address ?? null,
+    ...(version === null ? {} : { version }),
+  }
+}
+
 /** An overview of the whole cluster, as this manager knows it. */
 export function overviewOf(context: OperationContext): OverviewAnswer {
   const state = context.store.state()
@@ -98,11 +115,8 @@ export function overviewOf(context: OperationContext): OverviewAnswer {
     at: now,
     warnings: warningsOf(state, nodes, now),
     rotation: rotation.phase === 'idle' ? null : rotation,
-    managers: nodes.flatMap((node) =>
-      node.role === 'manager'
-        ? [{ ...nodeAnswer(context, node), address: state.managers.get(node.nodeId)?.address ?? null }]
-        : [],
-    ),
+    managers: nodes.filter(({ role }) => role === 'manager').map((node) => describeManager(context, node)),
+    tasks: countTasks(state),
     workers: [...workers].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group),
   }
 }

@@ -1,0 +1,98 @@
+import { createSerialQueue } from '@leastwise/base'
+import { listNodes } from '@leastwise/identity'
+import { codeOf } from '../../errors.ts'
+import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
+import type { Needs } from '../ports/parts.ts'
+import { type NodeSighting, openSightings, type SightingsFile, sealSightings } from './sightings-file.ts'
+
+/** How often the last-heard times of connected nodes are saved. */
+const REFRESH_MS = 60_000
+/** Changes within this time share one write. A large cluster waits a millisecond for each node. */
+const PAUSE_MS = 500
+
+export interface SightingsOptions extends Needs<'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+  readonly keys: Pick<ManagerKeys, 'identity'>
+  readonly file: SightingsFile
+}
+
+/** Keeps the host names and last-heard times of nodes over a restart. A failed write never stops the manager. */
+export interface SightingsKeeper {
+  /** Saves the sightings. If the manager is about to use `next` as its identity, that key opens the file, too. */
+  readonly save: (next?: ManagerIdentity) => Promise<void>
+  /** Saves after each change and once a minute, and a last time when the signal fires. Heartbeats cause no write. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+/** Puts the sightings of the previous run on the presence board, and returns their keeper. */
+export async function loadSightings(options: SightingsOptions): Promise<SightingsKeeper> {
+  const { announce, file, keys, nodeId: self, now, presence, sleep, store } = options
+  const stored = await file.read().catch(() => new Uint8Array(0))
+  for (const { nodeId, ...sighting } of stored === null ? [] : openSightings(stored, keys.identity().privateKey))
+    if (nodeId !== self) presence.recall(nodeId, sighting)
+
+  const inTurn = createSerialQueue()
+  let nextKey: Uint8Array | null = null
+  /** What the file holds; null if that is not known. */
+  let written: { readonly list: string; readonly nodeKeys: readonly Uint8Array[] } | null =
+    stored === null ? { list: '[]', nodeKeys: [] } : null
+  let count = 0
+  let isFailing = false
+  let hasEnded = false
+
+  const collect = (): readonly NodeSighting[] => {
+    const at = now()
+    return listNodes(store.state().membership).flatMap(({ nodeId }) => {
+      const { host, heardAt: before } = presence.seen(nodeId)
+      const heardAt = presence.get(nodeId) === 'ready' ? at : before
+      return nodeId === self || (host === null && heardAt === null) ? [] : [{ nodeId, host, heardAt }]
+    })
+  }
+  const write = async (): Promise<void> => {
+    const sightings = collect()
+    count = sightings.length
+    const { privateKey } = keys.identity()
+    if (nextKey !== null && Buffer.compare(nextKey, privateKey) === 0) nextKey = null
+    const nodeKeys = count === 0 ? [] : nextKey === null ? [privateKey] : [privateKey, nextKey]
+    const list = JSON.stringify(sightings)
+    if (written?.list === list && [0, 1].every((at) => written?.nodeKeys[at] === nodeKeys[at])) return
+    written = null
+    await file.write(count === 0 ? null : sealSightings(sightings, nodeKeys))
+    written = { list, nodeKeys }
+  }
+  const save: SightingsKeeper['save'] = async (next) => {
+    if (hasEnded) return
+    await inTurn(async () => {
+      nextKey = next?.privateKey ?? nextKey
+      try {
+        await write()
+        isFailing = false
+      } catch (error) {
+        if (!isFailing) announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+        isFailing = true
+      }
+    })
+  }
+  return {
+    save,
+    run: async (signal) => {
+      const refresh = async (): Promise<never> => {
+        for (;;) {
+          await sleep(REFRESH_MS, { signal })
+          await save()
+        }
+      }
+      const follow = async (): Promise<never> => {
+        for (;;) {
+          await save()
+          if (count > 0) await sleep(Math.max(PAUSE_MS, count), { signal })
+          await presence.untilSighting({ signal })
+        }
+      }
+      // Both loops end only by the signal.
+      await Promise.allSettled([refresh(), follow()])
+      const last = save()
+      hasEnded = true
+      await last
+    },
+  }
+}

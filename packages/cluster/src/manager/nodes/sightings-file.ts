@@ -1,0 +1,91 @@
+import { readFile, rm, stat } from 'node:fs/promises'
+import { replaceAtomically, systemRandom } from '@leastwise/base/node'
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { codeOf } from '../../errors.ts'
+import { decodePlain, encodePlain, fieldsIn } from '../../storage/plain-data.ts'
+import type { Sighting } from '../state/presence-board.ts'
+
+// The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the whole list of sightings, encrypted
+// with AES-256-GCM. Its key is derived by HKDF-SHA256 from the manager's node key and the salt, with LABEL as the info.
+// Each box has a new salt, so the nonce is zero. Autolock protects and replaces the node key, and so covers this file.
+
+/** Where a manager keeps its sightings of nodes. Null stands for no file. */
+export interface SightingsFile {
+  readonly read: () => Promise<Uint8Array | null>
+  /** Replaces the content atomically. */
+  readonly write: (bytes: Uint8Array | null) => Promise<void>
+}
+
+export interface NodeSighting extends Sighting {
+  readonly nodeId: string
+}
+
+const LABEL = 'leastwise sightings v1'
+const INFO = new TextEncoder().encode(LABEL)
+const NONCE = new Uint8Array(12)
+const KEY_BYTES = 32
+/** A larger file is not read. This is room for two boxes of 100,000 nodes with the longest host names. */
+const MAX_FILE_BYTES = 128 * 1024 * 1024
+/** The latest timestamp that JavaScript supports. */
+const LAST_INSTANT = 8.64e15
+
+export const sightingsFileAt = (path: string): SightingsFile => ({
+  read: async () => {
+    try {
+      const facts = await stat(path)
+      return facts.isFile() && facts.size <= MAX_FILE_BYTES ? await readFile(path) : new Uint8Array(0)
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return null
+      throw error
+    }
+  },
+  write: async (bytes) => {
+    const temporary = `${path}.new`
+    await rm(temporary, { force: true })
+    await (bytes === null ? rm(path, { force: true }) : replaceAtomically(path, temporary, [bytes]))
+  },
+})
+
+function cipherOf(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof nodeCipherSuite.aead> {
+  const key = nodeCipherSuite.hkdf(nodeKey, salt, INFO, KEY_BYTES)
+  const cipher = nodeCipherSuite.aead(key)
+  key.fill(0)
+  return cipher
+}
+
+/** Returns the content of a file that each of the node keys opens. */
+export function sealSightings(sightings: readonly NodeSighting[], nodeKeys: readonly Uint8Array[]): Uint8Array {
+  const plain = encodePlain(sightings)
+  const boxes = nodeKeys.map((nodeKey) => {
+    const salt = systemRandom.bytes(KEY_BYTES)
+    return { salt, ...cipherOf(nodeKey, salt).seal(NONCE, INFO, plain) }
+  })
+  return encodePlain([LABEL, boxes])
+}
+
+const listIn = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
+
+function parseSighting(value: unknown): readonly NodeSighting[] {
+  const { nodeId, host, heardAt } = Object(value) as Readonly<Record<string, unknown>>
+  const isHost = host === null || typeof host === 'string'
+  const isTime = heardAt === null || (typeof heardAt === 'number' && Math.abs(heardAt) <= LAST_INSTANT)
+  return typeof nodeId === 'string' && isHost && isTime ? [{ nodeId, host, heardAt }] : []
+}
+
+/**
+ * Returns the sightings in a file. It returns none if the file is damaged, or if the node key does not open it: an
+ * older release replaces that key and leaves the file alone.
+ */
+export function openSightings(bytes: Uint8Array, nodeKey: Uint8Array): readonly NodeSighting[] {
+  try {
+    const [label, boxes] = listIn(decodePlain(bytes))
+    for (const each of label === LABEL ? listIn(boxes) : []) {
+      const box = fieldsIn(each, { salt: 'bytes', body: 'bytes', tag: 'bytes' })
+      const plain = box === null ? null : cipherOf(nodeKey, box.salt).open(NONCE, INFO, box.body, box.tag)
+      if (plain !== null) return listIn(decodePlain(plain)).flatMap(parseSighting)
+    }
+  } catch {
+    // The manager works without the sightings, and collects them again.
+  }
+  return []
+}

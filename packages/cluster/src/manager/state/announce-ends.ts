@@ -1,0 +1,47 @@
+import { isEvicted, listEvictions, nodeOf } from '@leastwise/identity'
+import type { Announce, ManagerAnnouncement } from '../../contract/events.ts'
+import type { Change } from '../../storage/log-store.ts'
+import { differencesOf } from '../../storage/shared-map.ts'
+import type { ClusterEvent, ClusterState } from './cluster-state.ts'
+import { hasEnded, type TaskRecord } from './parts/task-list.ts'
+import type { Store } from './store.ts'
+
+type ClusterChange = Change<ClusterState, ClusterEvent>
+type End = Pick<TaskRecord, 'exitCode' | 'state'>
+
+function removedNodes({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+  const evictions =
+    events === null
+      ? listEvictions(after.membership).filter(({ nodeId }) => !isEvicted(before.membership, nodeId))
+      : events.flatMap((each) => (each.part === 'membership' && each.event.type === 'node-evicted' ? [each.event] : []))
+  return evictions.map(({ nodeId, reason }) => ({ event: 'node-removed', nodeId, reason }))
+}
+
+function endedTasks({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+  if (before.tasks === after.tasks) return []
+  // With a short history, one entry can end a task and forget it.
+  const reports = new Map<string, End>()
+  for (const each of events ?? [])
+    if (each.part === 'tasks' && each.event.type === 'task-reported') reports.set(each.event.id, each.event)
+  const endOfGone = (task: TaskRecord): End => {
+    const reported = { ...task, ...reports.get(task.id) }
+    if (hasEnded(reported)) return reported
+    // Managers before release 0.3 remove the tasks of a node together with the node.
+    return { state: nodeOf(after.membership, task.nodeId) === null ? 'orphaned' : 'remove', exitCode: null }
+  }
+  return [...differencesOf(before.tasks.byId, after.tasks.byId)].flatMap(({ before: old, after: now }) => {
+    const task = now ?? old
+    if (task === null || (old !== null && hasEnded(old)) || (now !== null && !hasEnded(now))) return []
+    const { id: taskId, nodeId, service } = task
+    // The message is left out. It holds the result or the error of a function, which may repeat a secret.
+    const { state, exitCode } = now ?? endOfGone(task)
+    return [{ event: 'task-ended', taskId, nodeId, ...(service === undefined ? {} : { service }), state, exitCode }]
+  })
+}
+
+/** Announces each node that is removed and each task that ends from now on, whichever manager makes the change. */
+export function announceEnds(store: Pick<Store, 'onChange'>, announce: Announce): void {
+  store.onChange((change) => {
+    for (const announcement of [...removedNodes(change), ...endedTasks(change)]) announce(announcement)
+  })
+}

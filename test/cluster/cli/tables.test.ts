@@ -1,0 +1,98 @@
+import { PassThrough } from 'node:stream'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { formatNodes } from '../../../packages/cluster/src/cli/output/node-table.ts'
+import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import { formatTasks } from '../../../packages/cluster/src/cli/output/task-table.ts'
+import { type ListedTask, NODE_STATES, type NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import { readable } from '../../../packages/cluster/src/system/print.ts'
+import { nodeId } from '../support/cluster-support.ts'
+
+const forPeople = styleOf('leastwise', new PassThrough())
+const forScripts = styleOf('leastwise-orchestrator', new PassThrough())
+const NOON = new Date(2026, 2, 2, 12).getTime()
+const NOON_UTC = new Date(NOON).toISOString().replace('.000', '')
+const cellsOf = (text: string): readonly (readonly string[])[] => text.split('\n').map((line) => line.split(/ {2,}/))
+
+const node: NodeAnswer = {
+  ...{ id: nodeId(1), role: 'worker', state: 'ready', certificate: 'issued', serial: 'ab12', notAfter: NOON },
+  ...{ admittedAt: 0, thisManager: false, zone: 'db', host: 'db-1', heardAt: null },
+}
+const task: ListedTask = {
+  ...{ id: nodeId(7), nodeId: nodeId(1), command: ['sleep', '60'], secrets: [{ name: 'db', target: 'db' }] },
+  ...{ state: 'running', exitCode: null, message: 'started', createdAt: NOON, host: 'db-1', service: 'shop' },
+}
+
+describe('node ls', () => {
+  it('shows the certificate if the names leave room for it', () => {
+    expect(cellsOf(formatNodes([node, { ...node, certificate: 'rotate', host: null }], forPeople))).toEqual([
+      ['ID', 'ROLE', 'STATE', 'ZONE', 'HOST', 'LAST HEARD', 'VALID UNTIL'],
+      [node.id, 'worker', 'ready', 'db', 'db-1', 'now', '2026-03-02'],
+      [node.id, 'worker', 'ready', 'db', '-', 'now', 'rotate'],
+    ])
+  })
+
+  it('keeps the start and the end of a long host name', () => {
+    const away = { ...node, state: 'disconnected', heardAt: NOON, host: `web-${'x'.repeat(60)}-17` } as const
+    const [, row] = cellsOf(formatNodes([away], forPeople))
+    expect(row).toEqual([node.id, 'worker', 'disconnected', 'db', 'web-xxxxxxxx...xxxxxxxxx-17', '2026-03-02 12:00'])
+  })
+
+  it('fits 100 columns and begins with id, role and state, whatever the names are', () => {
+    const nodes = fc.record({
+      role: fc.constantFrom('manager', 'worker'),
+      state: fc.constantFrom(...NODE_STATES),
+      thisManager: fc.boolean(),
+      zone: fc.integer({ min: 1, max: 63 }).map((length) => 'z'.repeat(length)),
+      host: fc.option(
+        fc.string({ unit: fc.constantFrom('a', 'worker-', ' ', '\n', '\u001b[2J', '服', '👩‍💻', '\u202e') }),
+      ),
+      heardAt: fc.constantFrom(null, NOON),
+    })
+    fc.assert(
+      fc.property(fc.array(nodes, { minLength: 1, maxLength: 4 }), (some) => {
+        const text = formatNodes(readable(some.map((one) => ({ ...node, ...one }))), forPeople)
+        for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{1,100}$/)
+        const [headings = [], ...rows] = cellsOf(text)
+        expect(rows.map((row) => [row.length, ...row.slice(0, 3)])).toEqual(
+          some.map((one) => [headings.length, one.thisManager ? `${node.id} *` : node.id, one.role, one.state]),
+        )
+      }),
+    )
+  })
+
+  it('keeps its columns in leastwise-orchestrator', () => {
+    expect(cellsOf(formatNodes([node], forScripts))).toEqual([
+      ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', 'SERIAL', 'ZONE', 'HOST', 'LAST HEARD'],
+      [node.id, 'worker', 'ready', 'issued', NOON_UTC, 'ab12', 'db', 'db-1', 'now'],
+    ])
+  })
+})
+
+describe('task ls', () => {
+  it('shows the full id, the host and the service', () => {
+    expect(cellsOf(formatTasks([task], forPeople))).toEqual([
+      ['ID', 'NODE', 'STATE', 'EXIT', 'HOST', 'SERVICE', 'SECRETS', 'CREATED', 'COMMAND', 'REASON'],
+      [task.id, 'n0000000', 'running', '-', 'db-1', 'shop', 'db', '2026-03-02 12:00', 'sleep 60', '-'],
+    ])
+  })
+
+  it.each<readonly [Partial<ListedTask>, string]>([
+    [{ state: 'complete', exitCode: 0, message: '{"result":1}' }, '-'],
+    [{ state: 'failed', exitCode: 127, message: 'exit 127' }, 'exit 127 (the command was not found)'],
+    [{ state: 'assigned', message: '' }, 'waits for its node to take it'],
+    [{ state: 'assigned', nodeState: 'unknown' }, 'its node is not connected'],
+    [{ nodeState: 'down' }, 'its node is down'],
+    [{ message: 'the worker stops' }, 'the worker stops'],
+    [{ state: 'rejected', message: 'x'.repeat(512) }, `${'x'.repeat(77)}...`],
+  ])('shows the reason for a task with %j', (fields, reason) => {
+    expect(cellsOf(formatTasks([{ ...task, ...fields }], forPeople))[1]?.at(-1)).toBe(reason)
+  })
+
+  it('keeps its columns in leastwise-orchestrator', () => {
+    expect(cellsOf(formatTasks([task], forScripts))).toEqual([
+      ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
+      [task.id, task.nodeId, 'running', '-', 'db', NOON_UTC, 'sleep 60'],
+    ])
+  })
+})
