@@ -45,7 +45,7 @@ const calls: readonly Call[] = [
   [openJournal, [{ ...sum, unlockKey: null }], /^openJournal: unlockKey is null; give a text or bytes/],
   [openJournal, [{ ...sum, unlockKey: 'heron' }], 'UNLOCK_KEY_MALFORMED'],
   [journal.append, [-1], /evolve has to return the next state/],
-  [journal.append, [undefined], /^journal.append: undefined cannot be kept; give texts, numbers/],
+  [journal.append, [undefined], /^journal.append: undefined cannot be kept; give strings, numbers/],
   [journal.lock, [], /^journal.lock wants an object with unlockKey/],
   [journal.lock, [{ unlockKey: undefined }], /^journal.lock: unlockKey is undefined/],
   [runWithSecrets, [undefined, program], /^runWithSecrets: secrets is undefined; give texts or bytes by names/],

@@ -35,7 +35,7 @@ describe('the commands that sign work', () => {
     expect(await run('/bin/echo', 'hello')).toMatchObject({ state: 'complete' })
     const { state, message } = await run('/bin/echo', 'bye')
     expect(state).toBe('rejected')
-    expect(message).toContain('TASK_UNTRUSTED: NOT_SIGNED: nobody has signed this command')
+    expect(message).toContain('TASK_UNTRUSTED: NOT_SIGNED: the operators have not signed this command')
     await done('sign', directory, 'part', '--', '/bin/echo', 'bye')
     expect(await run('/bin/echo', 'bye')).toMatchObject({ state: 'complete' })
     await done('revoke', directory, 'part')

@@ -155,6 +155,6 @@ describe('the token for Vault', () => {
     rmSync(tokenFile)
     await expect(read()).rejects.toThrow(/token file of the source does not exist/)
     execFileSync('mkfifo', [tokenFile])
-    await expect(read()).rejects.toThrow(/token file of the source is no regular file/)
+    await expect(read()).rejects.toThrow(/token file of the source is not a regular file/)
   })
 })

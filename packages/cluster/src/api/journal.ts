@@ -100,7 +100,7 @@ async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): 
     if (!existsSync(mark) && (existsSync(keys) || (existsSync(folder) && readdirSync(folder).length > 0)))
       throw new RaftLogError(
         'LOG_MISSING',
-        `the journal has lost ${existsSync(keys) ? 'the files in its folder log' : 'its file keys'}; restore the whole directory, or remove it to begin anew`,
+        `the journal has lost ${existsSync(keys) ? 'the files in its folder log' : 'its file keys'}; restore the whole directory, or remove it to start with an empty journal`,
         { cause: error },
       )
     writeFileSync(mark, '', { mode: 0o600 })

@@ -9,7 +9,7 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
-import { canProveMemory, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
+import { canVerifyTmpfs, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
 import { clearLeftovers } from '../worker/secrets/leftovers.ts'
 import type { ProgramEnd } from '../worker/tasks/task-handler.ts'
 
@@ -81,12 +81,12 @@ export async function runWithSecrets(
   signal.throwIfAborted()
   const isAborted = (): boolean => signal.aborted
   const name = createId(systemRandom)
-  const mount = canProveMemory()
+  const mount = canVerifyTmpfs()
     ? chooseTmpfs({ name })
     : openTaskDirectories(join(tmpdir(), `run-${name}`), {
         mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
       })
-  const takeDown = await clearLeftovers(mount.root, () => undefined)
+  const releaseSocket = await clearLeftovers(mount.root, () => undefined)
   try {
     const read = async (name: string): Promise<Secret> =>
       await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))
@@ -111,6 +111,6 @@ export async function runWithSecrets(
     return { code, signal: name }
   } finally {
     await mount.remove()
-    takeDown()
+    releaseSocket()
   }
 }

@@ -44,7 +44,7 @@ interface StateParts extends Pick<Serving, 'events' | 'store'> {
 type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
 
 /** Captures the command as it is now, since the caller may change it before it is decided. */
-function keep(command: unknown): () => unknown {
+function captureCommand(command: unknown): () => unknown {
   const text = typeof command === 'object' ? textOrNull(command) : null
   return () => (text === null || textOrNull(command) === text ? command : decodeState(text))
 }
@@ -149,7 +149,7 @@ export function stateCalls(deciders: Deciders, parts: StateParts): StateCalls {
     return outcome
   }
   const commit = async (name: string, given: unknown): Promise<unknown> => {
-    const [state, command] = [stateOf(name), keep(given)]
+    const [state, command] = [stateOf(name), captureCommand(given)]
     // A commit from inside `decide` runs after the commit that is being decided.
     if (isDeciding) await Promise.resolve()
     parts.closed.throwIfAborted()

@@ -30,7 +30,7 @@ interface Caller {
 }
 
 /** A {@link Callee} of either kind. */
-interface Named {
+interface AnyCallee {
   readonly zone?: string
   readonly role?: Role
 }
@@ -38,7 +38,7 @@ interface Named {
 type Target = Omit<HotGrpcOptions, 'servername'>
 
 /** A method of Node's agents that their types do not declare. */
-interface AskedAgent {
+interface AgentInternals {
   addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
 }
 
@@ -50,7 +50,7 @@ interface WaitingRequest {
 /**
  * Gives an early hang-up the code `PEER_HUNG_UP`. In TLS 1.3, a refused client sees only that the connection closes.
  */
-function nameHangUp(request: ClientRequest): void {
+function markHangUp(request: ClientRequest): void {
   let isAnswered = false
   request.once('response', () => {
     isAnswered = true
@@ -69,24 +69,24 @@ function nameHangUp(request: ClientRequest): void {
 }
 
 /** TLS refuses a node of another role by its server name. That error gets the same code as a wrong zone. */
-function nameWrongRole(hot: HotTls, role: Role): void {
+function markWrongRole(hot: HotTls, role: Role): void {
   const { dial } = hot
   Object.assign(hot, {
     dial: (where: DialOptions) =>
       dial(where).prependOnceListener('error', (error: NodeJS.ErrnoException) => {
         if (error.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return
         error.code = 'PEER_WRONG_ZONE'
-        error.message = `the peer is no ${role}; nothing was sent to it`
+        error.message = `the peer is not a ${role}; nothing was sent to it`
       }),
   })
 }
 
 /** The options for identity and trust. They come from the node's identity, so callers cannot set them. */
-const OF_IDENTITY = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
+const IDENTITY_OPTIONS = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
 
 function checkSettings(call: string, name: string, settings: unknown): void {
   checkArgument(call, name, settings, 'an object')
-  const taken = OF_IDENTITY.find((option) => Reflect.get(settings as object, option) !== undefined)
+  const taken = IDENTITY_OPTIONS.find((option) => Reflect.get(settings as object, option) !== undefined)
   if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
 }
 
@@ -103,21 +103,21 @@ export function createServiceClients(
   /** One entry for each callee. */
   const callers = new Map<string, Caller>()
 
-  const agentOf = (hot: HotTls, options: HotAgentOptions): Agent => {
+  const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
     const { agent } = hotAgent(hot, options)
-    const asked = agent as unknown as AskedAgent
+    const asked = agent as unknown as AgentInternals
     const addRequest = asked.addRequest.bind(agent)
     asked.addRequest = (request, ...rest) => {
       const reason = ended()
       if (reason === null) {
-        nameHangUp(request)
+        markHangUp(request)
         addRequest(request, ...rest)
       } else (request as unknown as WaitingRequest).onSocket(undefined, reason)
     }
     return agent
   }
 
-  const dispatcherOf = <Dispatcher extends ClosableDispatcher>(
+  const createDispatcher = <Dispatcher extends ClosableDispatcher>(
     undici: UndiciModule<Dispatcher>,
     { hot, servername }: Caller,
     { connect: settings = {}, ...options }: DispatcherOptions,
@@ -142,7 +142,7 @@ export function createServiceClients(
     }).dispatcher
   }
 
-  const callerOf = (call: string, { zone: given, role: named }: Named): Caller => {
+  const callerOf = (call: string, { zone: given, role: named }: AnyCallee): Caller => {
     if (given === undefined && named === undefined)
       throw new TypeError(`${call}: give the zone or the role of the node that has to answer`)
     const zone = given === undefined ? null : parseZone(given)
@@ -153,39 +153,39 @@ export function createServiceClients(
     const hot = guardedBy((peer) => {
       if (peer !== null) allowRoles(role)(peer)
       if (peer === null || (zone !== null && peer.zone !== zone))
-        throw new ClusterError('PEER_WRONG_ZONE', `the peer is not of the zone ${zone ?? ''}; nothing was sent to it`)
+        throw new ClusterError('PEER_WRONG_ZONE', `the peer is not in the zone ${zone ?? ''}; nothing was sent to it`)
     })
-    nameWrongRole(hot, role)
+    markWrongRole(hot, role)
     const servername = `swarm-${role}` as const
-    const caller = { hot, servername, agent: agentOf(hot, { servername }), dispatchers: new WeakMap() }
+    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
     callers.set(name, caller)
     return caller
   }
 
   return {
     agent: (callee, options) => {
-      const { hot, servername, agent } = callerOf('tls.agent', knownOptions<Named>('tls.agent', callee, NAMES))
+      const { hot, servername, agent } = callerOf('tls.agent', knownOptions<AnyCallee>('tls.agent', callee, NAMES))
       if (options === undefined) return agent
       checkSettings('tls.agent', 'options', options)
-      return agentOf(hot, { ...options, servername })
+      return createAgent(hot, { ...options, servername })
     },
     dispatcher: (undici, callee, options) => {
       checkMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
-      const caller = callerOf('tls.dispatcher', knownOptions<Named>('tls.dispatcher', callee, NAMES))
+      const caller = callerOf('tls.dispatcher', knownOptions<AnyCallee>('tls.dispatcher', callee, NAMES))
       if (options !== undefined) {
         checkSettings('tls.dispatcher', 'options', options)
-        return dispatcherOf(undici, caller, options)
+        return createDispatcher(undici, caller, options)
       }
       const known = caller.dispatchers.get(undici)
       const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
-      const shared = isUsable ? known : dispatcherOf(undici, caller, {})
+      const shared = isUsable ? known : createDispatcher(undici, caller, {})
       caller.dispatchers.set(undici, shared)
       return shared as InstanceType<typeof undici.Agent>
     },
     grpcChannel: (grpc, options) => {
       checkMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
       const names = { target: 'a text', channel: 'an object?', ...NAMES } as const
-      const { target, channel = {}, ...callee } = knownOptions<Target & Named>('tls.grpcChannel', options, names)
+      const { target, channel = {}, ...callee } = knownOptions<Target & AnyCallee>('tls.grpcChannel', options, names)
       const { hot, servername } = callerOf('tls.grpcChannel', callee)
       return hotGrpcChannel(hot, grpc, { target, channel, servername })
     },

@@ -25,17 +25,19 @@ const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
 
 /** The servers that {@link ServiceTls.serve} has opened, under any identity. */
 const openServers = new WeakSet<Server>()
-const forgottenServers = new WeakSet<Server>()
+const warnedServers = new WeakSet<Server>()
 
 /**
  * Warns about a server for which `serve` was never called. Node calls this function in each handshake, before it
  * selects a certificate.
  */
-function warnIfForgotten(this: unknown, _name: string, done: (error: null) => void): void {
+function warnIfNotServed(this: unknown, _name: string, done: (error: null) => void): void {
   const { server } = this as { readonly server?: Server }
-  if (server !== undefined && !openServers.has(server) && !forgottenServers.has(server)) {
-    forgottenServers.add(server)
-    process.emitWarning('A server with tls.serverOptions answers nobody until tls.serve(server, { admit }) is called.')
+  if (server !== undefined && !openServers.has(server) && !warnedServers.has(server)) {
+    warnedServers.add(server)
+    process.emitWarning(
+      'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
+    )
   }
   done(null)
 }
@@ -45,7 +47,7 @@ const handshakeFailure = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: codeOf(error) })
 
 /** Throws unless the host's `admit` returns `true`. */
-function askHost(admit: Admission['admit'], peer: Peer | null): void {
+function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
   let answer: unknown
   try {
     answer = admit(peer)
@@ -54,7 +56,7 @@ function askHost(admit: Admission['admit'], peer: Peer | null): void {
   }
   // A rejection without a handler would end the process.
   Promise.resolve(answer).catch(() => undefined)
-  if (answer !== true) throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not let this peer in')
+  if (answer !== true) throw new ClusterError('PEER_NOT_ADMITTED', 'the service does not admit this peer')
 }
 
 export function createServiceTls(
@@ -78,7 +80,7 @@ export function createServiceTls(
         requestCert: true,
         rejectUnauthorized: false,
         ALPNProtocols: [...protocols],
-        SNICallback: warnIfForgotten,
+        SNICallback: warnIfNotServed,
       }
     },
     serve: (server: Server, options: Admission): HotTls => {
@@ -88,7 +90,7 @@ export function createServiceTls(
       if (openServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
       const guarded = connections.guardedBy((peer) => {
-        askHost(admit, viewOf(peer))
+        requireAdmission(admit, viewOf(peer))
       }, refused)
       const leave = guarded.serve(server)
       openServers.add(server)

@@ -2,7 +2,7 @@ import { ageWrapper } from '@leastwise/raftlog/node'
 import { MAX_SECRET_BYTES, Secret } from '@leastwise/secrets'
 import { codeOf } from '../errors.ts'
 import { knownOptions } from '../system/options.ts'
-import { credentialText } from './credential-file.ts'
+import { readCredentialFile } from './credential-file.ts'
 import { locateFile, readFilesAtOnce } from './files-at-once.ts'
 import { groupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
@@ -26,7 +26,7 @@ function unarmored(file: Uint8Array): Uint8Array {
   return body === undefined ? file : Uint8Array.from(Buffer.from(body, 'base64'))
 }
 
-function identitiesIn(text: string): readonly string[] {
+function parseIdentities(text: string): readonly string[] {
   const identities = text.match(/AGE-SECRET-KEY-[0-9A-Z-]+/g)
   if (identities === null) throw sourceFailed('the identity file has no AGE-SECRET-KEY; make one with age-keygen')
   return identities
@@ -60,7 +60,7 @@ export function ageSource(options: AgeSourceOptions): ReadingSource {
   const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
     const files = await readFilesAtOnce(directory, paths, { maxBytes: MAX_FILE_BYTES, signal })
     if (files.every((file) => file instanceof Error)) return files
-    const identities = identitiesIn(await credentialText(identityFile, 'the identity file of the source'))
+    const identities = parseIdentities(await readCredentialFile(identityFile, 'the identity file of the source'))
     const results: (Error | Secret)[] = []
     for (const file of files) results.push(file instanceof Error ? file : await decrypt(file, identities))
     return results

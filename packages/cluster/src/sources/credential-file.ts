@@ -12,11 +12,11 @@ const MAX_BYTES = 64 * 1024
  *
  * @throws ClusterError `USAGE`
  */
-export async function credentialText(path: string, name: string): Promise<string> {
+export async function readCredentialFile(path: string, name: string): Promise<string> {
   const found = await stat(path).catch((cause: unknown) => {
     throw new ClusterError('USAGE', `${name} ${unreadable(cause)}; restore it, or name another one`, { cause })
   })
-  if (!found.isFile()) throw new ClusterError('USAGE', `${name} is no regular file; name a regular file`)
+  if (!found.isFile()) throw new ClusterError('USAGE', `${name} is not a regular file; name a regular file`)
   if (found.size > MAX_BYTES) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
   const bytes = secretBytesAt(path, name)
   const text = decodeText(bytes)

@@ -98,7 +98,7 @@ export async function readFilesAtOnce(
       'SECRET_UNKNOWN',
       found === null
         ? 'the directory of the source is missing or may not be entered; create or mount it'
-        : 'the directory of the source has no such file; look into it',
+        : 'the directory of the source has no such file; check the path',
     )
 
   const readOne = async (path: string, links: Links) => {
@@ -114,7 +114,7 @@ export async function readFilesAtOnce(
       const message = `the file of the source has over ${maxBytes} bytes; keep a key as the secret, and the data elsewhere`
       return { file, stamp, result: new SecretsError('SECRET_VALUE_SIZE', message) }
     } catch (cause) {
-      const reason = codeOf(cause) === null ? 'is no regular file' : unreadable(cause)
+      const reason = codeOf(cause) === null ? 'is not a regular file' : unreadable(cause)
       return { file, stamp, result: sourceFailed(`the file of the source ${reason}; check its type and mode`, cause) }
     }
   }

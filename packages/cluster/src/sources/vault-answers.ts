@@ -24,10 +24,10 @@ const isObject = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** Returns the nested field at a path of names; undefined if there is none. */
-export const memberAt = (value: unknown, ...names: readonly string[]): unknown =>
+export const fieldAt = (value: unknown, ...names: readonly string[]): unknown =>
   names.reduce((at, name) => (isObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), value)
 
-function retryAfterIn({ 'retry-after': after = '', date = '' }: Answer['headers']): number | null {
+function parseRetryAfter({ 'retry-after': after = '', date = '' }: Answer['headers']): number | null {
   // A date counts from the server's own time, so the two clocks need not agree.
   const ms = /^\d+(?:\.\d+)?$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date)
   return Number.isNaN(ms) ? null : Math.max(ms, 0)
@@ -42,47 +42,50 @@ export function vaultAnswer({ status, headers, body }: Answer): VaultAnswer {
     // The parser's message may repeat a value.
   }
   body.fill(0)
-  return { status, json: isObject(json) ? json : null, retryAfterMs: retryAfterIn(headers) }
+  return { status, json: isObject(json) ? json : null, retryAfterMs: parseRetryAfter(headers) }
 }
 
-function complainsOf({ json }: VaultAnswer, words: string): boolean {
-  const errors = memberAt(json, 'errors')
+function hasErrorWith({ json }: VaultAnswer, words: string): boolean {
+  const errors = fieldAt(json, 'errors')
   return Array.isArray(errors) && errors.some((error) => typeof error === 'string' && error.includes(words))
 }
 
 export const isRefusal = ({ status }: VaultAnswer): boolean => status === 401 || status === 403
 
-const isTokenInvalid = (answer: VaultAnswer): boolean => isRefusal(answer) && complainsOf(answer, 'invalid token')
+const isTokenInvalid = (answer: VaultAnswer): boolean => isRefusal(answer) && hasErrorWith(answer, 'invalid token')
 
 /** Whether an engine of version 1 would answer a read in this way. */
 export const mayBeOfOtherEngine = (answer: VaultAnswer): boolean =>
-  answer.status === 404 ? memberAt(answer.json, 'data') === undefined : isRefusal(answer) && !isTokenInvalid(answer)
+  answer.status === 404 ? fieldAt(answer.json, 'data') === undefined : isRefusal(answer) && !isTokenInvalid(answer)
 
-const ofVersion1 = (): Error =>
+const version1Error = (): Error =>
   sourceFailed(
     'the mount is a key-value engine of version 1 (KV v1); upgrade it with vault kv enable-versioning, or name a mount of version 2',
   )
 
-const ofOtherKind = (): Error => sourceFailed('the mount is no key-value engine of version 2; name another mount')
+const otherEngineError = (): Error =>
+  sourceFailed('the mount is not a key-value engine of version 2; name another mount')
 
 /** What is wrong with the mount that an answer describes; null for a key-value engine of version 2. */
 export function engineFault({ json }: VaultAnswer): Error | null {
-  const type = memberAt(json, 'data', 'type')
-  if (type === undefined || memberAt(json, 'data', 'options', 'version') === '2') return null
-  return type === 'kv' || type === 'generic' ? ofVersion1() : ofOtherKind()
+  const type = fieldAt(json, 'data', 'type')
+  if (type === undefined || fieldAt(json, 'data', 'options', 'version') === '2') return null
+  return type === 'kv' || type === 'generic' ? version1Error() : otherEngineError()
 }
 
 /** The error for a status that says nothing about the path. */
 export function serverFault(answer: VaultAnswer): Error {
   const { status, retryAfterMs } = answer
   if (status >= 300 && status < 400)
-    return sourceFailed('Vault sends on to another address, which gets no token; give the address of the active server')
+    return sourceFailed(
+      'Vault redirects to another address, which gets no token; give the address of the active server',
+    )
   if (status === 429) {
     const limited = sourceFailed('Vault limits the rate of requests (status 429); wait, or raise its quota')
     return Object.assign(limited, { retryAfterMs: retryAfterMs ?? 0 })
   }
   const fault = sourceFailed(
-    complainsOf(answer, 'is sealed')
+    hasErrorWith(answer, 'is sealed')
       ? 'Vault is sealed; it has to be unsealed'
       : `Vault answers with status ${status}; look at its log`,
   )
@@ -90,11 +93,11 @@ export function serverFault(answer: VaultAnswer): Error {
 }
 
 /** Why the newest version has no data; null if the answer does not say. */
-function deletionIn({ json }: VaultAnswer): string | null {
-  const metadata = memberAt(json, 'data', 'metadata')
-  if (memberAt(metadata, 'destroyed') === true)
+function deletionReason({ json }: VaultAnswer): string | null {
+  const metadata = fieldAt(json, 'data', 'metadata')
+  if (fieldAt(metadata, 'destroyed') === true)
     return 'the newest version of the secret in Vault was destroyed; write a new version'
-  const deletedAt = memberAt(metadata, 'deletion_time')
+  const deletedAt = fieldAt(metadata, 'deletion_time')
   if (typeof deletedAt !== 'string' || deletedAt === '') return null
   return 'the newest version of the secret in Vault was deleted; undelete it, or write a new version'
 }
@@ -107,26 +110,26 @@ export function fieldsIn(answer: VaultAnswer): Fields {
       'SECRET_NOT_GRANTED',
       isTokenInvalid(answer)
         ? 'the token for Vault has expired, was revoked or is wrong; give the source a new token'
-        : 'Vault does not let this token read there; check its policy, and whether it has expired',
+        : 'Vault does not let this token read this path; check its policy, and whether it has expired',
     )
   if (status !== 200 && status !== 404) throw serverFault(answer)
-  const fields = memberAt(json, 'data', 'data')
+  const fields = fieldAt(json, 'data', 'data')
   if (status === 200 && isObject(fields)) return fields
-  const deletion = deletionIn(answer)
+  const deletion = deletionReason(answer)
   if (deletion !== null) throw new SecretsError('SECRET_UNKNOWN', deletion)
   if (status === 404)
     throw new SecretsError(
       'SECRET_UNKNOWN',
-      complainsOf(answer, 'no handler for route')
+      hasErrorWith(answer, 'no handler for route')
         ? 'Vault has no engine at this mount; check the mount and the namespace of the source'
         : 'Vault has no secret at this path; write the path without the mount and without data/',
     )
-  if (json === null) throw sourceFailed('the server answers with no JSON object; check that it is a Vault')
-  throw isObject(json['data']) && fields === undefined ? ofVersion1() : ofOtherKind()
+  if (json === null) throw sourceFailed('the answer of the server is not a JSON object; check that it is a Vault')
+  throw isObject(json['data']) && fields === undefined ? version1Error() : otherEngineError()
 }
 
 export function valueIn(fields: Fields, name: string): Error | Secret {
-  const field = memberAt(fields, name)
+  const field = fieldAt(fields, name)
   if (typeof field === 'string') return new Secret(new TextEncoder().encode(field))
   return field === undefined
     ? new SecretsError('SECRET_UNKNOWN', 'the secret in Vault has no such field; add the field, or name another one')

@@ -38,19 +38,19 @@ const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 /** The only hosts to which a token may be sent without TLS. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 
-function addressIn(text: string): URL {
+function parseVaultAddress(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : null
   const isPlain = url?.protocol === 'http:' && LOOPBACK.test(url.hostname)
   if (url === null || !(isPlain || url.protocol === 'https:') || url.pathname + url.search + url.hash !== '/')
     throw new ClusterError(
       'ADDRESS_INVALID',
-      'the address of a Vault is https://HOST:PORT; without TLS it is one of this machine',
+      'the address of a Vault has to be https://HOST:PORT; http is allowed only for this machine',
     )
   return url
 }
 
 /** Encodes each segment of a path for a URL. Returns null for an invalid path. */
-function partsOf(path: string): string | null {
+function encodePath(path: string): string | null {
   const parts = path.split('/')
   // Vault refuses a segment that ends in a dot, and `..` would leave the path in a URL. The space is the only invisible
   // character that Vault accepts.
@@ -59,7 +59,7 @@ function partsOf(path: string): string | null {
 }
 
 /** The part of `PATH#FIELD` before the field; empty if there is no field. */
-const secretIn = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
+const secretPathOf = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
 
 /**
  * Reads from the key-value engine, version 2, of Vault or OpenBao. A path is `PATH#FIELD`, such as `db/prod#password`.
@@ -94,8 +94,8 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     tokenFile: 'a text?',
   })
   if (token !== undefined && tokenFile !== undefined) throw new TypeError('vaultSource takes token or tokenFile')
-  const address = addressIn(given.address)
-  const engine = partsOf(mount.replace(/^\/|\/$/g, ''))
+  const address = parseVaultAddress(given.address)
+  const engine = encodePath(mount.replace(/^\/|\/$/g, ''))
   if (engine === null) throw new TypeError("vaultSource: mount has to be a path, such as 'secret'")
   const request = boundedRequest(serverRoots)
   const ask: AskVault = async (method, path, { token: own, signal }) => {
@@ -136,7 +136,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   }
 
   const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
-    const where = partsOf(secretIn(paths[0] ?? ''))
+    const where = encodePath(secretPathOf(paths[0] ?? ''))
     if (where === null)
       throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
     const answer = await get(`${engine}/data/${where}`, signal)
@@ -150,7 +150,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   // Vault reads a namespace as the start of the path.
   const base = [server, ...`${namespace ?? ''}/${mount}`.split('/').filter((part) => part !== '')].join('/')
   return {
-    ...groupedSource(secretIn, readGroup),
+    ...groupedSource(secretPathOf, readGroup),
     locate: async (path) => await Promise.resolve(`vault://${base}/${path}`),
     renewAccess: access.renew,
   }

@@ -1,7 +1,7 @@
-import { credentialText } from './credential-file.ts'
+import { readCredentialFile } from './credential-file.ts'
 import type { SourceOffers } from './secret-source.ts'
 import { sourceFailed } from './source-failed.ts'
-import { type AskVault, isRefusal, memberAt, serverFault } from './vault-answers.ts'
+import { type AskVault, fieldAt, isRefusal, serverFault } from './vault-answers.ts'
 
 /** The token with which a source reads Vault. */
 export interface VaultToken {
@@ -14,7 +14,7 @@ export interface VaultToken {
 const TOKEN = /^[\x21-\x7e]+$/
 
 /** How often a token file is read. A new token in it may have a short lifetime. */
-const LOOK_EVERY_MS = 1_000
+const POLL_MS = 1_000
 const SHORTEST_PAUSE_MS = 250
 /** A refused renewal is retried, because a changed policy may allow it. */
 const REFUSED_PAUSE_MS = 30_000
@@ -26,7 +26,7 @@ function validated(token: string): string {
 }
 
 /** Returns the only line of a token file that is not a comment, without surrounding quotes; null for an empty file. */
-function tokenIn(text: string): string | null {
+function parseTokenFile(text: string): string | null {
   const [line, ...more] = text
     .split(/[\r\n]+/)
     .map((each) => each.trim())
@@ -43,7 +43,7 @@ export function vaultToken(
   const current = async (): Promise<string | null> => {
     if (tokenFile === undefined) return token === undefined ? null : validated(token.trim())
     // A file that is rewritten in place is empty for a moment.
-    last = tokenIn(await credentialText(tokenFile, 'the token file of the source')) ?? last
+    last = parseTokenFile(await readCredentialFile(tokenFile, 'the token file of the source')) ?? last
     if (last === null) throw sourceFailed('the token file of the source is empty; write a token into it')
     return last
   }
@@ -55,7 +55,7 @@ export function vaultToken(
     // The token is not renewable, for example a root token or a batch token.
     if (answer.status === 400 || answer.status === 404) return LONGEST_PAUSE_MS
     if (answer.status !== 200) throw serverFault(answer)
-    const seconds = memberAt(answer.json, 'auth', 'lease_duration')
+    const seconds = fieldAt(answer.json, 'auth', 'lease_duration')
     if (typeof seconds !== 'number' || seconds <= 0) return REFUSED_PAUSE_MS
     // Renewing at half of the lifetime leaves the other half for an outage.
     return Math.min(Math.max((seconds * 1000) / 2, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
@@ -70,7 +70,7 @@ export function vaultToken(
       // After the clock was set back, the remaining time is unknown, so the token is renewed.
       if (renewed?.token !== own || at >= renewed.dueAt || at < renewed.at)
         renewed = { token: own, at, dueAt: at + (await extend(own, signal)) }
-      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : LOOK_EVERY_MS)
+      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : POLL_MS)
     },
   }
 }

@@ -26,11 +26,11 @@ export type Follow<State> = <Value>(
 
 interface Member<State> {
   /** Called when a change since `before` affects this member. */
-  readonly hear: (before: State) => void
+  readonly notify: (before: State) => void
 }
 
 /** The followers that use the same {@link Concerned} function. */
-class Crowd<State> {
+class FollowerGroup<State> {
   readonly state: () => State
   readonly #sleepers: Set<() => void>
   readonly #concerned: Concerned<State>
@@ -61,7 +61,7 @@ class Crowd<State> {
     if (before === null || before === after) return
     this.#seen = after
     for (const name of this.#concerned(before, after) ?? [...this.#members.keys()])
-      for (const member of this.#members.get(name) ?? []) member.hear(before)
+      for (const member of this.#members.get(name) ?? []) member.notify(before)
   }
 }
 
@@ -69,19 +69,19 @@ const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 /** While it waits, an iterator is one object with one promise, and references no state. */
 class Following<State, Value> implements AsyncIterableIterator<Value, void, void> {
-  readonly #crowd: Crowd<State>
+  readonly #group: FollowerGroup<State>
   /** Null after the iteration has ended. */
   #follower: Follower<State, Value> | null
   #begin: (() => Promise<void>) | null
-  #isIn = false
+  #hasJoined = false
   #isDue = true
   /** The state before the first change that the follower has not seen yet. */
   #before: State | null = null
   #resolve: ((result: IteratorResult<Value, void>) => void) | null = null
   #reject: ((error: unknown) => void) | null = null
 
-  constructor(crowd: Crowd<State>, follower: Follower<State, Value>, begin: (() => Promise<void>) | null) {
-    this.#crowd = crowd
+  constructor(group: FollowerGroup<State>, follower: Follower<State, Value>, begin: (() => Promise<void>) | null) {
+    this.#group = group
     this.#follower = follower
     this.#begin = begin
   }
@@ -111,7 +111,7 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
     this.#resolve?.(OVER)
     return await Promise.resolve(OVER)
   }
-  hear(before: State): void {
+  notify(before: State): void {
     if (!this.#isDue) this.#before = before
     this.#isDue = true
     if (this.#resolve !== null) this.#look()
@@ -122,14 +122,14 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
       this.#resolve?.(OVER)
       return
     }
-    if (!this.#isIn) this.#crowd.join(follower.name, this)
-    this.#isIn = true
+    if (!this.#hasJoined) this.#group.join(follower.name, this)
+    this.#hasJoined = true
     if (!this.#isDue) return
     const before = this.#before
     this.#isDue = false
     this.#before = null
     try {
-      const value = follower.look(this.#crowd.state(), before)
+      const value = follower.look(this.#group.state(), before)
       if (value === null) return
       this.#resolve?.({ done: false, value })
       this.#resolve = null
@@ -143,17 +143,17 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
     this.#reject?.(error)
   }
   #end(): void {
-    if (this.#isIn && this.#follower !== null) this.#crowd.leave(this.#follower.name, this)
+    if (this.#hasJoined && this.#follower !== null) this.#group.leave(this.#follower.name, this)
     this.#follower = null
   }
 }
 
 /** Returns the {@link Follow} of a state whose changes wake `sleepers`. */
 export function createFollow<State>(state: () => State, sleepers: Set<() => void>): Follow<State> {
-  const crowds = new Map<Concerned<State>, Crowd<State>>()
+  const groups = new Map<Concerned<State>, FollowerGroup<State>>()
   return (concerned, follower, begin = null) => {
-    const crowd = crowds.get(concerned) ?? new Crowd(state, sleepers, concerned)
-    crowds.set(concerned, crowd)
-    return new Following(crowd, follower, begin)
+    const group = groups.get(concerned) ?? new FollowerGroup(state, sleepers, concerned)
+    groups.set(concerned, group)
+    return new Following(group, follower, begin)
   }
 }

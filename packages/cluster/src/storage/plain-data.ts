@@ -44,7 +44,7 @@ function toJson(value: unknown): Json {
     return entries.some(([key]) => TAGS.has(key)) ? { [PLAIN]: object } : object
   }
   throw new TypeError(
-    `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give texts, numbers, lists and plain objects`,
+    `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give strings, numbers, lists and plain objects`,
   )
 }
 

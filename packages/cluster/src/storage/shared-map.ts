@@ -36,7 +36,7 @@ export function lookUp<Value>(map: SharedMap<Value>, key: string): Value | null 
   return null
 }
 
-function grown<Value>(tree: Tree<Value>, hash: number, depth: number, key: string, value: Value): Tree<Value> {
+function insertInto<Value>(tree: Tree<Value>, hash: number, depth: number, key: string, value: Value): Tree<Value> {
   if (isLeaf(tree)) {
     const leaf = new Map(tree).set(key, value)
     if (leaf.size <= LEAF_ENTRIES || depth >= HASH_BITS) return leaf
@@ -45,10 +45,10 @@ function grown<Value>(tree: Tree<Value>, hash: number, depth: number, key: strin
     return branches.map((branch) => (branch.size === 0 ? null : branch))
   }
   const at = branchAt(hash, depth)
-  return tree.with(at, grown(tree[at] ?? new Map<string, Value>(), hash, depth + BITS, key, value))
+  return tree.with(at, insertInto(tree[at] ?? new Map<string, Value>(), hash, depth + BITS, key, value))
 }
 
-function shrunk<Value>(tree: Tree<Value>, hash: number, depth: number, key: string): Tree<Value> | null {
+function removeFrom<Value>(tree: Tree<Value>, hash: number, depth: number, key: string): Tree<Value> | null {
   if (isLeaf(tree)) {
     const leaf = new Map(tree)
     leaf.delete(key)
@@ -56,19 +56,19 @@ function shrunk<Value>(tree: Tree<Value>, hash: number, depth: number, key: stri
   }
   const at = branchAt(hash, depth)
   const branch = tree[at] ?? null
-  const branches = tree.with(at, branch === null ? null : shrunk(branch, hash, depth + BITS, key))
+  const branches = tree.with(at, branch === null ? null : removeFrom(branch, hash, depth + BITS, key))
   return branches.every((each) => each === null) ? null : branches
 }
 
 export function withEntry<Value>(map: SharedMap<Value>, key: string, value: Value): SharedMap<Value> {
   const size = lookUp(map, key) === null ? map.size + 1 : map.size
-  return { size, tree: grown(map.tree, hashOf(key), 0, key, value) }
+  return { size, tree: insertInto(map.tree, hashOf(key), 0, key, value) }
 }
 
 /** Removes an entry. Returns the same map if it has no such key. */
 export function withoutEntry<Value>(map: SharedMap<Value>, key: string): SharedMap<Value> {
   if (lookUp(map, key) === null) return map
-  return { size: map.size - 1, tree: shrunk(map.tree, hashOf(key), 0, key) ?? new Map() }
+  return { size: map.size - 1, tree: removeFrom(map.tree, hashOf(key), 0, key) ?? new Map() }
 }
 
 function* walk<Value>(tree: Tree<Value> | null): Generator<Value, void, void> {

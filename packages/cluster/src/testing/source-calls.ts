@@ -14,9 +14,9 @@ export interface SourceCalls {
 }
 
 /** How long to wait for a call, in real time. A slower call hangs, or waits for the test clock. */
-const PATIENCE_MS = 2000
+const MAX_WAIT_MS = 2000
 /** The waiting time for a call whose previous attempt with the same arguments was too slow. */
-const SHORT_PATIENCE_MS = 20
+const SHORT_WAIT_MS = 20
 
 const CALLS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const
 
@@ -32,7 +32,7 @@ export function createSourceCalls(): SourceCalls {
       (member: string) =>
       async (...given: readonly unknown[]): Promise<unknown> => {
         const key = JSON.stringify([name, member, given.slice(0, -1)])
-        const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_PATIENCE_MS : PATIENCE_MS) }
+        const call = { key, giveUpAt: performance.now() + (slow.has(key) ? SHORT_WAIT_MS : MAX_WAIT_MS) }
         open.add(call)
         try {
           return await invoke(member, given)

@@ -36,17 +36,17 @@ function knownManagers(path: string, given: readonly [string, ...string[]]): rea
   return given
 }
 
-interface KeptIdentity {
+interface StoredIdentity {
   readonly credentials: NodeCredentials
   readonly save: (credentials: NodeCredentials) => Promise<void>
   readonly forget: () => void
 }
 
-async function identityOf(
+async function loadOrJoin(
   { managers, token: ask, announce, signal, openLink }: NodeSettings,
   dataDirectory: string,
   policy: SignedPolicy | null,
-): Promise<KeptIdentity> {
+): Promise<StoredIdentity> {
   const path = join(dataDirectory, 'node.key')
   const file = await openKeyFile(path)
   const save = async (credentials: NodeCredentials): Promise<void> => {
@@ -98,26 +98,26 @@ async function identityOf(
 /** Opens a node's state in its data directory. At the first start the node joins. */
 export async function openNodeDirectory(settings: NodeSettings, beginTrust: BeginTrust): Promise<NodeHome> {
   const { directory, managers, secrets, announce, signal } = settings
-  let takeBack = prepareDataDirectory(directory)
+  let undo = prepareDataDirectory(directory)
   try {
     // The directory is held open. A task of the same user could otherwise rename a parent directory and so get the next
     // key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
-    const unmake = takeBack
+    const removeDirectory = undo
     const leave = await takeDirectory(home.path, directory)
-    takeBack = () => {
+    undo = () => {
       leave()
-      unmake()
+      removeDirectory()
     }
     // A directory that is not in memory is refused before a join token is spent.
     const early = secrets === null ? null : openMount('chosen', resolve(secrets))
     const managersFile = join(home.path, 'managers.json')
     const managersNow = (): readonly [string, ...string[]] => knownManagers(managersFile, addressesOf(managers))
-    let joining: Promise<KeptIdentity> | null = null
+    let joining: Promise<StoredIdentity> | null = null
     let newest: NodeCredentials | null = null
     const identity = async () => {
-      const joined = async (by: SignedPolicy | null): Promise<KeptIdentity> =>
-        await (joining ??= identityOf(settings, home.path, by))
+      const joined = async (by: SignedPolicy | null): Promise<StoredIdentity> =>
+        await (joining ??= loadOrJoin(settings, home.path, by))
       const policy = await beginTrust(home.path, trustMarkIn(home.path), {
         credentials: async () => newest ?? (await joined(null)).credentials,
         managers: () => [...managersNow(), ...(settings.findManagers?.() ?? [])],
@@ -130,7 +130,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       throw error
     })
     // From here on the directory is in use, and is not removed after a failure.
-    takeBack = leave
+    undo = leave
     const { nodeId } = credentials
     const place = await openDeliveryPlace({
       ...{ nodeId, chosen: early, dataDirectory: home.path, announce, signal },
@@ -178,7 +178,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       },
     }
   } catch (error) {
-    takeBack()
+    undo()
     throw error
   }
 }

@@ -1,7 +1,7 @@
 import { systemClock } from '@leastwise/identity/node'
 import { memoryMount, Secret, SecretsError } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { createFileReturn } from '../../../../packages/cluster/src/worker/secrets/remove-files.ts'
+import { createFileRemover } from '../../../../packages/cluster/src/worker/secrets/remove-files.ts'
 import { until } from '../../../support/until.ts'
 
 const OWNER = { uid: null, gid: null, mode: 0o500 }
@@ -24,7 +24,7 @@ async function place(...tasks: readonly string[]) {
       return await real.withdraw(taskId)
     },
   }
-  const files = createFileReturn(
+  const files = createFileRemover(
     mount,
     (fact) => {
       announced.push(fact)
@@ -38,7 +38,7 @@ describe('files that cannot be wiped', () => {
   it('are announced, do not block the wipe of other tasks, and are removed as soon as possible', async () => {
     const { files, stuck, announced, mount } = await place('a', 'b', 'c')
     stuck.add('b')
-    await files.takeBackAll()
+    await files.removeAll()
     expect(await mount.list()).toEqual(['b'])
     expect(announced).toEqual([
       { event: 'wipe-failed', taskId: 'b', code: 'MOUNT_FAILED', message: 'somebody has a lease' },
@@ -50,10 +50,10 @@ describe('files that cannot be wiped', () => {
   it('are not confused with those of the next run', async () => {
     const { files, stuck, announced, mount, give } = await place('a')
     stuck.add('a')
-    await files.takeBack('a')
-    await files.takeBack('a')
+    await files.remove('a')
+    await files.remove('a')
     stuck.clear()
-    await files.takeBack('a')
+    await files.remove('a')
     await give('a')
     // Longer than the pause before the pending retry.
     await new Promise((resolve) => setTimeout(resolve, 250))
@@ -64,7 +64,7 @@ describe('files that cannot be wiped', () => {
   it('get one more attempt when the node stops, and the remaining ones are counted', async () => {
     const { files, stuck, mount } = await place('a', 'b', 'c')
     for (const taskId of ['a', 'b']) stuck.add(taskId)
-    await files.takeBackAll()
+    await files.removeAll()
     stuck.delete('a')
     expect(await files.leave()).toBe(1)
     expect(await mount.list()).toEqual(['b'])
@@ -73,7 +73,7 @@ describe('files that cannot be wiped', () => {
   it('are counted even while the mount cannot be read', async () => {
     const { files, stuck, mount, announced } = await place('a')
     stuck.add('a')
-    await files.takeBack('a')
+    await files.remove('a')
     mount.list = async () => {
       throw new SecretsError('MOUNT_FAILED', 'unreadable')
     }

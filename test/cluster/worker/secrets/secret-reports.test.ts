@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest'
-import { createSecretNews } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
+import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 
 it('a program takes up the new value of a rotation only when that becomes the current value', async () => {
-  const news = createSecretNews(() => 1)
+  const reporter = createSecretReporter(() => 1)
   for (const versions of [{ s1: 1 }, { s1: 1, 's1.next': 2 }, { s1: 2, 's1.previous': 1 }]) {
     const told = new Map(Object.entries(versions))
-    news.held('t1', told)
-    news.taken('t1', told)
+    reporter.held('t1', told)
+    reporter.taken('t1', told)
   }
-  news.wiped('t1', new Map([['s1', 2]]))
-  const reports = await news.queue.take({ signal: AbortSignal.timeout(1000) })
+  reporter.wiped('t1', new Map([['s1', 2]]))
+  const reports = await reporter.queue.take({ signal: AbortSignal.timeout(1000) })
   expect(reports.map(({ version, state }) => `${version} ${state}`)).toEqual([
     '1 held',
     '1 taken',
@@ -20,16 +20,16 @@ it('a program takes up the new value of a rotation only when that becomes the cu
 })
 
 it('a program that has a value in a variable keeps it, and takes up no later one', async () => {
-  const news = createSecretNews(() => 1)
-  news.fixed('t1', new Map([['s1', 1]]))
+  const reporter = createSecretReporter(() => 1)
+  reporter.fixed('t1', new Map([['s1', 1]]))
   for (const version of [1, 2]) {
     const told = new Map(Object.entries({ s1: version, s2: version }))
-    news.held('t1', told)
-    news.taken('t1', told)
-    news.wiped('t1', told)
+    reporter.held('t1', told)
+    reporter.taken('t1', told)
+    reporter.wiped('t1', told)
   }
-  news.wiped('t1')
-  const reports = await news.queue.take({ signal: AbortSignal.timeout(1000) })
+  reporter.wiped('t1')
+  const reports = await reporter.queue.take({ signal: AbortSignal.timeout(1000) })
   expect(reports.map(({ secretId, version, state }) => `${secretId} ${version} ${state}`)).toEqual([
     ...['s1 1 held', 's2 1 held', 's1 1 taken', 's2 1 taken'],
     ...['s1 2 held', 's2 2 held', 's2 2 taken', 's2 1 wiped'],

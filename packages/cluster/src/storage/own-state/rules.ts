@@ -71,7 +71,7 @@ export function isPromise(value: unknown): boolean {
   return value instanceof Promise
 }
 
-function ruleOf(call: string, given: Readonly<Record<string, unknown>>): Rule {
+function parseRule(call: string, given: Readonly<Record<string, unknown>>): Rule {
   const functionOf = (name: string): ((...values: readonly unknown[]) => unknown) => {
     const host = given[name]
     checkArgument(call, name, host, 'a function')
@@ -104,7 +104,7 @@ function ruleOf(call: string, given: Readonly<Record<string, unknown>>): Rule {
 export function rulesOf(call: string, decider: unknown): Rules {
   checkArgument(call, 'the decider', decider, 'an object')
   const given = decider as Readonly<Record<string, unknown>>
-  const current = ruleOf(call, given)
+  const current = parseRule(call, given)
   const { previous } = given
   if (previous === undefined) return { current, all: [current] }
   checkArgument(call, 'previous', previous, 'an object')

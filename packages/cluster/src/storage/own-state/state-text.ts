@@ -24,7 +24,7 @@ export const MAX_DEPTH = 500
 /** A tag of the plain form is longer by at most this many bytes. */
 const LONGER_TAG = 12
 
-const notKept = (what: string): string => `${what} cannot be kept; give texts, numbers, lists and plain objects`
+const cannotStore = (what: string): string => `${what} cannot be kept; give strings, numbers, lists and plain objects`
 
 class Encoder {
   isPlain = true
@@ -40,13 +40,13 @@ class Encoder {
     if (typeof value === 'number') return this.#number(value)
     if (typeof value === 'bigint') return `["bigint","${value}"]`
     if (value === undefined) {
-      this.flaw ??= notKept('undefined')
+      this.flaw ??= cannotStore('undefined')
       return '["undefined"]'
     }
-    if (typeof value !== 'object') throw new TypeError(notKept(typeof value))
+    if (typeof value !== 'object') throw new TypeError(cannotStore(typeof value))
     const known = this.#seen.get(value)
     if (known !== undefined) {
-      if (known.length === null) this.flaw ??= notKept('an object that contains itself')
+      if (known.length === null) this.flaw ??= cannotStore('an object that contains itself')
       this.extra += known.length ?? 0
       return this.#detail(`["same",${known.index}]`)
     }
@@ -81,7 +81,7 @@ class Encoder {
     let text = `["${tag}"`
     for (const key of Object.keys(value)) {
       const field = Object.getOwnPropertyDescriptor(value, key)
-      if (field === undefined || !('value' in field)) throw new TypeError(notKept('a getter'))
+      if (field === undefined || !('value' in field)) throw new TypeError(cannotStore('a getter'))
       const item = field.value === undefined ? this.#detail('["undefined"]') : this.encode(field.value, levels)
       text += `,${JSON.stringify(key)},${item}`
     }
@@ -111,7 +111,7 @@ class Encoder {
       return Buffer.isBuffer(value) ? this.#detail(`["buffer","${base64}"]`) : `["bytes","${base64}"]`
     }
     throw new TypeError(
-      notKept((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
+      cannotStore((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
     )
   }
 }
@@ -185,7 +185,7 @@ function decode(json: unknown, seen: unknown[]): unknown {
     case 'undefined':
       return undefined
     default:
-      throw new TypeError('the text is not one that encodeState has made')
+      throw new TypeError('the string is not a result of encodeState')
   }
 }
 

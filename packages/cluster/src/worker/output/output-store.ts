@@ -18,13 +18,13 @@ const HEAD_BYTES = 13
 
 /** A buffer that holds consecutive pieces of one task's output. */
 interface Block {
-  readonly owner: Kept
+  readonly owner: StoredOutput
   readonly bytes: Buffer
   used: number
   lastAt: number
 }
 
-interface Kept {
+interface StoredOutput {
   readonly blocks: Block[]
   readonly sleepers: Set<() => void>
   size: number
@@ -49,7 +49,7 @@ export interface OutputStore {
 const microsOf = (ms: number): number => Math.round(ms * 1000)
 
 /** Returns the pieces from the timestamp `since` on, as many as fit into one message. */
-function batchOf(taskId: string, { blocks, droppedAt }: Kept, since: number): readonly TaskOutput[] {
+function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: number): readonly TaskOutput[] {
   const batch: TaskOutput[] = []
   let size = 0
   for (const { bytes, used, lastAt } of blocks) {
@@ -71,14 +71,14 @@ function batchOf(taskId: string, { blocks, droppedAt }: Kept, since: number): re
   return batch
 }
 
-async function* piecesOf(
+async function* readPieces(
   taskId: string,
-  kept: Kept,
+  kept: StoredOutput,
   { since, follow, signal }: OutputRange & { readonly signal: AbortSignal },
 ): AsyncGenerator<readonly TaskOutput[], void, void> {
   let from = microsOf(since)
   while (!signal.aborted) {
-    const batch = batchOf(taskId, kept, from)
+    const batch = readBatch(taskId, kept, from)
     const last = batch.at(-1)
     if (last !== undefined) {
       from = microsOf(last.at) + 1
@@ -89,7 +89,7 @@ async function* piecesOf(
 }
 
 export function createOutputStore(now: () => number): OutputStore {
-  const tasks = new Map<string, Kept>()
+  const tasks = new Map<string, StoredOutput>()
   /** The end time of each ended task, oldest first. */
   const ended = new Map<string, number>()
   /** The oldest first. */
@@ -119,7 +119,7 @@ export function createOutputStore(now: () => number): OutputStore {
   }
 
   /** A new block is as large as all earlier blocks together, so a task with little output uses little memory. */
-  const roomFor = (owner: Kept, bytes: number): Block => {
+  const blockWithRoom = (owner: StoredOutput, bytes: number): Block => {
     const last = owner.blocks.at(-1)
     if (last !== undefined && last.bytes.length - last.used >= bytes) return last
     const block = {
@@ -148,7 +148,7 @@ export function createOutputStore(now: () => number): OutputStore {
       }
       return {
         write: (stream, data) => {
-          const block = roomFor(kept, HEAD_BYTES + data.length)
+          const block = blockWithRoom(kept, HEAD_BYTES + data.length)
           // Timestamps are unique, because a reader uses them as its position.
           kept.lastAt = Math.max(microsOf(now()), kept.lastAt + 1)
           block.bytes[block.used] = stream === 'stdout' ? 0 : 1
@@ -173,7 +173,7 @@ export function createOutputStore(now: () => number): OutputStore {
       // Null means that the output was dropped. An empty result would mean that the task printed nothing.
       if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= microsOf(options.since)))
         return null
-      return piecesOf(taskId, kept, options)
+      return readPieces(taskId, kept, options)
     },
   }
 }

@@ -16,9 +16,9 @@ const NOTHING = Buffer.alloc(0)
  * A longer secret is masked wherever a prefix of this size occurs, and for as long as the following bytes match. No
  * more than this many bytes are ever held back.
  */
-const LONGEST_BEGINNING = 4096
+const MAX_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
-const BLANKS: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
+const WHITESPACE: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
 
 type Found = (from: number, to: number) => void
 
@@ -26,7 +26,7 @@ type Found = (from: number, to: number) => void
  * Builds the Knuth-Morris-Pratt table: for each prefix, the length of the longest shorter prefix that is also its
  * suffix.
  */
-function fallbacksOf(word: Uint8Array): Uint16Array {
+function buildFallbackTable(word: Uint8Array): Uint16Array {
   const fallbacks = new Uint16Array(word.length)
   for (let at = 1, length = 0; at < word.length; at += 1) {
     while (length > 0 && word[at] !== word[length]) length = fallbacks[length - 1] ?? 0
@@ -40,15 +40,16 @@ function fallbacksOf(word: Uint8Array): Uint16Array {
 const tables = new WeakMap<Secret, Uint16Array>()
 
 /** Searches a stream of chunks for one secret. The finder returns how many trailing bytes may be a prefix of it. */
-function finderOf(secret: Secret): (bytes: Buffer, found: Found) => number {
+function createFinder(secret: Secret): (bytes: Buffer, found: Found) => number {
   const [from, to] = secret.expose((bytes) => [
-    bytes.findIndex((byte) => !BLANKS.has(byte)),
-    bytes.findLastIndex((byte) => !BLANKS.has(byte)) + 1,
+    bytes.findIndex((byte) => !WHITESPACE.has(byte)),
+    bytes.findLastIndex((byte) => !WHITESPACE.has(byte)) + 1,
   ])
   if (from < 0) return () => 0
   const length = to - from
-  const beginning = Math.min(length, LONGEST_BEGINNING)
-  const fallbacks = tables.get(secret) ?? secret.expose((bytes) => fallbacksOf(bytes.subarray(from, from + beginning)))
+  const beginning = Math.min(length, MAX_PREFIX_BYTES)
+  const fallbacks =
+    tables.get(secret) ?? secret.expose((bytes) => buildFallbackTable(bytes.subarray(from, from + beginning)))
   tables.set(secret, fallbacks)
   let matched = 0
   const look = (word: Uint8Array, bytes: Buffer, found: Found): number => {
@@ -71,9 +72,9 @@ function finderOf(secret: Secret): (bytes: Buffer, found: Found) => number {
 
 /** Creates a mask for one stream. The list may change later. A secret must not be wiped while it is in the list. */
 export function createSecretMask(secrets: readonly Secret[]): SecretMask {
-  const finders = new WeakMap<Secret, ReturnType<typeof finderOf>>()
-  const finderFor = (secret: Secret): ReturnType<typeof finderOf> => {
-    const finder = finders.get(secret) ?? finderOf(secret)
+  const finders = new WeakMap<Secret, ReturnType<typeof createFinder>>()
+  const finderFor = (secret: Secret): ReturnType<typeof createFinder> => {
+    const finder = finders.get(secret) ?? createFinder(secret)
     finders.set(secret, finder)
     return finder
   }

@@ -14,7 +14,7 @@ import type { DeliveryMount } from './delivery-place.ts'
 export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
 
 /** Linux lists its mounts. Other systems offer no way to verify that a directory is in memory only. */
-export const canProveMemory = (): boolean => existsSync('/proc/self/mountinfo')
+export const canVerifyTmpfs = (): boolean => existsSync('/proc/self/mountinfo')
 
 /** The capabilities of a machine on which every task runs with the rights of this process. */
 export const WITHOUT_ISOLATION: IsolationCapabilities = {
@@ -51,7 +51,7 @@ export function openTaskDirectories(root: string, { mayHoldSecrets }: DiskMountO
       if (files.length > 0 && !mayHoldSecrets)
         throw new SecretsError(
           'NOT_TMPFS',
-          'secrets are kept in memory only, for which this system has no directory; run this on Linux, or pass [dangerouslyWriteSecretsToDisk]: true to develop here',
+          'secrets must stay in memory, and this system has no in-memory file system; run this on Linux, or pass [dangerouslyWriteSecretsToDisk]: true to develop here',
         )
       return await mount.place(taskId, directory, files, options)
     },

@@ -9,10 +9,10 @@ export interface HeldTask extends AssignedTask {
 const VERSION = /^[1-9]\d{0,14}$/
 
 /** Whether the set is partial: a Leastwise manager sends the remaining changes in the next set. */
-export const isPart = (resultsIn: string): boolean => resultsIn.includes('.')
+export const isPartialSet = (resultsIn: string): boolean => resultsIn.includes('.')
 
 /** Converts a received set to the form that the hold takes. Wiping the result also wipes the received bytes. */
-export function toHold({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<HeldTask> {
+export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<HeldTask> {
   return {
     type: kind,
     appliesTo,

@@ -9,7 +9,7 @@ import { holdSocket } from '../../system/listen-alone.ts'
 /** Matches the delivery roots that workers choose by default. */
 const ROOT = /^leastwise-[\w.-]+$/
 /** The suffix of the liveness socket beside a delivery root. It answers while its worker lives, in any container. */
-const SIGN = '.alive'
+const SOCKET_SUFFIX = '.alive'
 
 /**
  * How often a worker tries to bind its socket. Another worker may hold it while it wipes the files of a dead worker.
@@ -32,13 +32,13 @@ function namesIn(directory: string): readonly string[] {
  * Lists the delivery roots that have a liveness socket, even if only the socket is left. Root gets those of all users,
  * and any other user only their own.
  */
-function signedRoots(): readonly string[] {
+function rootsWithSocket(): readonly string[] {
   const parents = tmpfsCandidates({ name: 'any' }, uid).map((path) => dirname(path))
   const users = uid === 0 ? namesIn('/run/user').map((name) => join('/run/user', name)) : []
   return [...new Set([...parents, ...users])].flatMap((parent) =>
     namesIn(parent)
-      .filter((name) => ROOT.test(name) && name.endsWith(SIGN))
-      .map((name) => join(parent, name.slice(0, -SIGN.length))),
+      .filter((name) => ROOT.test(name) && name.endsWith(SOCKET_SUFFIX))
+      .map((name) => join(parent, name.slice(0, -SOCKET_SUFFIX.length))),
   )
 }
 
@@ -48,11 +48,11 @@ function signedRoots(): readonly string[] {
  */
 async function clear(root: string): Promise<boolean> {
   const there = { throwIfNoEntry: false } as const
-  const owner = (lstatSync(root, there) ?? lstatSync(root + SIGN, there))?.uid
+  const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
   if (owner === undefined || (uid !== 0 && owner !== uid)) return false
   // The socket works as a lock: the root's worker cannot restart while this process holds it.
-  const takeDown = await holdSocket(root + SIGN)
-  if (takeDown === null) return false
+  const releaseSocket = await holdSocket(root + SOCKET_SUFFIX)
+  if (releaseSocket === null) return false
   try {
     // A worker that has just ended has removed the root, and opening the mount would create it again.
     if (lstatSync(root, there) === undefined) return false
@@ -61,7 +61,7 @@ async function clear(root: string): Promise<boolean> {
     await openTmpfsMount(root).remove()
     return true
   } finally {
-    takeDown()
+    releaseSocket()
   }
 }
 
@@ -71,13 +71,13 @@ async function clear(root: string): Promise<boolean> {
  * @returns a function that removes the mark.
  */
 export async function clearLeftovers(own: string, announce: AnnounceNode): Promise<() => void> {
-  let takeDown: (() => void) | null = null
+  let releaseSocket: (() => void) | null = null
   if (ROOT.test(basename(own)))
-    for (let tries = 0; takeDown === null && tries < TRIES; tries += 1) {
-      takeDown = await holdSocket(own + SIGN)
-      if (takeDown === null) await pause(PAUSE_MS)
+    for (let tries = 0; releaseSocket === null && tries < TRIES; tries += 1) {
+      releaseSocket = await holdSocket(own + SOCKET_SUFFIX)
+      if (releaseSocket === null) await pause(PAUSE_MS)
     }
-  for (const root of signedRoots()) {
+  for (const root of rootsWithSocket()) {
     if (root === own) continue
     try {
       if (await clear(root)) announce({ event: 'leftovers-wiped', root })
@@ -85,5 +85,5 @@ export async function clearLeftovers(own: string, announce: AnnounceNode): Promi
       announce({ event: 'wipe-failed', root, ...publicFace(error) })
     }
   }
-  return takeDown ?? ((): void => undefined)
+  return releaseSocket ?? ((): void => undefined)
 }

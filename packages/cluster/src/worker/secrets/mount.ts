@@ -4,7 +4,7 @@ import type { ExchangeableMount } from '@leastwise/secrets'
 import { chooseTmpfs, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
 import type { DeliveryPlace } from './delivery-place.ts'
-import { canProveMemory, openTaskDirectories, WITHOUT_ISOLATION } from './disk-mount.ts'
+import { canVerifyTmpfs, openTaskDirectories, WITHOUT_ISOLATION } from './disk-mount.ts'
 import { clearLeftovers } from './leftovers.ts'
 
 /** Options of {@link openDeliveryPlace}. */
@@ -30,7 +30,7 @@ export function openMount(name: string, directory?: string): ExchangeableMount &
 
 async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceOptions): Promise<DeliveryPlace> {
   let mount = chosen ?? openMount(nodeId)
-  const takeDown = await clearLeftovers(mount.root, announce)
+  const releaseSocket = await clearLeftovers(mount.root, announce)
   try {
     // Another worker may have wiped the root as a leftover, before this worker marked it as in use.
     if (chosen === null && !existsSync(mount.root)) mount = openMount(nodeId)
@@ -43,11 +43,11 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
     announce({ event: 'delivery', root, kind, swappable, isolation: capabilities.levels[0] ?? 'directory' })
     const remove = async (): Promise<void> => {
       await mount.remove()
-      takeDown()
+      releaseSocket()
     }
     return { mount: { ...mount, remove }, capabilities }
   } catch (error) {
-    takeDown()
+    releaseSocket()
     throw error
   }
 }
@@ -55,7 +55,7 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
 /** Opens the place for secret files, and wipes the files that dead workers have left on this machine. */
 export async function openDeliveryPlace(options: DeliveryPlaceOptions): Promise<DeliveryPlace> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
-  if (chosen !== null || canProveMemory()) return await openInMemory(options)
+  if (chosen !== null || canVerifyTmpfs()) return await openInMemory(options)
   const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })

@@ -26,7 +26,7 @@ interface PrintableOptions {
 const MAX_FORMER = 64
 
 /** Returns the distinct placeholders of the templates. */
-const placesIn = (templates: Iterable<Template>): readonly Placeholder[] => [
+const placeholdersIn = (templates: Iterable<Template>): readonly Placeholder[] => [
   ...new Map(
     [...templates].flat().flatMap((part) => (typeof part === 'string' ? [] : [[JSON.stringify(part), part] as const])),
   ).values(),
@@ -46,13 +46,13 @@ function formsAt(places: readonly Placeholder[], names: readonly string[], value
 }
 
 export function createPrintableValues({ shared, namesOf, templates, variables }: PrintableOptions): PrintableValues {
-  const [inTemplates, inVariables] = [placesIn(templates), placesIn(variables)]
+  const [inTemplates, inVariables] = [placeholdersIn(templates), placeholdersIn(variables)]
   const all: Secret[] = []
   /** By value, the most recently added one last. The forms of a value begin with the value itself. */
   const entries = new Map<Secret, readonly Secret[]>()
   const forget = (values: readonly Secret[]): void => {
     for (const value of values) {
-      for (const form of entries.get(value) ?? []) shared.giveBack(form)
+      for (const form of entries.get(value) ?? []) shared.release(form)
       entries.delete(value)
     }
     all.splice(0, all.length, ...[...entries.values()].flat())
@@ -72,7 +72,7 @@ export function createPrintableValues({ shared, namesOf, templates, variables }:
     add: (secretId, given) => {
       const value = shared.share(secretId, given)
       const known = entries.get(value)
-      if (known !== undefined) shared.giveBack(value)
+      if (known !== undefined) shared.release(value)
       const forms = known ?? formsOf(secretId, value)
       entries.delete(value)
       entries.set(value, forms)

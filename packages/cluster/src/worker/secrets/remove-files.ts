@@ -12,20 +12,20 @@ const LONGEST_PAUSE_MS = 60_000
  * Removes the files of tasks, and retries until it succeeds. No method rejects. A failure is announced, and affects
  * neither the worker nor other tasks.
  */
-export interface FileReturn {
+export interface FileRemover {
   /** Settles after the first attempt. A failed attempt is retried, and `onWiped` is called after the success. */
-  readonly takeBack: (taskId: string, onWiped?: () => void) => Promise<void>
+  readonly remove: (taskId: string, onWiped?: () => void) => Promise<void>
   /** Removes the files of every task on the mount in the same way. */
-  readonly takeBackAll: () => Promise<void>
+  readonly removeAll: () => Promise<void>
   /** Stops the retries, makes one last attempt for every task, and returns how many tasks still have files. */
   readonly leave: () => Promise<number>
 }
 
-export function createFileReturn(
+export function createFileRemover(
   mount: Pick<TmpfsMount, 'list' | 'place' | 'withdraw'>,
   announce: AnnounceNode,
   clock: Clock,
-): FileReturn {
+): FileRemover {
   const leaving = createSharedAbort()
   const due = new Set<string>()
   const listeners = new Map<string, () => void>()
@@ -48,24 +48,24 @@ export function createFileReturn(
       return [...due]
     }
   }
-  const goOn = async (taskId: string): Promise<void> => {
+  const retry = async (taskId: string): Promise<void> => {
     for (let ms = FIRST_PAUSE_MS; due.has(taskId); ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
       await clock.sleep(ms, { signal: leaving.signal })
       // Another call may have succeeded meanwhile, and the task may have new files by now.
       if (due.has(taskId)) await attempt(taskId)
     }
   }
-  const takeBack = async (taskId: string, onWiped?: () => void): Promise<void> => {
+  const remove = async (taskId: string, onWiped?: () => void): Promise<void> => {
     if (onWiped !== undefined) listeners.set(taskId, onWiped)
     const isTried = due.has(taskId)
     await attempt(taskId)
     // Only the pause can reject. That happens when the node stops, which removes all files at once.
-    if (!isTried) goOn(taskId).catch(() => undefined)
+    if (!isTried) retry(taskId).catch(() => undefined)
   }
   return {
-    takeBack,
-    takeBackAll: async () => {
-      for (const taskId of await left()) await takeBack(taskId)
+    remove,
+    removeAll: async () => {
+      for (const taskId of await left()) await remove(taskId)
     },
     leave: async () => {
       leaving.abort()

@@ -4,38 +4,39 @@ import { publicFace } from '../../errors.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 
 /** How often a worker checks that the files of its tasks are still there. */
-const LOOK_MS = 2_000
+const POLL_MS = 2_000
 
-const CUT_OFF = {
+const FILES_NOT_VISIBLE = {
   code: 'MOUNT_FAILED',
-  message: 'a program in a namespace cannot get deleted files again, so it is stopped; keep them from being deleted',
+  message:
+    'a program in a namespace cannot see restored secret files, so it is stopped; keep the files from being deleted',
 }
 
 /** Restores the files of a task. Returns false if a program was stopped because it cannot see the restored files. */
-export type PutBack = () => Promise<boolean>
+export type RestoreFiles = () => Promise<boolean>
 
 /**
  * Restores deleted files of running tasks. When an ordinary user logs out, systemd empties that user's shared memory.
  */
 export interface FileWatch {
-  readonly add: (taskId: string, place: PutBack) => void
+  readonly add: (taskId: string, place: RestoreFiles) => void
   readonly remove: (taskId: string) => void
   /** Resolves when the watch has stopped. */
   readonly close: () => Promise<void>
 }
 
 export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: AnnounceNode, clock: Clock): FileWatch {
-  const delivered = new Map<string, PutBack>()
+  const delivered = new Map<string, RestoreFiles>()
   const closed = new AbortController()
   let watching: Promise<void> | null = null
 
-  const putBack = async (): Promise<void> => {
+  const restoreFiles = async (): Promise<void> => {
     const there = new Set(await mount.list())
     for (const [taskId, place] of delivered) {
       if (there.has(taskId) || !delivered.has(taskId)) continue
       try {
         if (await place()) announce({ event: 'files-put-back', taskId })
-        else announce({ event: 'files-missing', taskId, ...CUT_OFF })
+        else announce({ event: 'files-missing', taskId, ...FILES_NOT_VISIBLE })
       } catch (error) {
         if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...publicFace(error) })
       }
@@ -43,8 +44,8 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
   }
   const watch = async (): Promise<void> => {
     while (delivered.size > 0) {
-      await clock.sleep(LOOK_MS, { signal: closed.signal })
-      await putBack().catch((error: unknown) => {
+      await clock.sleep(POLL_MS, { signal: closed.signal })
+      await restoreFiles().catch((error: unknown) => {
         if (!closed.signal.aborted) announce({ event: 'files-missing', ...publicFace(error) })
       })
     }

@@ -19,7 +19,10 @@ function readReach(text: string): readonly Reach[] {
   } catch {
     // The error below covers this case.
   }
-  throw new ClusterError('TASK_INVALID', 'the manager says in no known form who may get the secrets of the task')
+  throw new ClusterError(
+    'TASK_INVALID',
+    'the manager sent the zones and services of the secrets in an unknown format; update this worker',
+  )
 }
 
 /**

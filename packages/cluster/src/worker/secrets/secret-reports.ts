@@ -5,11 +5,11 @@ import {
   type SecretReportState,
 } from '@leastwise/swarm'
 import { ALL_SECRETS } from '../../contract/labels.ts'
-import { secretOf } from './task-contents.ts'
+import { baseSecretId } from './task-contents.ts'
 import type { Versions } from './task-secrets.ts'
 
 /** Reports to the manager which task has which version of a secret. Each change is reported once. */
-export interface SecretNews {
+export interface SecretReporter {
   readonly queue: SecretReportQueue
   /** Reports that the task's files hold these versions. */
   readonly held: (taskId: string, versions: Versions) => void
@@ -22,23 +22,23 @@ export interface SecretNews {
   /** Reports that a task of an earlier worker has no files any more. Only the manager knows which versions it had. */
   readonly wipedAll: (taskId: string) => void
   /** Reports that the program cannot be notified of these versions. Skips those that it has taken up. */
-  readonly untold: (taskId: string, versions: Versions, reason: string) => void
+  readonly notNotified: (taskId: string, versions: Versions, reason: string) => void
   /** Reports that the task does not get this version. A later `held` or `taken` clears the refusal. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
 
-export function createSecretNews(now: () => number): SecretNews {
+export function createSecretReporter(now: () => number): SecretReporter {
   const queue = createSecretReportQueue()
   /** The last report for each version, by task. */
   const known = new Map<string, Map<string, SecretReport>>()
   /** The versions in environment variables, by task. */
   const inVariables = new Map<string, Versions>()
-  const tell = (taskId: string, versions: Versions, state: SecretReportState): void => {
+  const addReports = (taskId: string, versions: Versions, state: SecretReportState): void => {
     const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
     known.set(taskId, ofTask)
     const reports: SecretReport[] = []
     for (const [id, version] of versions) {
-      const secretId = secretOf(id)
+      const secretId = baseSecretId(id)
       const before = ofTask.get(`${secretId} ${version}`)
       if (before?.state === state || (before !== undefined && state === 'held')) continue
       const report = { taskId, secretId, version, state, at: now(), reason: '' }
@@ -47,21 +47,21 @@ export function createSecretNews(now: () => number): SecretNews {
     }
     if (reports.length > 0) queue.add(reports)
   }
-  const refused: SecretNews['refused'] = (taskId, secretId, version, reason) => {
+  const refused: SecretReporter['refused'] = (taskId, secretId, version, reason) => {
     queue.add([{ taskId, secretId, version, state: 'refused', at: now(), reason }])
   }
   return {
     queue,
     held: (taskId, versions) => {
-      tell(taskId, versions, 'held')
+      addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
       // A program that knows of a rotation's `.next` or `.previous` value does not use it yet. The rotation waits for
       // its use.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
-        secretOf(id) === id && (fixed?.get(id) ?? version) === version
-      tell(taskId, new Map([...versions].filter(isUsed)), 'taken')
+        baseSecretId(id) === id && (fixed?.get(id) ?? version) === version
+      addReports(taskId, new Map([...versions].filter(isUsed)), 'taken')
     },
     fixed: (taskId, versions) => {
       inVariables.set(taskId, versions)
@@ -70,7 +70,7 @@ export function createSecretNews(now: () => number): SecretNews {
       if (left === undefined) inVariables.delete(taskId)
       const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
       const kept = new Set(
-        [...(left ?? []), ...(inVariables.get(taskId) ?? [])].map(([id, version]) => `${secretOf(id)} ${version}`),
+        [...(left ?? []), ...(inVariables.get(taskId) ?? [])].map(([id, version]) => `${baseSecretId(id)} ${version}`),
       )
       const gone = [...ofTask].filter(([key]) => !kept.has(key))
       for (const [key] of gone) ofTask.delete(key)
@@ -80,10 +80,10 @@ export function createSecretNews(now: () => number): SecretNews {
     wipedAll: (taskId) => {
       queue.add([{ taskId, secretId: ALL_SECRETS, version: 1, state: 'wiped', at: now(), reason: '' }])
     },
-    untold: (taskId, versions, reason) => {
+    notNotified: (taskId, versions, reason) => {
       for (const [id, version] of versions) {
         // A signal cannot change a variable, and the manager knows which secrets are in variables.
-        const isAwaited = secretOf(id) === id && inVariables.get(taskId)?.has(id) !== true
+        const isAwaited = baseSecretId(id) === id && inVariables.get(taskId)?.has(id) !== true
         if (isAwaited && known.get(taskId)?.get(`${id} ${version}`)?.state === 'held')
           refused(taskId, id, version, reason)
       }

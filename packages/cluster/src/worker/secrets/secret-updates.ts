@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { publicFace } from '../../errors.ts'
-import type { SecretNews } from './secret-reports.ts'
+import type { SecretReporter } from './secret-reports.ts'
 import type { Uptake } from './secret-uptake.ts'
 import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
 
@@ -11,11 +11,11 @@ const FORMER_MS = 2_000
 const MAX_FORMER_SETS = 4
 const RETRY_MS = 2_000
 /** How often to check a program that does not handle its signal yet. It may have just started. */
-const LOOK_MS = 100
+const POLL_MS = 100
 const UNHANDLED_AFTER_MS = 2_000
-const LATER_LOOK_MS = 1_000
+const SLOW_POLL_MS = 1_000
 
-interface RenewalOptions {
+interface UpdaterOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
   readonly uptake: Pick<Uptake, 'renewed' | 'tell'>
@@ -23,7 +23,7 @@ interface RenewalOptions {
   readonly signal: NodeJS.Signals | null
   /** Called when the task has new values. */
   readonly renewed: () => void
-  readonly news: SecretNews
+  readonly reporter: SecretReporter
   readonly announce: AnnounceNode
   readonly clock: Clock
   /** Fires when the task has ended. */
@@ -31,15 +31,15 @@ interface RenewalOptions {
 }
 
 /** Delivers new values to a running task. */
-export interface Renewal {
+export interface SecretUpdater {
   /** Call it when there may be new values. A failure is reported, and the update is retried. */
   readonly renew: () => void
   /** Call it when a program has started, since the program may have missed a change. */
   readonly tell: () => void
 }
 
-export function createRenewal(options: RenewalOptions): Renewal {
-  const { taskId, secrets, uptake, signal, renewed, news, announce, clock, over } = options
+export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
+  const { taskId, secrets, uptake, signal, renewed, reporter, announce, clock, over } = options
   const formers = new Set<Promise<boolean>>()
   const isOver = (): boolean => over.aborted
   /** Rejects when the task ends. */
@@ -59,7 +59,8 @@ export function createRenewal(options: RenewalOptions): Renewal {
     const unfit = new Map(secrets.unfit().map((one) => [`${one.secretId} ${one.version}`, one]))
     const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))
     reported = new Set(unfit.keys())
-    for (const { secretId, version, error } of fresh) news.refused(taskId, secretId, version, publicFace(error).message)
+    for (const { secretId, version, error } of fresh)
+      reporter.refused(taskId, secretId, version, publicFace(error).message)
     return fresh.map(({ error }) => error)
   }
   const announceUnfit = (): void => {
@@ -76,9 +77,9 @@ export function createRenewal(options: RenewalOptions): Renewal {
       if (!isReported && clock.now() - began >= UNHANDLED_AFTER_MS) {
         isReported = true
         announce({ event: 'signal-unhandled', taskId })
-        news.untold(taskId, versions, reason)
+        reporter.notNotified(taskId, versions, reason)
       }
-      await pause(isReported ? LATER_LOOK_MS : LOOK_MS)
+      await pause(isReported ? SLOW_POLL_MS : POLL_MS)
     }
   }
   const tell = (): void => {
@@ -103,7 +104,7 @@ export function createRenewal(options: RenewalOptions): Renewal {
       )
       .finally(() => {
         formers.delete(wiping)
-        if (formers.size === 0 && isAllWiped && !isOver()) news.wiped(taskId, secrets.versions())
+        if (formers.size === 0 && isAllWiped && !isOver()) reporter.wiped(taskId, secrets.versions())
       })
     formers.add(wiping)
   }
@@ -114,7 +115,7 @@ export function createRenewal(options: RenewalOptions): Renewal {
       async () => await wipe(wipeFormer),
     )
     if (!isRedirected) {
-      news.untold(taskId, versions, 'the former files of the task cannot be removed')
+      reporter.notNotified(taskId, versions, 'the former files of the task cannot be removed')
       return
     }
     readable = versions
@@ -126,7 +127,7 @@ export function createRenewal(options: RenewalOptions): Renewal {
     announceUnfit()
     if (wipeFormer === null) return
     const versions = secrets.versions()
-    news.held(taskId, versions)
+    reporter.held(taskId, versions)
     announce({ event: 'secrets-updated', taskId })
     wipeLater(wipeFormer)
     uptake.renewed()

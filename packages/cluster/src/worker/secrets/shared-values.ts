@@ -5,7 +5,7 @@ export interface SharedValues {
   /** Takes ownership of a value, and returns the shared handle for it. Each call needs one call of `release`. */
   readonly share: (secretId: string, value: Secret) => Secret
   /** Wipes the value when no task has it any more. */
-  readonly giveBack: (shared: Secret) => void
+  readonly release: (shared: Secret) => void
 }
 
 function createSharedValues(): SharedValues {
@@ -23,7 +23,7 @@ function createSharedValues(): SharedValues {
       usesOf.set(shared, uses)
       return shared
     },
-    giveBack: (shared) => {
+    release: (shared) => {
       const uses = usesOf.get(shared)
       if (uses !== undefined) {
         uses.count -= 1

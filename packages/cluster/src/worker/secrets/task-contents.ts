@@ -48,7 +48,7 @@ export interface TaskContents {
 const OTHERS = ['next', 'previous']
 
 /** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
-export const secretOf = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
+export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
 /** @param plan - Has a file for each secret and for each template. */
 export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskContents {

@@ -16,7 +16,7 @@ function textOf(name: string, secret: Secret): string {
   if (!text.includes('\0') && !text.includes('\ufffd')) return text
   throw new ClusterError(
     'TASK_INVALID',
-    `the variable ${name} cannot have the value of its secret, which is no text; let the program read the file`,
+    `the variable ${name} cannot hold its secret, which has a zero byte or is not valid UTF-8; let the program read the file`,
   )
 }
 
@@ -27,7 +27,7 @@ function textOf(name: string, secret: Secret): string {
  * @param valueOf - Returns a secret by its file name.
  * @throws if a secret is missing or is not valid text. The task is refused in that case.
  */
-export function environmentOf(
+export function buildEnvironment(
   env: readonly string[],
   variables: ReadonlyMap<string, Template>,
   valueOf: (name: string) => Secret,

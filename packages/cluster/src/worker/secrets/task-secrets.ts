@@ -10,7 +10,7 @@ import {
 import type { DeliveryMount } from './delivery-place.ts'
 import { createPrintableValues } from './printable-values.ts'
 import { sharedValuesOf } from './shared-values.ts'
-import { type HeldValue, type HeldValues, secretOf, taskContents, type Unfit } from './task-contents.ts'
+import { baseSecretId, type HeldValue, type HeldValues, taskContents, type Unfit } from './task-contents.ts'
 
 /** Versions by the ids of secrets. */
 export type Versions = ReadonlyMap<string, number>
@@ -91,11 +91,11 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
   let isOver = false
   let isPlaced = false
 
-  const giveBack = ({ rendered }: Delivered): void => {
-    for (const value of rendered.values()) shared.giveBack(value)
+  const release = ({ rendered }: Delivered): void => {
+    for (const value of rendered.values()) shared.release(value)
   }
   const end = (): void => {
-    if (!isOver) giveBack(now)
+    if (!isOver) release(now)
     isOver = true
     printable.clear()
   }
@@ -112,7 +112,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     for (const [at, id] of ids.entries()) {
       const result = results[at]
       if (result?.status === 'fulfilled')
-        values.set(id, { value: printable.add(secretOf(id), result.value), version: versions.get(id) ?? 1 })
+        values.set(id, { value: printable.add(baseSecretId(id), result.value), version: versions.get(id) ?? 1 })
     }
     if (isOver) end()
     checkOpen()
@@ -150,12 +150,12 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
       unfit = [
         ...unfit,
         ...missed.flatMap(([id, { version }]) =>
-          id.endsWith('.previous') ? [] : [{ secretId: secretOf(id), version, error }],
+          id.endsWith('.previous') ? [] : [{ secretId: baseSecretId(id), version, error }],
         ),
       ]
       throw error
     } finally {
-      giveBack(spare)
+      release(spare)
       printable.trim(new Set([...now.values.values()].map(({ value }) => value)))
     }
   }

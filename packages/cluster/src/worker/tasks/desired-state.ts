@@ -1,10 +1,17 @@
 import type { Task, TaskState } from '@leastwise/swarm'
 
 /** The states of a task that no worker has started. */
-export const FRESH: ReadonlySet<TaskState> = new Set(['new', 'pending', 'assigned', 'accepted', 'preparing', 'ready'])
+export const NOT_STARTED: ReadonlySet<TaskState> = new Set([
+  'new',
+  'pending',
+  'assigned',
+  'accepted',
+  'preparing',
+  'ready',
+])
 
 /** Returns what the manager wants the task to do: wait, run or end. */
-export const wishOf = ({ desiredState }: Task): 'end' | 'run' | 'wait' => {
+export const desiredActionOf = ({ desiredState }: Task): 'end' | 'run' | 'wait' => {
   if (desiredState === 'starting' || desiredState === 'running') return 'run'
-  return FRESH.has(desiredState) ? 'wait' : 'end'
+  return NOT_STARTED.has(desiredState) ? 'wait' : 'end'
 }

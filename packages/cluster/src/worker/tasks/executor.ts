@@ -3,14 +3,14 @@ import { createHold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { createOutputStore } from '../output/output-store.ts'
-import { type HeldTask, isPart, toHold, wipeSet } from '../secrets/held-set.ts'
-import { createSecretNews } from '../secrets/secret-reports.ts'
+import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
+import { createSecretReporter } from '../secrets/secret-reports.ts'
 import { createAssignmentCheck } from './assignment-check.ts'
-import { FRESH, wishOf } from './desired-state.ts'
+import { desiredActionOf, NOT_STARTED } from './desired-state.ts'
 import { createHandlerQueue } from './handler-queue.ts'
 import { createStatusBoard } from './status-board.ts'
 import { UNKNOWN_END } from './task-history.ts'
-import { createTaskRuns, leaving, type RunOptions, type Waiting } from './task-runs.ts'
+import { createTaskRuns, type RunOptions, stoppingError, type Waiting } from './task-runs.ts'
 
 /** Runs what is assigned to this node, and nothing else. */
 export interface Executor {
@@ -35,8 +35,8 @@ export function createExecutor(options: RunOptions): Executor {
   const board = createStatusBoard()
   const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(clock.now)
-  const news = createSecretNews(clock.now)
-  const runs = createTaskRuns(options, { hold, board, check, outputs, news })
+  const reporter = createSecretReporter(clock.now)
+  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter })
   const { post } = runs
   const waiting = new Map<string, Waiting>()
   const stopping = new AbortController()
@@ -73,25 +73,25 @@ export function createExecutor(options: RunOptions): Executor {
   }
 
   const take = (task: Task, setNumber: number): void => {
-    const wish = wishOf(task)
+    const action = desiredActionOf(task)
     if (runs.has(task.id)) {
-      if (wish === 'end') void runs.stop(task.id)
+      if (action === 'end') void runs.stop(task.id)
       return
     }
     // If the manager knows of a start that this node has not recorded, the node's disk was restored to an earlier
     // state.
-    const past = history.endOf(task.id) ?? (FRESH.has(task.state) ? null : UNKNOWN_END)
-    if (past === null && wish === 'run') {
+    const past = history.endOf(task.id) ?? (NOT_STARTED.has(task.state) ? null : UNKNOWN_END)
+    if (past === null && action === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })
       return
     }
     dequeue(task.id)
-    if (past === null && wish === 'wait') {
+    if (past === null && action === 'wait') {
       post(task.id, 'ready')
       return
     }
     hold.release(task.id)
-    if (past !== null && task.container.secrets.length > 0) runs.takeBackFormer(task.id)
+    if (past !== null && task.container.secrets.length > 0) runs.wipeEarlierRun(task.id)
     if (past === null) post(task.id, 'shutdown')
     else post(task.id, past.state, past)
   }
@@ -104,15 +104,15 @@ export function createExecutor(options: RunOptions): Executor {
     for (const { secretId, valueVersion } of older) {
       announce({ event: 'secret-refused', secretId, valueVersion, reason: 'older' })
       for (const { id, secretIds } of hold.tasks())
-        if (secretIds.includes(secretId)) news.refused(id, secretId, valueVersion, 'a newer version is held')
+        if (secretIds.includes(secretId)) reporter.refused(id, secretId, valueVersion, 'a newer version is held')
     }
     // The task may come with the next part.
-    if (isPart(resultsIn)) return
+    if (isPartialSet(resultsIn)) return
     for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
   }
 
   const apply = (set: AssignmentSet, setNumber: number): void => {
-    const held = toHold(set)
+    const held = toSecretSet(set)
     const change = (() => {
       try {
         return hold.apply(held)
@@ -127,8 +127,8 @@ export function createExecutor(options: RunOptions): Executor {
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })
   }
 
-  const takeNoMore = (): void => {
-    stopping.abort(leaving())
+  const stopAccepting = (): void => {
+    stopping.abort(stoppingError())
     waiting.clear()
     withoutHandler.clear()
   }
@@ -146,14 +146,14 @@ export function createExecutor(options: RunOptions): Executor {
       },
       taskStatuses: board.updates,
       taskOutput: outputs.read,
-      secretReports: news.queue,
+      secretReports: reporter.queue,
     },
     stop: async () => {
-      takeNoMore()
+      stopAccepting()
       await runs.stopAll()
     },
     wipe: async () => {
-      takeNoMore()
+      stopAccepting()
       return await (wiping ??= runs.wipe())
     },
     told: async () => {

@@ -2,7 +2,7 @@ import { SPEC_LABEL } from '../../contract/labels.ts'
 import type { RunOptions, Waiting } from './task-runs.ts'
 
 /** Delays `handler-missing`. Tasks can arrive before a program that has just reopened its node sets the handler. */
-const PATIENCE_MS = 1000
+const ANNOUNCE_AFTER_MS = 1000
 
 /** The tasks that wait for `node.run`. They have not begun, so the next worker runs them if this one stops. */
 export interface HandlerQueue {
@@ -26,7 +26,7 @@ export function createHandlerQueue(
   }
   const announceLater = (taskId: string): AbortController => {
     const timer = new AbortController()
-    clock.sleep(PATIENCE_MS, { signal: timer.signal }).then(
+    clock.sleep(ANNOUNCE_AFTER_MS, { signal: timer.signal }).then(
       () => {
         announce({ event: 'handler-missing', taskId })
       },

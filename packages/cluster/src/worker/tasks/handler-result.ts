@@ -17,7 +17,9 @@ const warned = new WeakSet<TaskHandler>()
 function warnOnce(handler: TaskHandler): void {
   if (warned.has(handler)) return
   warned.add(handler)
-  process.emitWarning('A function of node.run gives { exitCode, message } or nothing. What else it gave is not kept.')
+  process.emitWarning(
+    'A function of node.run should return { exitCode, message } or nothing. Other values are dropped.',
+  )
 }
 
 const isError = (value: unknown): value is Error => value instanceof Error || isNativeError(value)
@@ -59,10 +61,14 @@ function decidingEndOf(list: readonly unknown[]): Fields | undefined {
  * @throws TypeError if the exit code or the message has the wrong type. An error that the function returned is thrown,
  * too.
  */
-export function resultOf(handler: TaskHandler, given: unknown, programCodes: ReadonlySet<unknown>): HandlerResult {
+export function parseHandlerResult(
+  handler: TaskHandler,
+  given: unknown,
+  programCodes: ReadonlySet<unknown>,
+): HandlerResult {
   if (isError(given)) throw given
   const deciding = Array.isArray(given) ? decidingEndOf(given) : undefined
-  if (deciding !== undefined) return resultOf(handler, deciding, programCodes)
+  if (deciding !== undefined) return parseHandlerResult(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
   const fields = (isRecord ? (given ?? {}) : {}) as Fields
   const { exitCode, message, code, signal } = fields

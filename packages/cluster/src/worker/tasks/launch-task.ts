@@ -20,14 +20,14 @@ import { openOutputPipes } from '../output/output-pipes.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
-import type { PutBack } from '../secrets/restore-files.ts'
-import type { SecretNews } from '../secrets/secret-reports.ts'
-import { environmentOf, withPathsTo } from '../secrets/task-environment.ts'
+import type { RestoreFiles } from '../secrets/restore-files.ts'
+import type { SecretReporter } from '../secrets/secret-reports.ts'
+import { buildEnvironment, withPathsTo } from '../secrets/task-environment.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
-import { type AttendedTask, attendTask } from './attend-task.ts'
 import { type ProgramPlace, runHandler } from './run-handler.ts'
 import type { HandledExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
+import { type TrackedTask, trackTask } from './track-task.ts'
 
 /** What a worker needs to start tasks. */
 export interface LaunchOptions {
@@ -42,7 +42,7 @@ export interface LaunchOptions {
   /** Receives a copy of the output of commands; null for no copy. */
   readonly echo: Writable | null
   readonly announce: AnnounceNode
-  readonly news: SecretNews
+  readonly reporter: SecretReporter
   readonly clock: Clock
 }
 
@@ -53,7 +53,7 @@ export interface LaunchSteps {
   readonly versions: () => ReadonlyMap<string, number>
   readonly openOutput: () => OutputWriter
   /** Called when the secret files exist, with a function that restores them. */
-  readonly delivered: (putBack: PutBack) => void
+  readonly delivered: (restoreFiles: RestoreFiles) => void
   /** The task may run only after this resolves. */
   readonly begin: () => Promise<void>
   readonly signal: AbortSignal
@@ -77,7 +77,7 @@ const FILES_LOST =
 const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
 
 /** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
-function directoryAt(path: string): string {
+function resolveDirectory(path: string): string {
   try {
     if (statSync(resolve(path)).isDirectory()) return resolve(path)
   } catch {
@@ -85,7 +85,7 @@ function directoryAt(path: string): string {
   }
   throw new ClusterError(
     'TASK_INVALID',
-    'the `cwd` of the program is no directory here; make it, or choose another one',
+    'the `cwd` of the program is not a directory on this node; create it, or choose another one',
   )
 }
 
@@ -99,7 +99,7 @@ export async function launchTask(
   options: LaunchOptions,
   { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
 ): Promise<LaunchedTask> {
-  const { mount, capabilities, announce, news, clock } = options
+  const { mount, capabilities, announce, reporter, clock } = options
   if (container.unsupported !== undefined)
     throw new ClusterError(
       'TASK_INVALID',
@@ -121,16 +121,20 @@ export async function launchTask(
   const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
   const { references } = withTemplates({ references: secretFiles, reader }, templates)
   // Only the task can enter the directory, regardless of who owns the files in it.
-  const door = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
-  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...door } }
-  const planOf = (command: string, args: readonly string[], { env = {}, cwd }: ProgramPlace = {}): IsolationPlan => {
+  const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
+  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
+  const planProgram = (
+    command: string,
+    args: readonly string[],
+    { env = {}, cwd }: ProgramPlace = {},
+  ): IsolationPlan => {
     const request = {
       deliveryRoot: mount.root,
       taskId: id,
       exchangeable: true,
       command,
       args,
-      ...(cwd === undefined ? {} : { cwd: directoryAt(cwd) }),
+      ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
       env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
       // The directory may have been renamed, so its current path is used.
       hide: [realpathSync(options.dataDirectory)],
@@ -143,11 +147,11 @@ export async function launchTask(
   if (spec !== undefined && options.handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
-  let attended: AttendedTask | null = null
-  let isCutOff = false
-  const putBack: PutBack = async () => {
-    const isStopped = attended?.stopCutOff() === true
-    isCutOff ||= isStopped
+  let tracked: TrackedTask | null = null
+  let hasLostFiles = false
+  const restoreFiles: RestoreFiles = async () => {
+    const isStopped = tracked?.stopProgramsWithoutFiles() === true
+    hasLostFiles ||= isStopped
     // A function may start more programs.
     await secrets.place()
     return !isStopped
@@ -156,7 +160,7 @@ export async function launchTask(
   const placeOnce = async (): Promise<void> => {
     placing ??= secrets.place().then(
       () => {
-        delivered(putBack)
+        delivered(restoreFiles)
       },
       (error: unknown) => {
         placing = null
@@ -183,39 +187,39 @@ export async function launchTask(
     }
     return { ...printer, end }
   }
-  const attend = (renewed: () => void): AttendedTask =>
-    attendTask({
+  const track = (renewed: () => void): TrackedTask =>
+    trackTask({
       taskId: id,
       secrets,
       signal: signalName,
       graceMs: container.stopGraceMs,
       renewed,
-      news,
+      reporter,
       announce,
       clock,
     })
   if (spec !== undefined && options.handler !== undefined) {
     const printer = await begin()
-    attended = attend(() => {
+    tracked = track(() => {
       renewed()
     })
     const { running, exited, renewed } = runHandler(options.handler, {
-      ...{ id, spec: JSON.parse(spec) as unknown, secrets, attended, printer },
-      planOf: async (program, args, where) => {
+      ...{ id, spec: JSON.parse(spec) as unknown, secrets, tracked, printer },
+      planProgram: async (program, args, where) => {
         await placeOnce()
-        return planOf(program, args, where)
+        return planProgram(program, args, where)
       },
     })
     announce({ event: 'task-started', taskId: id, deliveredTo: join(mount.root, id) })
-    return { running, exited: exited.finally(attended.end), printer, renew: attended.renew }
+    return { running, exited: exited.finally(tracked.end), printer, renew: tracked.renew }
   }
   const [command = '', ...args] = [...container.command, ...container.args]
   const prepare = async (): Promise<IsolationPlan> => {
     await placeOnce()
     const inVariables = [...variables.values()].flatMap(filesOf)
-    news.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
-    const env = environmentOf(container.env, variables, secrets.valueOf)
-    return planOf(command, args, { env })
+    reporter.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
+    const env = buildEnvironment(container.env, variables, secrets.valueOf)
+    return planProgram(command, args, { env })
   }
   const plan = await prepare().catch((error: unknown) => {
     secrets.end()
@@ -247,13 +251,13 @@ export async function launchTask(
     isInterrupted ||= running.child.exitCode === null && running.child.signalCode === null
     running.signal(name)
   }
-  attended = attend(() => undefined)
-  attended.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
-  const exited = running.exited.then((exit) => ({ ...exit, message: isCutOff ? FILES_LOST : '', isInterrupted }))
+  tracked = track(() => undefined)
+  tracked.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
+  const exited = running.exited.then((exit) => ({ ...exit, message: hasLostFiles ? FILES_LOST : '', isInterrupted }))
   return {
     running: { pid: running.pid, signal: stop },
-    exited: exited.finally(attended.end),
+    exited: exited.finally(tracked.end),
     printer,
-    renew: attended.renew,
+    renew: tracked.renew,
   }
 }

@@ -7,14 +7,14 @@ import { createSharedAbort } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { TaskPrinter } from '../output/task-output.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
-import type { AttendedTask } from './attend-task.ts'
-import { describeThrown, isAbort, resultOf } from './handler-result.ts'
+import { describeThrown, isAbort, parseHandlerResult } from './handler-result.ts'
 import type { HandledExit } from './task-end.ts'
 import type { HandledTask, ProgramOutput, TaskHandler } from './task-handler.ts'
+import type { TrackedTask } from './track-task.ts'
 
 // Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped
 const MAX_OUTPUT_BYTES = 1024 * 1024
-const SIGNALLED = 128
+const SIGNAL_EXIT_BASE = 128
 
 /** The working directory and the environment of a task's program. */
 export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
@@ -24,9 +24,9 @@ export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'> {
   /** The secrets outlive the handler. */
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
   /** Is notified whenever the handler reads or watches a secret, or starts a program. */
-  readonly attended: Pick<AttendedTask, 'read' | 'started' | 'watch'>
+  readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
   /** Resolves when the secret files exist. */
-  readonly planOf: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
+  readonly planProgram: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
 }
 
@@ -44,15 +44,15 @@ function keepOutput(stream: ChildProcess['stdout']): () => string {
 /**
  * Converts an exit code to a signal. The first process in a namespace is a shell, which reports signal N as 128 + N.
  */
-function asEnded({ code, signal }: TaskExit): TaskExit {
-  const name = Object.entries(constants.signals).find(([, number]) => number + SIGNALLED === code)?.[0]
+function decodeSignalExit({ code, signal }: TaskExit): TaskExit {
+  const name = Object.entries(constants.signals).find(([, number]) => number + SIGNAL_EXIT_BASE === code)?.[0]
   return name === undefined ? { code, signal } : { code: null, signal: name as NodeJS.Signals }
 }
 
 const endedBy = (signal: NodeJS.Signals): HandledExit => ({ code: null, signal, message: '', isInterrupted: true })
 
 /** Makes copies of a task's secrets for its handler. They are wiped when the task ends. */
-function copiesOf({ valueOf }: HandlerWork['secrets']): {
+function createSecretCopies({ valueOf }: HandlerWork['secrets']): {
   readonly copyOf: HandledTask['secret']
   readonly wipe: () => void
 } {
@@ -79,7 +79,7 @@ function copiesOf({ valueOf }: HandlerWork['secrets']): {
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
-  { id, spec, secrets, attended, planOf, printer }: HandlerWork,
+  { id, spec, secrets, tracked, planProgram, printer }: HandlerWork,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
@@ -93,7 +93,7 @@ export function runHandler(
   /** Programs that have received SIGTERM. They are killed only at the end of the grace period. */
   const terminated = new Set<RunningTask>()
   const programCodes = new Set<number | null>()
-  const { copyOf, wipe } = copiesOf(secrets)
+  const { copyOf, wipe } = createSecretCopies(secrets)
   const watchers = new Set<() => void>()
   /** Whether the function could have noticed a stop. If not, its work is complete when it returns. */
   let mayKnowOfStop = false
@@ -104,7 +104,7 @@ export function runHandler(
   async function* watch(name: string): AsyncGenerator<Buffer, void, void> {
     over.signal.throwIfAborted()
     let last = copyOf(name)
-    const { took, end: endWatch } = attended.watch(name)
+    const { took, end: endWatch } = tracked.watch(name)
     try {
       yield last
       while (!over.signal.aborted && !stop.signal.aborted) {
@@ -136,7 +136,7 @@ export function runHandler(
     }
     const versions = secrets.versions()
     const started = await startTask(planned, { stdio: ['ignore', 'pipe', 'pipe'] })
-    attended.started(started, { level: planned.level, versions })
+    tracked.started(started, { level: planned.level, versions })
     const kill = (): void => {
       if (!terminated.has(started)) started.signal('SIGKILL')
     }
@@ -158,7 +158,7 @@ export function runHandler(
   const spawn: HandledTask['spawn'] = async (program, args = [], { signal, ...where } = {}): Promise<ProgramOutput> => {
     const until = signal === undefined ? over.signal : AbortSignal.any([over.signal, signal])
     until.throwIfAborted()
-    const plan = planOf(program, args, where)
+    const plan = planProgram(program, args, where)
     const starting = start(plan, until)
     programs.add(starting)
     try {
@@ -172,7 +172,7 @@ export function runHandler(
       })
       const exit = await exited
       await printed
-      const end = (await plan).level === 'namespace' ? asEnded(exit) : exit
+      const end = (await plan).level === 'namespace' ? decodeSignalExit(exit) : exit
       programCodes.add(end.code)
       return { ...end, stdout: stdout(), stderr: stderr() }
     } finally {
@@ -184,7 +184,7 @@ export function runHandler(
     spec,
     secret: (name) => {
       over.signal.throwIfAborted()
-      attended.read(name)
+      tracked.read(name)
       return copyOf(name)
     },
     secrets: { watch },
@@ -208,7 +208,7 @@ export function runHandler(
       },
     }
     try {
-      const { isStated, ...exit } = resultOf(work, await work(task, options), programCodes)
+      const { isStated, ...exit } = parseHandlerResult(work, await work(task, options), programCodes)
       if (!stop.signal.aborted) return { ...exit, isInterrupted: false }
       if (!isStated && (mayKnowOfStop || terminated.size > 0)) return aborted()
       return { ...exit, isInterrupted: terminated.size > 0 }

@@ -22,7 +22,7 @@ export function createStatusBoard(): StatusBoard {
   /** Readers that wait for the next update. */
   const idle = new Set<Map<string, TaskStatusUpdate>>()
   const waiting = new Set<() => void>()
-  const rest = (): void => {
+  const notifyIdle = (): void => {
     for (const wake of [...waiting]) wake()
   }
   return {
@@ -34,27 +34,27 @@ export function createStatusBoard(): StatusBoard {
       for (const states of [newest, ...unread]) states.delete(taskId)
     },
     told: async ({ signal }) => {
-      while (!signal.aborted && [...unread].some((news) => news.size > 0 || !idle.has(news)))
+      while (!signal.aborted && [...unread].some((pending) => pending.size > 0 || !idle.has(pending)))
         await sleepUntilWoken(waiting, signal)
     },
     updates: async function* ({ signal }) {
-      const news = new Map(newest)
-      unread.add(news)
+      const pending = new Map(newest)
+      unread.add(pending)
       try {
         while (!signal.aborted) {
-          if (news.size === 0) {
-            idle.add(news)
-            rest()
+          if (pending.size === 0) {
+            idle.add(pending)
+            notifyIdle()
             await sleepUntilWoken(sleepers, signal)
-            idle.delete(news)
+            idle.delete(pending)
           }
-          const batch = [...news.values()]
-          news.clear()
+          const batch = [...pending.values()]
+          pending.clear()
           if (batch.length > 0) yield batch
         }
       } finally {
-        unread.delete(news)
-        rest()
+        unread.delete(pending)
+        notifyIdle()
       }
     },
   }

@@ -59,7 +59,7 @@ const isEnd = (value: unknown): value is TaskEnd => {
   )
 }
 
-function lineOf(text: string): Line | null {
+function parseLine(text: string): Line | null {
   try {
     const line: unknown = JSON.parse(text)
     if (!Array.isArray(line)) return null
@@ -74,14 +74,14 @@ function lineOf(text: string): Line | null {
 const unreadable = (): ClusterError =>
   new ClusterError(
     'JOURNAL_UNREADABLE',
-    'tasks.jsonl in the data directory of this worker, which says what tasks it has run, is damaged or of a later version; use that version, or remove the file: then tasks that ended while no manager was there may run again',
+    'the task history tasks.jsonl in the data directory of this worker is damaged, or a later version wrote it; use that version, or remove the file: tasks that ended while no manager was connected may then run again',
   )
 
 /** Ignores a truncated end of the file. A crash can leave one, and the tasks in those lines had not started. */
-function linesIn(text: string): readonly Line[] {
+function parseLines(text: string): readonly Line[] {
   const [head, ...rest] = text.split('\n')
   if (head !== HEAD) throw unreadable()
-  const lines = rest.slice(0, -1).map(lineOf)
+  const lines = rest.slice(0, -1).map(parseLine)
   const good = lines.findIndex((line) => line === null)
   const kept = good < 0 ? lines : lines.slice(0, good)
   if (lines.slice(kept.length).some((line) => line !== null)) throw unreadable()
@@ -105,7 +105,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     if (codeOf(error) === 'ENOENT') return null
     throw error
   })
-  for (const [taskId, end = UNKNOWN_END] of text === null ? [] : linesIn(text)) ends.set(taskId, end)
+  for (const [taskId, end = UNKNOWN_END] of text === null ? [] : parseLines(text)) ends.set(taskId, end)
   const interrupted = [...ends].flatMap(([taskId, end]) => (end === UNKNOWN_END ? [taskId] : []))
 
   let file: FileHandle | null = null

@@ -9,10 +9,10 @@ import { deadlineOf } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { OutputStore } from '../output/output-store.ts'
 import type { HeldTask } from '../secrets/held-set.ts'
-import { createFileReturn } from '../secrets/remove-files.ts'
+import { createFileRemover } from '../secrets/remove-files.ts'
 import { createFileWatch } from '../secrets/restore-files.ts'
 import { checkSecretReach } from '../secrets/secret-reach.ts'
-import type { SecretNews } from '../secrets/secret-reports.ts'
+import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
 import type { AssignmentCheck } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
@@ -20,7 +20,7 @@ import type { StatusBoard } from './status-board.ts'
 import { fitsProtocol, type StopReason, taskEndOf } from './task-end.ts'
 import type { TaskEnd, TaskHistory } from './task-history.ts'
 
-export interface RunOptions extends Omit<LaunchOptions, 'news'> {
+export interface RunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
   /** Called before a task starts or gets its secrets. By default every task may run. */
   readonly admission?: Admission
@@ -34,7 +34,7 @@ interface WorkerParts {
   readonly board: StatusBoard
   readonly check: AssignmentCheck
   readonly outputs: OutputStore
-  readonly news: SecretNews
+  readonly reporter: SecretReporter
 }
 
 /** A task that waits to start, and the number of its assignment set. */
@@ -61,7 +61,7 @@ export interface TaskRuns {
   /** Kills every task, and wipes every file and secret. Returns how many secrets and task directories remain. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
   /** Wipes the files of a task that an earlier worker has run, and reports that. */
-  readonly takeBackFormer: (taskId: string) => void
+  readonly wipeEarlierRun: (taskId: string) => void
 }
 
 /** The state of a task after `start`. */
@@ -72,7 +72,7 @@ interface Started {
   readonly cancelled: AbortController
   stopReason: StopReason | null
   /** Whether new secrets may have arrived before the task was running. */
-  hasNews: boolean
+  hasNewSecrets: boolean
   /** Null before the task runs, and after its exit. */
   launched: LaunchedTask | null
   readonly ended: Promise<void>
@@ -81,15 +81,15 @@ interface Started {
 /** How long a stopping worker waits for the tasks that it has killed. */
 const LONGEST_END_MS = 10_000
 
-export const leaving = (): Error => new Error('this node gives up its tasks')
+export const stoppingError = (): Error => new Error('this node is stopping its tasks')
 
-export function createTaskRuns(options: RunOptions, { hold, board, check, outputs, news }: WorkerParts): TaskRuns {
+export function createTaskRuns(options: RunOptions, { hold, board, check, outputs, reporter }: WorkerParts): TaskRuns {
   const { mount, history, announce, clock } = options
-  const files = createFileReturn(mount, announce, clock)
+  const files = createFileRemover(mount, announce, clock)
   const fileWatch = createFileWatch(mount, announce, clock)
   const started = new Map<string, Started>()
   const killing = new AbortController()
-  const ready = files.takeBackAll()
+  const ready = files.removeAll()
   let isStopping = false
 
   const post: TaskRuns['post'] = (taskId, state, facts = {}) => {
@@ -99,32 +99,32 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
   }
 
-  const takeBack = async (taskId: string): Promise<void> => {
+  const wipeTask = async (taskId: string): Promise<void> => {
     fileWatch.remove(taskId)
-    await files.takeBack(taskId, () => {
-      news.wiped(taskId)
+    await files.remove(taskId, () => {
+      reporter.wiped(taskId)
     })
     hold.release(taskId)
   }
 
   /** The wipe receipts of the previous worker may not have reached the manager, or may never have been created. */
-  const takeBackFormer = (taskId: string): void => {
-    void files.takeBack(taskId, () => {
-      news.wipedAll(taskId)
+  const wipeEarlierRun = (taskId: string): void => {
+    void files.remove(taskId, () => {
+      reporter.wipedAll(taskId)
     })
   }
   // Some interrupted tasks may have been removed since, so no assignment would trigger this wipe.
-  for (const taskId of history.interrupted ?? []) takeBackFormer(taskId)
+  for (const taskId of history.interrupted ?? []) wipeEarlierRun(taskId)
 
   const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
-    await files.takeBack(id)
+    await files.remove(id)
     await options.admission?.(task)
     checkSecretReach(task, options.zone)
     return await launchTask(
       task,
-      { ...options, news },
+      { ...options, reporter },
       {
         reader: hold.reader(id),
         versions: () => hold.versions(id),
@@ -168,7 +168,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
   }
 
   const reject = async (taskId: string, error: unknown, { stopReason }: Started): Promise<void> => {
-    await takeBack(taskId)
+    await wipeTask(taskId)
     // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
     if (stopReason !== null && history.endOf(taskId) === null) {
       if (stopReason === 'unwanted') post(taskId, 'shutdown')
@@ -191,7 +191,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
   const stop = (run: Started, reason: StopReason): void => {
     if (run.stopReason !== null) return
     run.stopReason = reason
-    if (run.launched === null) run.cancelled.abort(leaving())
+    if (run.launched === null) run.cancelled.abort(stoppingError())
     else terminate(run, run.launched)
   }
 
@@ -199,12 +199,12 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     const { running, exited, printer, renew } = launched
     run.launched = launched
     post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPS } : {}) })
-    if (run.hasNews) renew()
+    if (run.hasNewSecrets) renew()
     if (run.stopReason !== null) terminate(run, launched)
     const exit = await exited
     run.launched = null
     const end = taskEndOf({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
-    await Promise.all([store(run.id, end), takeBack(run.id).then(printer.end)])
+    await Promise.all([store(run.id, end), wipeTask(run.id).then(printer.end)])
     report(run.id, end)
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
   }
@@ -214,7 +214,7 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     const cancelled = new AbortController()
     const launching = launch(turn, cancelled.signal)
     const run: Started = {
-      ...{ id, graceMs: container.stopGraceMs, cancelled, stopReason: null, hasNews: false, launched: null },
+      ...{ id, graceMs: container.stopGraceMs, cancelled, stopReason: null, hasNewSecrets: false, launched: null },
       ended: launching
         .then(
           async (launched) => {
@@ -246,12 +246,12 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
   }
 
   return {
-    ...{ ready, post, start, takeBackFormer },
+    ...{ ready, post, start, wipeEarlierRun },
     has: (taskId) => started.has(taskId),
     renew: (taskId) => {
       const run = started.get(taskId)
       if (run === undefined) return
-      run.hasNews = true
+      run.hasNewSecrets = true
       run.launched?.renew()
     },
     stop: async (taskId) => {
@@ -274,11 +274,11 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
       killing.abort()
       const ended = stopAll()
       for (const { cancelled, launched } of started.values()) {
-        cancelled.abort(leaving())
+        cancelled.abort(stoppingError())
         launched?.running.signal('SIGKILL')
       }
       await fileWatch.close()
-      await files.takeBackAll()
+      await files.removeAll()
       hold.clear()
       await Promise.race([ended, pause(LONGEST_END_MS, undefined, { ref: false })])
       return { held: hold.size(), files: await files.leave() }

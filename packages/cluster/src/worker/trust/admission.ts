@@ -3,7 +3,7 @@ import type { Task } from '@leastwise/swarm'
 import { admit, type Denial, type Verdict } from '@leastwise/trust'
 import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
-import { digestsOf } from './file-digests.ts'
+import { hashFiles } from './file-digests.ts'
 import type { SignedPolicy } from './node-trust.ts'
 
 /**
@@ -15,28 +15,28 @@ export type Admission = (task: Task) => Promise<void>
 
 const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
   NOT_VERIFIED: 'this node has no signed metadata that it could verify',
-  NOT_SIGNED: 'nobody has signed this command with these arguments',
+  NOT_SIGNED: 'the operators have not signed this command with these arguments',
   NO_RULE: 'the policy has no rule for it',
-  SIGNERS_MISSING: 'not all signers that the policy wants have signed it',
+  SIGNERS_MISSING: 'not all signers that the policy requires have signed it',
   SIGNED_TOO_LONG_AGO: 'its signature is older than the policy allows',
   SIGNED_IN_FUTURE: 'its signature is dated later than the clock of this machine shows',
   OTHER_ZONE: 'the policy allows it in certain zones only',
   NOT_PERMITTED: 'it was not signed with this right',
   FILE_UNKNOWN: 'a file that was signed with it cannot be read here',
-  FILE_DIFFERS: 'a file is not as it was signed',
-  METADATA_EXPIRED: 'what was signed has expired',
+  FILE_DIFFERS: 'a file differs from its signed version',
+  METADATA_EXPIRED: 'the signed metadata has expired',
 }
 
-const textOf = ({ code, subject }: Denial): string =>
-  `${code}: ${REASONS[code] ?? 'what was signed does not count now'}${subject === null ? '' : ` (${subject})`}`
+const formatDenial = ({ code, subject }: Denial): string =>
+  `${code}: ${REASONS[code] ?? 'the signed metadata is not valid now'}${subject === null ? '' : ` (${subject})`}`
 
 /** Formats a variable with secrets as the user wrote it. */
-const textOfVariable = ([name, value]: readonly [string, Template]): string =>
+const formatVariable = ([name, value]: readonly [string, Template]): string =>
   `${name}=${value.map((part) => (typeof part === 'string' ? part : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`)).join('')}`
 
 /** The rights that a task gets in addition to its command. A right that is missing here is not checked. */
 const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
-  environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(textOfVariable)],
+  environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(formatVariable)],
   // The program finds a secret by the name of its file.
   secrets: [
     ...new Set([
@@ -62,7 +62,7 @@ export const admissionBy =
       admit(policy.repository(), { ...asked, files }, { zone: policy.zone ?? null }, policy.now())
     const first = ask({})
     const unknown = first.allowed ? [] : first.reasons.filter(({ code }) => code === 'FILE_UNKNOWN')
-    const verdict = unknown.length === 0 ? first : ask(await digestsOf(unknown.map(({ subject }) => subject ?? '')))
+    const verdict = unknown.length === 0 ? first : ask(await hashFiles(unknown.map(({ subject }) => subject ?? '')))
     if (verdict.allowed) return
-    throw new ClusterError('TASK_UNTRUSTED', `${verdict.reasons.map(textOf).join('; ')}${policy.failure()}`)
+    throw new ClusterError('TASK_UNTRUSTED', `${verdict.reasons.map(formatDenial).join('; ')}${policy.failure()}`)
   }

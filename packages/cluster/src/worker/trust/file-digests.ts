@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 
-async function digestOf(path: string): Promise<string | null> {
+async function hashFile(path: string): Promise<string | null> {
   try {
     // `O_NONBLOCK` keeps the call from blocking if the path is a pipe.
     await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
@@ -16,10 +16,10 @@ async function digestOf(path: string): Promise<string | null> {
 }
 
 /** Returns the SHA-256 in hex of each readable file, by path. */
-export async function digestsOf(paths: readonly string[]): Promise<Readonly<Record<string, string>>> {
+export async function hashFiles(paths: readonly string[]): Promise<Readonly<Record<string, string>>> {
   const digests: (readonly [string, string])[] = []
   for (const path of new Set(paths)) {
-    const digest = await digestOf(path)
+    const digest = await hashFile(path)
     if (digest !== null) digests.push([path, digest])
   }
   return Object.fromEntries(digests)

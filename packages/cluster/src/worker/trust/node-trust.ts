@@ -38,15 +38,15 @@ export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
 type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
 
 /** This wait keeps no process alive. */
-const rest: Clock['sleep'] = async (ms, { signal }) => {
+const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
 
 /** How long callers wait for a source that does not answer. After that, the metadata that was verified last applies. */
-const PATIENCE_MS = 5_000
+const MAX_WAIT_MS = 5_000
 
 /** How often a node polls for new metadata when nothing else causes a refresh. */
-const LOOK_MS = 5 * 60_000
+const POLL_MS = 5 * 60_000
 
 /**
  * Starts or resumes trusting the operators.
@@ -67,7 +67,7 @@ export async function beginTrust(
   if (trust === undefined && !mark.isSet()) return null
   throw new ClusterError(
     'USAGE',
-    'signatures of operators were asked for here before: name their root and source again, or remove the file trust-begun',
+    'this node required signatures of operators before; give their root and source again, or remove the file trust-begun',
   )
 }
 
@@ -90,12 +90,12 @@ async function openPolicyFrom(
   if (mark.isSet() || policy.repository() !== null) return policy
   throw new SwarmError(
     'MANAGER_UNSIGNED',
-    `this node could verify nothing that its managers have brought from its operators${policy.failure()}`,
+    `this node could not verify any signed metadata from its managers${policy.failure()}`,
   )
 }
 
 async function openPolicy(
-  { root, zone, sleep = rest, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
+  { root, zone, sleep = sleepUnreferenced, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
   mark: TrustMark,
   signal: AbortSignal,
   /** Called after each refresh. */
@@ -110,13 +110,13 @@ async function openPolicy(
   const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
   // A node that has verified nothing yet may have been given the wrong root.
   const isNew = known === null || (!mark.isSet() && known.repository() === null)
-  const afresh = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
-  const trust = isNew ? await createTrust(root, afresh) : known
+  const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
+  const trust = isNew ? await createTrust(root, withoutMemory) : known
 
   const followers = new Set<() => void>()
   let failure = ''
   let refreshing: Promise<void> | null = null
-  let patience = Promise.resolve()
+  let limitedWait = Promise.resolve()
   const take = async (): Promise<void> => {
     try {
       await trust.refresh()
@@ -124,7 +124,7 @@ async function openPolicy(
       failure = ''
     } catch (error) {
       const { code, message } = publicFace(error)
-      failure = `; what was published last is refused: ${code}: ${message}`
+      failure = `; the last refresh of the metadata failed: ${code}: ${message}`
     } finally {
       refreshing = null
       refreshed()
@@ -134,19 +134,19 @@ async function openPolicy(
     if (refreshing === null) {
       refreshing = take()
       const over = new AbortController()
-      const late = pause(PATIENCE_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
-      patience = Promise.race([refreshing, late]).finally(() => {
+      const late = pause(MAX_WAIT_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
+      limitedWait = Promise.race([refreshing, late]).finally(() => {
         over.abort()
       })
     }
     // All callers share one wait for a slow source.
-    await patience
+    await limitedWait
     // Followers are called even without an answer, since the last verified metadata may have expired.
     for (const look of followers) look()
   }
   const look = async (): Promise<void> => {
     for (;;) {
-      await sleep(LOOK_MS, { signal })
+      await sleep(POLL_MS, { signal })
       await refresh()
     }
   }

@@ -3,13 +3,13 @@ import type { Clock } from '@leastwise/identity'
 import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { stopGracefully } from '../../contract/stop-grace.ts'
-import type { SecretNews } from '../secrets/secret-reports.ts'
-import { createRenewal } from '../secrets/secret-updates.ts'
+import type { SecretReporter } from '../secrets/secret-reports.ts'
+import { createSecretUpdater } from '../secrets/secret-updates.ts'
 import { createUptake, type Uptake } from '../secrets/secret-uptake.ts'
 import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
 
 /** Keeps the secrets of a running task current, and reports to the manager which versions the task has taken up. */
-export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
+export interface TrackedTask extends Pick<Uptake, 'read' | 'watch'> {
   /** A program of the task was started with files of these versions, or newer ones. */
   readonly started: (
     program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
@@ -18,11 +18,11 @@ export interface AttendedTask extends Pick<Uptake, 'read' | 'watch'> {
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
   /** Stops the programs that cannot see restored files. Returns whether there were any. */
-  readonly stopCutOff: () => boolean
+  readonly stopProgramsWithoutFiles: () => boolean
   readonly end: () => void
 }
 
-interface AttendOptions {
+interface TrackOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
   /** The signal that notifies programs of new values; null for none. */
@@ -30,24 +30,24 @@ interface AttendOptions {
   readonly graceMs: number
   /** Called when the task has new values. */
   readonly renewed: () => void
-  readonly news: SecretNews
+  readonly reporter: SecretReporter
   readonly announce: AnnounceNode
   readonly clock: Clock
 }
 
 /** Call it when the task has started. The task's initial values count as taken up. */
-export function attendTask(options: AttendOptions): AttendedTask {
-  const { taskId, secrets, signal, graceMs, news, clock } = options
+export function trackTask(options: TrackOptions): TrackedTask {
+  const { taskId, secrets, signal, graceMs, reporter, clock } = options
   const over = new AbortController()
   /** Programs in a namespace. Their mount refers to the original directory, so they cannot see a recreated one. */
   const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
-  news.held(taskId, secrets.versions())
-  news.taken(taskId, secrets.versions())
+  reporter.held(taskId, secrets.versions())
+  reporter.taken(taskId, secrets.versions())
   const taken = (versions: Versions): void => {
-    if (!over.signal.aborted) news.taken(taskId, versions)
+    if (!over.signal.aborted) reporter.taken(taskId, versions)
   }
   const uptake = createUptake({ secrets, signal, taken })
-  const { renew, tell } = createRenewal({ ...options, uptake, over: over.signal })
+  const { renew, tell } = createSecretUpdater({ ...options, uptake, over: over.signal })
   return {
     read: uptake.read,
     watch: uptake.watch,
@@ -59,7 +59,7 @@ export function attendTask(options: AttendOptions): AttendedTask {
       void program.exited.then(() => mounted.delete(program))
     },
     renew,
-    stopCutOff: () => {
+    stopProgramsWithoutFiles: () => {
       const programs = [...mounted]
       mounted.clear()
       for (const program of programs) stopGracefully(program, graceMs, clock)
