@@ -103,7 +103,7 @@ describe('services between nodes over HTTP/2', () => {
   it('a gRPC client sends nothing to a service of another zone or role, and gets the reason', async () => {
     const { target, callers } = await serveGrpc()
     const code = grpc.status.UNAVAILABLE
-    const zone = expect.stringContaining('not of the zone billing') as string
+    const zone = expect.stringContaining('not in the zone billing') as string
     await expect(ask(clientOf(web, target, { zone: 'billing' }))).rejects.toMatchObject({ code, details: zone })
     const role = expect.stringContaining('no manager') as string
     await expect(ask(clientOf(web, target, { role: 'manager' }))).rejects.toMatchObject({ code, details: role })

@@ -76,7 +76,7 @@ describe.skipIf(missing !== null)(
         written.clear()
         const grant = { 'db-password': 'db-password' }
         expect(await outcome(['/bin/cat', '/etc/hostname'], grant)).toMatch(
-          /^rejected: TASK_UNTRUSTED: NOT_SIGNED: nobody/,
+          /^rejected: TASK_UNTRUSTED: NOT_SIGNED: the operators have not signed/,
         )
         expect(await outcome(['/bin/echo', 'bye'], grant)).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
         expect(await outcome(['/bin/echo', 'hello'], grant)).toContain(
