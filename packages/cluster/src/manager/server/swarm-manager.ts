@@ -1,41 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import {
-  changedNodes,
-  IdentityError,
-  isEvicted,
-  joinBundleAt,
-  joinBundlesOf,
-  type NodeId,
-  nodeOf,
-  parseCsr,
-  parseNodeId,
-  parseZone,
-  trustBundleOf,
-  verifyCsr,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
-import {
-  type Availability,
-  type CertificateStatus,
-  type IssuanceState,
-  type ManagerList,
-  type NodePresence,
-  type SessionUpdate,
-  SwarmError,
-  type SwarmManager,
-  type Waiting,
+import { changedNodes, IdentityError, isEvicted, nodeOf, trustBundleOf } from '@leastwise/identity'
+import type {
+  Availability,
+  IssuanceState,
+  ManagerList,
+  NodePresence,
+  SessionUpdate,
+  SwarmManager,
+  Waiting,
 } from '@leastwise/swarm'
-import {
-  createId,
-  findToken,
-  hashPublicKey,
-  hashTokenSecret,
-  parseJoinToken,
-  redemptionOf,
-  TokenError,
-  trustDigestOf,
-} from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { formerRootsDrain } from '../ca/root/exposed-root.ts'
@@ -49,9 +22,7 @@ import { wireKeys } from '../state/parts/network-ring.ts'
 import { findTask, hasEnded } from '../state/parts/task-list.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 import { assignmentSets } from './assignment-sets.ts'
-
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
-const textOf = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
+import { certificateCalls } from './certificate-calls.ts'
 
 /** The longest time until a manager notices that a node has moved to another manager, and the others learn of it. */
 const LONGEST_MOVE_MS = 25_000
@@ -70,22 +41,9 @@ const bundles = new WeakMap<ClusterState['authority'], Uint8Array>()
 
 /** The bundle that members trust. During a root rotation it has both roots. */
 function bundleOf(state: ClusterState): Uint8Array {
-  const bundle = bundles.get(state.authority) ?? utf8(trustBundleOf(foundedCluster(state)))
+  const bundle = bundles.get(state.authority) ?? new TextEncoder().encode(trustBundleOf(foundedCluster(state)))
   bundles.set(state.authority, bundle)
   return bundle
-}
-
-/** Returns the status of the node's certificate, or null for an unknown node. */
-function statusOf(state: ClusterState, nodeId: string): CertificateStatus | null {
-  const node = nodeOf(state.membership, nodeId)
-  if (node === null) return null
-  return {
-    state: node.status,
-    role: node.role,
-    csr: utf8(node.csr),
-    certificate: node.certificate === null ? null : utf8(node.certificate),
-    error: null,
-  }
 }
 
 /** The fields of a session update that are the same for all sessions. */
@@ -177,90 +135,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       announce({ event: seen === 'ready' ? 'node-connected' : 'node-disconnected', nodeId })
   }
   return {
-    trustBundle: (wanted) => {
-      const authority = foundedCluster(store.state())
-      const bundles = joinBundlesOf(authority, now()).map(utf8)
-      const own = bundles.find((pem) => Buffer.from(trustDigestOf(pem, systemDigest)).toString('hex') === wanted)
-      return own ?? utf8(joinBundleAt(authority, now()))
-    },
-
-    enroll: async ({ csr, token, requestedRole, availability }) => {
-      const csrText = textOf(csr)
-      const request = parseCsr(csrText)
-      await verifyCsr(request, systemVerifier)
-      const parsed = parseJoinToken(token)
-      const digests = joinBundlesOf(foundedCluster(store.state()), now()).map((pem) =>
-        trustDigestOf(utf8(pem), systemDigest),
-      )
-      if (!digests.some((digest) => Buffer.compare(digest, parsed.trustDigest) === 0))
-        throw new TokenError('TOKEN_UNKNOWN', 'the join token belongs to another cluster')
-      const secretHash = hashTokenSecret(parsed.secret, systemDigest)
-      const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
-      const at = now()
-      let nodeId: NodeId = parseNodeId(createId(systemRandom))
-      await store.commit((state) => {
-        const before = redemptionOf(state.tokens, secretHash, publicKeyHash, at)
-        const granted = findToken(state.tokens, secretHash, at)
-        const role = before?.role ?? granted?.role
-        if (requestedRole === 'manager' && role === 'worker') {
-          throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
-        }
-        // A stock engine never says that it wants to be a manager. With this token it would become one, look for a Raft
-        // service that is not there and give up, and be left with a manager's certificate in its hands.
-        if (requestedRole === 'worker' && role === 'manager') {
-          throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
-        }
-        if (before !== null) {
-          nodeId = parseNodeId(before.nodeId)
-          // The token remembers its redemptions. A node that was evicted since must not rejoin by repeating its
-          // request.
-          if (isEvicted(state.membership, nodeId))
-            throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
-          return []
-        }
-        return [
-          { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
-          {
-            part: 'membership',
-            command: {
-              type: 'admit',
-              nodeId,
-              role: role ?? 'worker',
-              csr: csrText,
-              publicKeyHash,
-              availability,
-              ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
-              now: at,
-            },
-          },
-        ]
-      })
-      await issuing.issueOrRetry(nodeId, request)
-      return { nodeId }
-    },
-
-    renew: async ({ caller, csr }) => {
-      const csrText = textOf(csr)
-      const request = parseCsr(csrText)
-      await verifyCsr(request, systemVerifier)
-      const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
-      const asked = { nodeId: caller.nodeId, csr: csrText, publicKeyHash, by: caller, now: now() }
-      await store.commit((state) => {
-        checkOneHolder(state, caller.nodeId)
-        return [{ part: 'membership', command: { type: 'renew', ...asked } }]
-      })
-      await issuing.issueOrRetry(caller.nodeId, request)
-      return { nodeId: caller.nodeId }
-    },
-
-    certificateStatus: async (nodeId, _caller, { signal }) => {
-      for await (const state of store.watch({ signal })) {
-        const status = statusOf(state, nodeId)
-        if (status === null || status.state === 'issued' || status.state === 'failed' || status.state === 'rotate')
-          return status
-      }
-      return null
-    },
+    ...certificateCalls(options),
 
     session: ({ nodeId }, { hostname, plugins }) => {
       // Docker engines report this driver. They reject any task that is not a container.

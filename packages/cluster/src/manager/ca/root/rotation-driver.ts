@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import {
   clusterAuthority,
@@ -6,22 +6,16 @@ import {
   createRotationRoster,
   evictionsDue,
   type FoundedAuthority,
-  IdentityError,
   type IssuingLoad,
   listNodes,
-  observePresented,
   parseCertificate,
-  parseCertificateChain,
   parseNodeId,
-  type RootObservation,
   type RotationMember,
   type RotationMembers,
   type RotationPolicy,
   rootIdOf,
-  rotationRootsOf,
   trustBundleOf,
 } from '@leastwise/identity'
-import { observePeer, systemVerifier } from '@leastwise/identity/node'
 import { codeOf } from '../../../errors.ts'
 import type { Engine } from '../../ports/engine.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
@@ -31,6 +25,7 @@ import { evictionOrders } from '../../state/eviction-commands.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 import { rootExposedBy } from './exposed-root.ts'
+import { watchPresentedRoots } from './presented-roots.ts'
 import { startRotation } from './start-rotation.ts'
 
 /** The options of the rotation driver. Any manager can run it: it continues from the phase that the log records. */
@@ -52,8 +47,6 @@ export interface RotationDriver {
 const STEP_MS = 500
 /** The delay before the next attempt when a new root could not be created. */
 const RETRY_MS = 60_000
-/** Each connection costs one or two signature verifications, which take some tenths of a millisecond. */
-const SEEN_PER_TURN = 8
 /** The events for this many nodes fit into one entry of a log in etcd. */
 const NODES_PER_ENTRY = 1000
 
@@ -69,55 +62,10 @@ const isReachable = (nodeId: string, self: string, presence: Pick<PresenceBoard,
   nodeId === self || presence.get(nodeId) === 'ready'
 
 export function createRotationDriver(options: RotationDriverOptions): RotationDriver {
-  const {
-    nodeId: self,
-    clusterId,
-    store,
-    keys,
-    presence,
-    load,
-    identity,
-    engine,
-    rootSigner,
-    recheck,
-    now,
-    announce,
-  } = options
-  const open = new Set<TLSSocket>()
-  const fresh = new Set<TLSSocket>()
-  let aim = 0
+  const { nodeId: self, store, keys, presence, load, identity, engine, rootSigner, recheck, now, announce } = options
+  const { saw, presented } = watchPresentedRoots(options)
   const roster = createRotationRoster({ isReachable: (nodeId) => isReachable(nodeId, self, presence) })
   const members = (state: ClusterState): RotationMembers => roster.of(state.membership)
-
-  /**
-   * Returns the roots that peers presented since the last call. After the rotation's target has changed, it checks all
-   * open connections.
-   */
-  const presented = async (authority: FoundedAuthority): Promise<readonly RootObservation[]> => {
-    const sockets = [...(authority.rotation?.aim === aim ? fresh : open)]
-    fresh.clear()
-    aim = authority.rotation?.aim ?? 0
-    const trust = { roots: rotationRootsOf(authority), clusterId, now: now() }
-    const seen: RootObservation[] = []
-    for (const [at, socket] of sockets.entries()) {
-      // After a change of the target there may be thousands of sockets, and nodes need answers meanwhile.
-      if (at % SEEN_PER_TURN === SEEN_PER_TURN - 1) await nextTurn()
-      try {
-        const observed = observePeer(socket, trust)
-        if (observed !== null) seen.push(observed)
-      } catch {
-        // The connection has closed meanwhile.
-      }
-    }
-    const own = parseCertificateChain(keys.identity().certificateChain ?? '')
-    try {
-      return [...seen, observePresented(own, { ...trust, verifier: systemVerifier })]
-    } catch (error) {
-      // The current root has expired or is not valid yet. The next certificate will be below the new root.
-      if (!(error instanceof IdentityError)) throw error
-      return seen
-    }
-  }
 
   const order = async (plan: (state: ClusterState) => readonly ClusterCommand[]): Promise<FoundedAuthority> =>
     foundedCluster(await store.commit(plan))
@@ -224,17 +172,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   }
 
   return {
-    saw: (socket) => {
-      if (open.has(socket)) return
-      open.add(socket)
-      fresh.add(socket)
-      socket.once('close', () => {
-        open.delete(socket)
-        // `fresh` may not be read for days: a finishing rotation only waits for old join tokens to expire.
-        fresh.delete(socket)
-      })
-      if (foundedCluster(store.state()).rotation === null) fresh.clear()
-    },
+    saw,
     run: async (signal) => {
       while (!signal.aborted) {
         try {

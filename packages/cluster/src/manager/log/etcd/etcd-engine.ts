@@ -19,6 +19,31 @@ import { openSharedStore } from './shared-store.ts'
 /** How soon a removal that failed is tried again. */
 const SETTLE_MS = 1000
 
+/** Exchanges the lists of connected nodes with the other managers, and detects a second holder of this identity. */
+function presenceSharing({ nodeId, keys, etcd }: EtcdMember): Engine['sharePresence'] {
+  return async (work, { signal }) => {
+    const { announce, store, presence, manager } = work
+    const second = new AbortController()
+    const ends = AbortSignal.any([signal, second.signal])
+    const parts = {
+      store,
+      presence,
+      clock: systemClock,
+      etcd,
+      nodeId,
+      identity: keys.identity,
+      signal: ends,
+      holder: `${String(systemClock.now()).padStart(15, '0')} ${createId(systemRandom)}`,
+      onRival: (wasFirst: boolean) => {
+        if (wasFirst) second.abort(twoHolders())
+        else void manager.rival?.(nodeId).catch(() => undefined)
+      },
+    }
+    await untilAllEnd([tellPresence, hearPresence], [parts], announce, ends)
+    second.signal.throwIfAborted()
+  }
+}
+
 /** The engine for several managers that share a log in etcd. */
 export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
   const { nodeId, log, keys, etcd } = member
@@ -135,21 +160,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       await nextErasure
     },
     isPrivate: (members) => isReadByManagersAlone(log, members),
-    sharePresence: async (work, { signal }) => {
-      const { announce, store, presence, manager } = work
-      const second = new AbortController()
-      const ends = AbortSignal.any([signal, second.signal])
-      const parts = {
-        ...{ store, presence, clock: systemClock, etcd, nodeId, identity: keys.identity, signal: ends },
-        holder: `${String(systemClock.now()).padStart(15, '0')} ${createId(systemRandom)}`,
-        onRival: (wasFirst: boolean) => {
-          if (wasFirst) second.abort(twoHolders())
-          else void manager.rival?.(nodeId).catch(() => undefined)
-        },
-      }
-      await untilAllEnd([tellPresence, hearPresence], [parts], announce, ends)
-      second.signal.throwIfAborted()
-    },
+    sharePresence: presenceSharing(member),
     background: async (work, options) => {
       const settling = async (): Promise<void> => {
         for (;;) {

@@ -1,16 +1,17 @@
 import { setMaxListeners } from 'node:events'
 import { trustBundleOf } from '@leastwise/identity'
-import { MAX_FRAME_ENTRIES, type Snapshot } from '@leastwise/raftlog'
-import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
+import type { Snapshot } from '@leastwise/raftlog'
+import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
 import { createFollow } from '../../../storage/follow.ts'
-import { type Change, entryOf } from '../../../storage/log-store.ts'
+import type { Change } from '../../../storage/log-store.ts'
 import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
-import { decide, emptyCluster, evolve } from '../../state/cluster-decider.ts'
-import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
+import { emptyCluster } from '../../state/cluster-decider.ts'
+import type { ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
 import { takesAway } from '../../state/event-kinds.ts'
 import { type Store, snapshotOf } from '../../state/store.ts'
 import { afterEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
+import { createSharedCommit } from './shared-commits.ts'
 
 /** What a shared store needs beside its log. */
 export interface SharedStoreOptions {
@@ -26,22 +27,6 @@ export interface SharedStoreOptions {
   /** PEM of the roots that this manager trusted at its last read. A caller that has just created the log omits it. */
   readonly trustBundle?: string
 }
-
-interface Waiting {
-  readonly plan: (state: ClusterState) => readonly ClusterCommand[]
-  readonly resolve: (state: ClusterState) => void
-  readonly reject: (error: unknown) => void
-}
-
-interface Decided {
-  readonly waiting: Waiting
-  readonly events: readonly ClusterEvent[]
-  readonly entry: Uint8Array
-  /** The state right after its events. */
-  readonly state: ClusterState
-}
-
-const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
 /**
  * The cluster's state in a log that other managers write as well.
@@ -68,8 +53,6 @@ export async function openSharedStore(
   let broken: Error | null = null
   const sleepers = new Set<() => void>()
   const wakeAll = createWaker(sleepers)
-  const queue: Waiting[] = []
-  let working = false
   let isOpen = false
   // The index of the last entry that took something away, and the index up to which `remember` has saved.
   let takenAt = 0n
@@ -141,80 +124,6 @@ export async function openSharedStore(
     await reached((await log.refresh({ signal })).index)
   }
 
-  /** Decides the first commands of the batch, as many as one append can hold. The others go back into the queue. */
-  const decideAll = (
-    batch: Waiting[],
-  ): {
-    readonly decided: readonly Decided[]
-    readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
-  } => {
-    let state = durable
-    let bytes = 0
-    const decided: Decided[] = []
-    const refused: { waiting: Waiting; error: unknown }[] = []
-    for (const [at, waiting] of batch.entries()) {
-      try {
-        const events = decide(state, waiting.plan(state))
-        const entry = entryOf(events, MAX_SHARED_APPEND_BYTES)
-        bytes += entry.length
-        if (bytes > MAX_SHARED_APPEND_BYTES) {
-          queue.unshift(...batch.splice(at))
-          break
-        }
-        state = events.reduce(evolve, state)
-        decided.push({ waiting, events, entry, state })
-      } catch (error) {
-        refused.push({ waiting, error })
-      }
-    }
-    return { decided, refused }
-  }
-
-  /** Settles every command that stays in the batch, however often other managers append first. */
-  const settle = async (batch: Waiting[]): Promise<void> => {
-    for (let isFresh = false; ; isFresh = true) {
-      const decidedOn = durableIndex
-      const { decided, refused } = decideAll(batch)
-      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
-      if (entries.length === 0) {
-        // A refusal or an empty result may be based on a stale state. Only an append proves that the state is current.
-        if (!isFresh) await upToDate()
-        if (durableIndex !== decidedOn) continue
-      } else
-        try {
-          const { last } = await log.append(entries, { at: decidedOn + 1n })
-          await reached(last)
-        } catch (error) {
-          if (!isConflict(error)) throw error
-          await upToDate()
-          continue
-        }
-      // A command without events may be the retry of a command that took something away, so it waits as well.
-      const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
-      for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
-      for (const { waiting, state } of decided.filter(mustWait))
-        try {
-          await beRemembered()
-          waiting.resolve(state)
-        } catch (error) {
-          waiting.reject(error)
-        }
-      for (const { waiting, error } of refused) waiting.reject(error)
-      return
-    }
-  }
-  const work = async (): Promise<void> => {
-    if (working) return
-    working = true
-    while (queue.length > 0) {
-      const batch = queue.splice(0, MAX_FRAME_ENTRIES)
-      await settle(batch).catch((error: unknown) => {
-        for (const { reject } of batch) reject(broken ?? error)
-      })
-    }
-    working = false
-  }
-
   const following = follow().catch((error: unknown) => {
     if (signal.aborted) return
     broken = asError(error)
@@ -234,15 +143,14 @@ export async function openSharedStore(
       await reached(atLeast)
       return await snapshotOf(durable, durableIndex, log.lastTerm)
     },
-    commit: async (plan) =>
-      await new Promise<ClusterState>((resolve, reject) => {
-        if (broken !== null) {
-          reject(broken)
-          return
-        }
-        queue.push({ plan, resolve, reject })
-        void work()
-      }),
+    commit: createSharedCommit(log, {
+      state: () => durable,
+      index: () => durableIndex,
+      broken: () => broken,
+      upToDate,
+      reached,
+      beRemembered,
+    }),
     onChange: (listener) => {
       listeners.push(listener)
     },

@@ -1,0 +1,72 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { TLSSocket } from 'node:tls'
+import {
+  type FoundedAuthority,
+  IdentityError,
+  observePresented,
+  parseCertificateChain,
+  type RootObservation,
+  rotationRootsOf,
+} from '@leastwise/identity'
+import { observePeer, systemVerifier } from '@leastwise/identity/node'
+import type { ManagerParts } from '../../ports/parts.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
+
+/** Each connection costs one or two signature verifications, which take some tenths of a millisecond. */
+const SEEN_PER_TURN = 8
+
+/** Tracks the open connections, and finds out below which root each peer's certificate is. */
+export function watchPresentedRoots({
+  clusterId,
+  store,
+  keys,
+  now,
+}: Pick<ManagerParts, 'clusterId' | 'keys' | 'now' | 'store'>) {
+  const open = new Set<TLSSocket>()
+  const fresh = new Set<TLSSocket>()
+  let aim = 0
+
+  const saw = (socket: TLSSocket): void => {
+    if (open.has(socket)) return
+    open.add(socket)
+    fresh.add(socket)
+    socket.once('close', () => {
+      open.delete(socket)
+      // `fresh` may not be read for days: a finishing rotation only waits for old join tokens to expire.
+      fresh.delete(socket)
+    })
+    if (foundedCluster(store.state()).rotation === null) fresh.clear()
+  }
+
+  /**
+   * Returns the roots that peers presented since the last call. After the rotation's target has changed, it checks all
+   * open connections.
+   */
+  const presented = async (authority: FoundedAuthority): Promise<readonly RootObservation[]> => {
+    const sockets = [...(authority.rotation?.aim === aim ? fresh : open)]
+    fresh.clear()
+    aim = authority.rotation?.aim ?? 0
+    const trust = { roots: rotationRootsOf(authority), clusterId, now: now() }
+    const seen: RootObservation[] = []
+    for (const [at, socket] of sockets.entries()) {
+      // After a change of the target there may be thousands of sockets, and nodes need answers meanwhile.
+      if (at % SEEN_PER_TURN === SEEN_PER_TURN - 1) await nextTurn()
+      try {
+        const observed = observePeer(socket, trust)
+        if (observed !== null) seen.push(observed)
+      } catch {
+        // The connection has closed meanwhile.
+      }
+    }
+    const own = parseCertificateChain(keys.identity().certificateChain ?? '')
+    try {
+      return [...seen, observePresented(own, { ...trust, verifier: systemVerifier })]
+    } catch (error) {
+      // The current root has expired or is not valid yet. The next certificate will be below the new root.
+      if (!(error instanceof IdentityError)) throw error
+      return seen
+    }
+  }
+
+  return { saw, presented }
+}

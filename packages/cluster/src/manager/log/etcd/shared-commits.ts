@@ -1,0 +1,127 @@
+import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
+import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
+import { entryOf } from '../../../storage/log-store.ts'
+import { decide, evolve } from '../../state/cluster-decider.ts'
+import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
+import { takesAway } from '../../state/event-kinds.ts'
+import type { Store } from '../../state/store.ts'
+
+/** The reader that applies the entries of a shared log. */
+interface SharedReader extends Pick<Store, 'state' | 'upToDate'> {
+  /** The index of the last applied entry. */
+  readonly index: () => bigint
+  /** The error that has stopped the reader, or null. */
+  readonly broken: () => Error | null
+  /** Resolves when the entry with this index is applied. */
+  readonly reached: (index: bigint) => Promise<void>
+  /** Resolves when the position of every entry that took something away is saved. */
+  readonly beRemembered: () => Promise<void>
+}
+
+interface Waiting {
+  readonly plan: (state: ClusterState) => readonly ClusterCommand[]
+  readonly resolve: (state: ClusterState) => void
+  readonly reject: (error: unknown) => void
+}
+
+interface Decided {
+  readonly waiting: Waiting
+  readonly events: readonly ClusterEvent[]
+  readonly entry: Uint8Array
+  /** The state right after its events. */
+  readonly state: ClusterState
+}
+
+const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
+
+/** Returns the `commit` of a shared store. It decides commands in batches, and appends their events to the log. */
+export function createSharedCommit(log: SharedLog, reader: SharedReader): Store['commit'] {
+  const { upToDate, reached, beRemembered } = reader
+  const queue: Waiting[] = []
+  let working = false
+
+  /** Decides the first commands of the batch, as many as one append can hold. The others go back into the queue. */
+  const decideAll = (
+    batch: Waiting[],
+  ): {
+    readonly decided: readonly Decided[]
+    readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
+  } => {
+    let state = reader.state()
+    let bytes = 0
+    const decided: Decided[] = []
+    const refused: { waiting: Waiting; error: unknown }[] = []
+    for (const [at, waiting] of batch.entries()) {
+      try {
+        const events = decide(state, waiting.plan(state))
+        const entry = entryOf(events, MAX_SHARED_APPEND_BYTES)
+        bytes += entry.length
+        if (bytes > MAX_SHARED_APPEND_BYTES) {
+          queue.unshift(...batch.splice(at))
+          break
+        }
+        state = events.reduce(evolve, state)
+        decided.push({ waiting, events, entry, state })
+      } catch (error) {
+        refused.push({ waiting, error })
+      }
+    }
+    return { decided, refused }
+  }
+
+  /** Settles every command that stays in the batch, however often other managers append first. */
+  const settle = async (batch: Waiting[]): Promise<void> => {
+    for (let isFresh = false; ; isFresh = true) {
+      const decidedOn = reader.index()
+      const { decided, refused } = decideAll(batch)
+      const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      if (entries.length === 0) {
+        // A refusal or an empty result may be based on a stale state. Only an append proves that the state is current.
+        if (!isFresh) await upToDate()
+        if (reader.index() !== decidedOn) continue
+      } else
+        try {
+          const { last } = await log.append(entries, { at: decidedOn + 1n })
+          await reached(last)
+        } catch (error) {
+          if (!isConflict(error)) throw error
+          await upToDate()
+          continue
+        }
+      // A command without events may be the retry of a command that took something away, so it waits as well.
+      const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
+      for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
+      for (const { waiting, state } of decided.filter(mustWait))
+        try {
+          await beRemembered()
+          waiting.resolve(state)
+        } catch (error) {
+          waiting.reject(error)
+        }
+      for (const { waiting, error } of refused) waiting.reject(error)
+      return
+    }
+  }
+  const work = async (): Promise<void> => {
+    if (working) return
+    working = true
+    while (queue.length > 0) {
+      const batch = queue.splice(0, MAX_FRAME_ENTRIES)
+      await settle(batch).catch((error: unknown) => {
+        for (const { reject } of batch) reject(reader.broken() ?? error)
+      })
+    }
+    working = false
+  }
+
+  return async (plan) =>
+    await new Promise<ClusterState>((resolve, reject) => {
+      const broken = reader.broken()
+      if (broken !== null) {
+        reject(broken)
+        return
+      }
+      queue.push({ plan, resolve, reject })
+      void work()
+    })
+}
