@@ -1,24 +1,24 @@
-/** Every code that this package gives; `docs/reference/errors.md` explains each. */
+/** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Cause: The manager was started twice, or another service has the port. Remedy: Stop it, or choose another port.
   'ADDRESS_IN_USE',
-  // The text is not an address. Cause: The port is missing, it is a URL, or IPv6 has no brackets. An advertised address has port 0, or a host such as `0.0.0.0`. Remedy: Write `HOST:PORT` or `[IPV6]:PORT`.
+  // The string is not an address. Cause: The port is missing, it is a URL, or IPv6 has no brackets. An advertised address has port 0, or a host such as `0.0.0.0`. Remedy: Write `HOST:PORT` or `[IPV6]:PORT`.
   'ADDRESS_INVALID',
-  // This machine cannot listen on this address. Cause: The address is of another machine, or the port is below 1024. Remedy: Choose another address or port.
+  // This machine cannot listen on this address. Cause: The address belongs to another machine, or the port is below 1024. Remedy: Choose another address or port.
   'ADDRESS_REFUSED',
   // No other manager lets this one read the shared log. Cause: No manager leads, or this one was removed. Remedy: Start another manager, then this one again.
   'ADMISSION_REFUSED',
-  // There is a manager in the data directory already. Cause: A backup is restored over it. Remedy: Restore into another directory.
+  // The data directory already holds a manager. Cause: A backup is restored over it. Remedy: Restore into another directory.
   'ALREADY_FOUNDED',
   // Autolock is on already. Cause: It was switched on twice. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
   // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, or use another directory.
   'ALREADY_RUNNING',
-  // The command may have been carried out, and its answer is lost. Cause: The manager ended, or standard output cannot be written. Remedy: See whether it was done before you repeat it.
+  // The command may have been carried out, and its answer is lost. Cause: The manager ended, or standard output cannot be written. Remedy: Check whether it took effect before you repeat it.
   'ANSWER_LOST',
   // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then found the cluster.
   'CLOCK_WRONG',
-  // There is a cluster in this etcd already. Cause: A second manager was started as if it were the first. Remedy: Join with `--join` and a manager token, or use another etcd.
+  // This etcd already holds a cluster. Cause: A second manager was started as if it were the first. Remedy: Join with `--join` and a manager token, or use another etcd.
   'CLUSTER_EXISTS',
   // Secrets and tasks would take more than 640 MiB. Cause: Large files are kept as secrets. Remedy: Remove some. Keep a key as the secret, and the data elsewhere.
   'CLUSTER_FULL',
@@ -30,9 +30,9 @@ export const CLUSTER_ERROR_CODES = [
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. `status` says `read-only`. Cause: The log, or something else on this disk, has grown. Remedy: Make room, and start the manager again.
+  // No space is left on the disk. `status` says `read-only`. Cause: The log, or something else on this disk, has grown. Remedy: Free some space, and restart the manager.
   'DISK_FULL',
-  // The data directory is that of a manager with another log. Cause: `--engine etcd` was left out or added. Remedy: Start it with the options of its first start.
+  // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added. Remedy: Start it with the options of its first start.
   'ENGINE_DIFFERS',
   // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or etcd cannot be reached. Remedy: Remove the cause. The manager tries again by itself.
   'ERASING_DELAYED',
@@ -42,11 +42,11 @@ export const CLUSTER_ERROR_CODES = [
   'EXTERNAL_CA_NEEDED',
   // Standard input, a request or an answer is over its limit. Cause: A large file is given as a secret. Remedy: Send less.
   'INPUT_TOO_LARGE',
-  // This manager has no intermediate to issue from yet. Cause: No manager that has the key of the root was there to sign one. Remedy: Start one. Requests wait until then.
+  // This manager has no intermediate to issue from yet. Cause: No manager that has the key of the root was running to sign one. Remedy: Start one. Requests wait until then.
   'INTERMEDIATE_MISSING',
-  // Something failed inside. The answer tells nothing of it. Cause: A bug. Remedy: Look at the output of the manager, and report it.
+  // An internal error occurred. The answer gives no details. Cause: A bug. Remedy: Look at the output of the manager, and report it.
   'INTERNAL',
-  // The data directory is damaged, or a later release wrote it. Cause: A fault of the disk, or this machine was set back to an older release. Remedy: Restore a backup, or use the later release.
+  // The data directory is damaged, or a later release wrote it. Cause: A fault of the disk, or this machine was downgraded to an older release. Remedy: Restore a backup, or use the later release.
   'JOURNAL_UNREADABLE',
   // The manager is locked. Cause: It was restarted with autolock on. Remedy: Run `leastwise unlock`.
   'LOCKED',
@@ -54,27 +54,27 @@ export const CLUSTER_ERROR_CODES = [
   'MANAGER_NOT_RUNNING',
   // A manager of the cluster runs a release that could not read this. Cause: Not all managers are updated. Remedy: Update the manager that the message names, or remove it.
   'MANAGER_TOO_OLD',
-  // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity is of another cluster, or somebody answers in the manager's place. Remedy: Check the address. If it is right, suspect the network.
+  // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity belongs to another cluster, or another server impersonates the manager. Remedy: Check the address. If it is right, suspect the network.
   'MANAGER_UNTRUSTED',
   // This manager was made a worker. Cause: An operator ran `node demote`. Remedy: Erase its data directory, and let it join again.
   'NODE_DEMOTED',
   // The node has 50,000 tasks. Cause: A program starts tasks and never removes them. Remedy: Remove some, or choose another node.
   'NODE_FULL',
-  // The program has closed the node. Cause: It was used after its end. Remedy: Open it again.
+  // The program has closed the node. Cause: It was used after `close`. Remedy: Open it again.
   'NODE_CLOSED',
   // A manager cannot remove itself. Cause: `node rm` was run with its own id. Remedy: Run it on another manager, or stop this one.
   'NODE_IS_THIS_MANAGER',
-  // The node of the task was away for longer than the caller waits. Cause: Its machine, its process or the network is down. Remedy: Remove the task, which may still run there, then make it again.
+  // The node of the task was offline for longer than the caller waits. Cause: Its machine, its process or the network is down. Remedy: Remove the task, which may still run there, then create it again.
   'NODE_LOST',
-  // No worker can take the task. Cause: The zone has no workers, or they are away or paused. Remedy: Look at the list of nodes, or let a worker join.
+  // No worker can take the task. Cause: The zone has no workers, or they are offline or paused. Remedy: Look at the list of nodes, or let a worker join.
   'NO_NODE_READY',
-  // No node, secret or task has this name or id, or the beginning of the id fits several. Cause: A typing error. Remedy: List them, and give more of the id.
+  // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List them, and give more of the id.
   'NOT_FOUND',
   // Autolock is off, or the manager is unlocked already. Cause: It was unlocked twice. Remedy: Nothing.
   'NOT_LOCKED',
-  // The file is not a valid operator identity. Cause: It lacks what `operator issue` printed, is open to other users, or has expired. Remedy: Do what the message says. `operator request` begins a new one.
+  // The file is not a valid operator identity. Cause: It lacks what `operator issue` printed, is open to other users, or has expired. Remedy: Do what the message says. `operator request` starts a new one.
   'OPERATOR_IDENTITY_UNFIT',
-  // The manager ended the connection, or allows this command only on its own machine. Cause: The identity is of another cluster or an old root, or `backup` was run from elsewhere. Remedy: Get a new identity, or run the command on the machine of the manager.
+  // The manager ended the connection, or allows this command only on its own machine. Cause: The identity belongs to another cluster or an old root, or `backup` was run from another machine. Remedy: Get a new identity, or run the command on the machine of the manager.
   'OPERATOR_REFUSED',
   // The service ended the connection before it answered. Cause: It does not admit this node. Remedy: Look at the event `peer-refused` on its side.
   'PEER_HUNG_UP',
@@ -82,17 +82,17 @@ export const CLUSTER_ERROR_CODES = [
   'PEER_NOT_ADMITTED',
   // A node of another zone or role answers at this address. Cause: The address is wrong, or the zone or role that was asked for. Remedy: Compare them.
   'PEER_WRONG_ZONE',
-  // No manager of the cluster has written this file of receipts. Cause: It was changed or cut off, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
+  // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
   'RECEIPTS_ALTERED',
   // This needs the key of the root, which this manager does not have. Cause: An external CA, an HSM or another manager has it. Remedy: Do it where the key is.
   'ROOT_KEY_OUTSIDE',
-  // The log has a root that was not signed by a trusted one. Cause: Somebody without the key of the root wrote to the log. Remedy: Find out who can write to the log, and restore a backup.
+  // The log has a root that was not signed by a trusted one. Cause: A writer without the key of the root changed the log. Remedy: Find out who can write to the log, and restore a backup.
   'ROOT_NOT_VOUCHED',
-  // The rotation of the secret has stopped. Both values are valid. Cause: The node of a task is away, its program was not told, or the command at the source failed. Remedy: Do what the message says, then run `secret rotate` with `--continue` or `--back`.
+  // The rotation of the secret has stopped. Both values are valid. Cause: The node of a task is offline, its program was not notified, or the command at the source failed. Remedy: Do what the message says, then run `secret rotate` with `--continue` or `--back`.
   'ROTATION_STOPPED',
   // An earlier rotation of the secret has not ended. Cause: It was stopped. Remedy: Run `secret rotate` with `--continue` or `--back`.
   'ROTATION_UNFINISHED',
-  // The path of the data directory is too long for a socket. Cause: The directory is deep. Remedy: Use a shorter path.
+  // The path of the data directory is too long for a socket. Cause: The directory is deeply nested. Remedy: Use a shorter path.
   'SOCKET_PATH_TOO_LONG',
   // A source of secrets outside the cluster gave no value. The message says why. Cause: It does not answer, is sealed, or another service has its address. Remedy: Look at this source. Tasks keep their values.
   'SOURCE_FAILED',
@@ -102,9 +102,9 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_NOT_KEPT',
   // The states of your own in a manager, or the state of a journal, would take more than 256 MiB. Cause: They only grow, or hold a value that is not plain data. Remedy: Commit events that remove data.
   'STATE_TOO_LARGE',
-  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was set back. Remedy: Use a manager that runs the new version, or update this one.
+  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was downgraded. Remedy: Use a manager that runs the new version, or update this one.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on what is stored. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../guides/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
@@ -112,7 +112,7 @@ export const CLUSTER_ERROR_CODES = [
   'TASK_UNTRUSTED',
   // The node has not joined yet, and has no join token. Cause: It is its first start. Remedy: Give it one with `--token-file FILE`.
   'TOKEN_NEEDED',
-  // The join token is of another cluster than the identity in the data directory. Cause: The cluster was founded anew, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
+  // The join token belongs to another cluster than the identity in the data directory. Cause: The cluster was founded again, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
   'TOKEN_OF_ANOTHER_CLUSTER',
   // The manager has 64 intermediates that have not expired. Cause: Its unlock key was changed many times within a week. Remedy: Wait until one has expired.
   'TOO_MANY_INTERMEDIATES',
@@ -124,10 +124,10 @@ export const CLUSTER_ERROR_CODES = [
   'USAGE',
 ] as const
 
-/** What this package itself refuses; the coded errors of the packages below pass through it unchanged. */
+/** The error codes of this package. Coded errors of the lower packages pass through it unchanged. */
 export type ClusterErrorCode = (typeof CLUSTER_ERROR_CODES)[number]
 
-/** A refusal by this package. Decide on `code`, not on the message; the message holds no token, key or secret. */
+/** An error of this package. Check `code`, not the message. The message holds no token, key or secret. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError'
   readonly code: ClusterErrorCode
@@ -138,18 +138,18 @@ export class ClusterError extends Error {
   }
 }
 
-/** The machine code of any error that has one, also the operating system's. */
+/** Returns the `code` of any error that has one, including errors of the operating system. */
 export function codeOf(error: unknown): string | null {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : null
 }
 
-/** An error as it may leave the process: code and message of coded errors, nothing of the others. */
+/** Returns the part of an error that may leave the process: the code and message of a coded error, or `INTERNAL`. */
 export function publicFace(error: unknown): { readonly code: string; readonly message: string } {
   const code = codeOf(error)
   if (
     error instanceof Error &&
     code !== null &&
-    // Node's own complaints about arguments repeat them.
+    // Node's own errors about arguments quote those arguments.
     !code.startsWith('ERR_') &&
     /^[A-Z][A-Z0-9]*_?[A-Z0-9_]*$/.test(code) &&
     error.name.endsWith('Error')
@@ -159,6 +159,6 @@ export function publicFace(error: unknown): { readonly code: string; readonly me
   return { code: 'INTERNAL', message: 'the manager failed; its own output says why' }
 }
 
-/** What was thrown, as an error in any case. */
+/** Returns the thrown value if it is an `Error`, and a generic error otherwise. */
 export const asError = (thrown: unknown): Error =>
-  thrown instanceof Error ? thrown : new Error('something that is no error was thrown')
+  thrown instanceof Error ? thrown : new Error('a value that is not an Error was thrown')

@@ -12,28 +12,33 @@ import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worke
 import { runNode } from '../worker/run-node.ts'
 import type { TaskHandler } from '../worker/tasks/task-handler.ts'
 
-/** A node in this process. It keeps its session, renews its certificate, and runs what it is assigned. */
+/** A node in this process. It keeps its session, renews its certificate, and runs the tasks that are assigned to it. */
 export interface Node extends AsyncDisposable {
   readonly id: string
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
-  /** Sets the function that does tasks with a `spec`. They wait until it is set. It can be set once. */
+  /** Sets the function that runs tasks with a `spec`. Those tasks wait until it is set. It can be set only once. */
   readonly run: <Spec = unknown>(handler: TaskHandler<Spec>) => void
-  /** The shared keys of all nodes: the present ones, and the next ones at each change, until the node is closed. The managers need the option `networkKeys`. */
+  /**
+   * Yields the keys that all nodes share: the current ones, and the new ones at each change, until the node is closed.
+   * The managers need the option `networkKeys`.
+   */
   readonly networkKeys: (options?: { readonly signal?: AbortSignal }) => AsyncGenerator<NetworkKeys, void, void>
   /** Events for operators: the recent ones, and then each new one until the node is closed. */
   readonly events: EventStream<NodeAnnouncement>['read']
-  /** Resolves when the node has ended: the program has closed it, or an operator has removed it. Rejects with the error if it ended by one. */
+  /**
+   * Resolves when the program has closed the node, or an operator has removed it. Rejects if an error ended the node.
+   */
   readonly closed: Promise<'closed' | 'evicted'>
   /** Stops its tasks, each within its grace period, and then wipes their secrets. */
   readonly close: () => Promise<void>
 }
 
-/** So long a node that has just joined waits for its first list of evictions; without one its services let nobody in. */
+/** How long a new node waits for its first list of evictions. Without a list its services admit no peer. */
 const FIRST_LIST_MS = 10_000
 
-/** Resolves when the node has heard of evictions, now or in an earlier life. */
+/** Resolves when the node has a list of evictions, from a manager or from its disk. */
 async function firstList(evictions: HeldEvictions): Promise<void> {
   if (evictions.view.validUntil > 0) return
   await new Promise<void>((resolve) => {
@@ -49,12 +54,12 @@ async function firstList(evictions: HeldEvictions): Promise<void> {
   })
 }
 
-/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
+/** See `openNode` in `opening.ts`. */
 export async function openNode(options: NodeOptions): Promise<Node> {
   return await openNodeWith(options, {})
 }
 
-/** The same node where its managers, its clock and what it keeps are given. */
+/** Like {@link openNode}, with injected connections, clock and storage. */
 export async function openNodeWith(
   options: NodeOptions,
   ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
@@ -100,7 +105,7 @@ export async function openNodeWith(
         })
       : reason
   })
-  // Whoever never asks how it ended is not to be ended by it.
+  // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
   const { credentials, evictions, tls } = await Promise.race([joining, tooEarly])
   await Promise.race([firstList(evictions), tooEarly])

@@ -2,14 +2,21 @@ import type { AgentEvent, TaskState } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
 
 /**
- * What managers and nodes tell, kind by kind. `docs/reference/events.md` is made from this file, and from what agents tell. A host gets each with its instant.
+ * The events that managers and nodes announce. `docs/reference/events.md` is generated from this file and from the
+ * events of agents. A host receives each event with its time.
  */
 type SharedAnnouncement =
-  /** The join token is not used, because the data directory has an identity of the cluster `clusterId`. The token names another root, or the manager is not trusted. */
+  /**
+   * The join token is not used, because the data directory has an identity of the cluster `clusterId`. The token names
+   * another root, or the manager is not trusted.
+   */
   | { readonly event: 'token-unused'; readonly clusterId: string }
   /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
   | { readonly event: 'missed'; readonly count: number }
-  /** A connection between services was refused here, or cut because its peer lost its rights. `nodeId`, `role` and `zone` are known if the peer has proven them. */
+  /**
+   * A connection between services was refused here, or cut because its peer lost its rights. `nodeId`, `role` and
+   * `zone` are set if the peer was authenticated.
+   */
   | {
       readonly event: 'peer-refused'
       readonly code: string
@@ -21,7 +28,7 @@ type SharedAnnouncement =
 
 export type ManagerAnnouncement =
   | SharedAnnouncement
-  /** The manager serves its cluster. `repaired` counts the bytes of an unfinished write that were dropped from its log. */
+  /** The manager serves its cluster. `repaired` counts the bytes of an unfinished write dropped from its log. */
   | {
       readonly event: 'ready'
       readonly clusterId: string
@@ -33,19 +40,21 @@ export type ManagerAnnouncement =
     }
   /** The manager waits for its unlock key. */
   | { readonly event: 'locked'; readonly data: string }
-  /** The manager has to end because of this error. */
+  /** The manager stops because of this error. */
   | { readonly event: 'failed'; readonly code: string }
   /** A write failed. The manager still answers, and refuses changes until it is started again. */
   | { readonly event: 'log-failed'; readonly code: string }
   /** Work in the background failed. It is tried again. */
   | { readonly event: 'background-failed'; readonly code: string }
-  /** A connection to this manager was refused. `nodeId` is known if the node has proven it. */
+  /** A connection to this manager was refused. `nodeId` is set if the node was authenticated. */
   | { readonly event: 'connection-refused'; readonly from: string; readonly nodeId?: string; readonly code: string }
   /** A node has connected, and can get tasks. */
   | { readonly event: 'node-connected'; readonly nodeId: string }
   /** A node has disconnected. Its tasks may still run. */
   | { readonly event: 'node-disconnected'; readonly nodeId: string }
-  /** A node was removed from the cluster: by an operator, or by a root rotation. Each running manager announces it once. */
+  /**
+   * A node was removed from the cluster, by an operator or by a root rotation. Each running manager announces it once.
+   */
   | { readonly event: 'node-removed'; readonly nodeId: string; readonly reason: string }
   /**
    * A task has ended. `state` is `complete`, `failed`, `rejected` or `shutdown` as its node reported, `orphaned` if its
@@ -68,7 +77,7 @@ export type ManagerAnnouncement =
   | { readonly event: 'renewed'; readonly nodeId: string; readonly notAfter: number }
   /** The manager could not renew its own certificate. */
   | { readonly event: 'renewal-failed'; readonly code: string; readonly nextRenewalAt: number | null }
-  /** Certificates of nodes wait to be signed. `retryable`: it may work later without a change. */
+  /** Certificates of nodes wait to be signed. `retryable` means that a later attempt may succeed without any change. */
   | { readonly event: 'signing-delayed'; readonly code: string; readonly retryable: boolean }
   /** The root rotation has reached this phase. `idle` is its end. */
   | { readonly event: 'root-rotation'; readonly phase: string }
@@ -87,7 +96,9 @@ export type ManagerAnnouncement =
   | { readonly event: 'intermediate-refused'; readonly nodeId: string }
   /** An intermediate certificate waits to be signed. */
   | { readonly event: 'intermediate-delayed'; readonly nodeId?: string; readonly code: string }
-  /** The external CA has not accepted yet that this certificate is revoked. `retryable`: it is tried again. */
+  /**
+   * The external CA has not accepted the revocation of this certificate yet. `retryable` means that it is tried again.
+   */
   | {
       readonly event: 'revocation-delayed'
       readonly serial: string
@@ -96,11 +107,17 @@ export type ManagerAnnouncement =
     }
   /** A shorter lifetime was set, and nodes could not be asked yet to renew their certificates. */
   | { readonly event: 'lifetime-delayed'; readonly code: string }
-  /** Evictions that have ended could not be removed from the log yet. */
+  /** Expired evictions could not be removed from the log yet. */
   | { readonly event: 'forgetting-delayed'; readonly code: string }
-  /** The source of a secret gave no value, or this manager was started without that source. Tasks keep their value, and the source is asked again. */
+  /**
+   * The source of a secret gave no value, or this manager was started without that source. Tasks keep their value, and
+   * the source is asked again.
+   */
   | { readonly event: 'source-failed'; readonly secretId: string; readonly code: string }
-  /** Something has become stale or is out of reach. `kind` is that of the condition, which `status` shows until it ends. */
+  /**
+   * A condition has begun, such as stale data or an unreachable target. `kind` names it. `status` shows it until it
+   * ends.
+   */
   | {
       readonly event: 'condition-began'
       readonly kind: Condition['kind']
@@ -122,22 +139,25 @@ export type ManagerAnnouncement =
       readonly taskId?: string
       readonly zone?: string
     }
-  /** The clock of this machine shows a time before this manager joined the cluster. Until it is right, the manager takes the time from its own certificate. */
+  /**
+   * This machine's clock shows a time before this manager joined the cluster. Until the clock is right, the manager
+   * takes the time from its own certificate.
+   */
   | { readonly event: 'clock-doubted'; readonly clock: string; readonly memberSince: string }
   /** The manager uses the clock of this machine again. */
   | { readonly event: 'clock-believed'; readonly clock: string; readonly memberSince: string }
-  /** This manager now leads: it does the work that one manager does for all. */
+  /** This manager is now the leader. It does the work that only one manager does for the cluster. */
   | { readonly event: 'leading'; readonly nodeId: string }
   /** This manager does not lead any more. */
   | { readonly event: 'leading-ended'; readonly nodeId: string }
   /** Another manager can now read the shared log. */
   | { readonly event: 'manager-admitted'; readonly memberId: string }
-  /** An operator on another machine has called. */
+  /** An operator on another machine has sent a request. */
   | { readonly event: 'operator-call'; readonly operator: string; readonly path: string }
   /** A caller on another machine had no valid operator identity. */
   | { readonly event: 'operator-refused'; readonly from: string; readonly code: string }
 
-/** An event of the agent as the node tells it. */
+/** Converts an event of the agent to the form that the node announces. */
 type Told<Event> = Event extends { readonly type: infer Kind }
   ? { readonly event: Kind } & { readonly [Fact in Exclude<keyof Event, 'type'>]: Event[Fact] }
   : never
@@ -170,7 +190,10 @@ export type NodeAnnouncement =
   | { readonly event: 'trust-bundle'; readonly serial: string; readonly notAfter: number }
   /** The list of evicted nodes on disk could not be read. The node starts without one. */
   | { readonly event: 'evictions-lost'; readonly code: string }
-  /** `root` is the directory for secrets of tasks. `swappable`: the system can write them to its swap space. `isolation` is the level of isolation of tasks. */
+  /**
+   * `root` is the directory for the secrets of tasks. `swappable` means that the system can write them to its swap
+   * space. `isolation` is the isolation level of tasks.
+   */
   | {
       readonly event: 'delivery'
       readonly root: string
@@ -180,14 +203,14 @@ export type NodeAnnouncement =
     }
   /** The worker answers other nodes at this address. */
   | { readonly event: 'serving'; readonly address: string }
-  /** The node has got its tasks and secrets. `secrets` and `tasks` say how many it has now. */
+  /** The node has received its tasks and secrets. `secrets` and `tasks` say how many it has now. */
   | {
       readonly event: 'assigned'
       readonly kind: 'complete' | 'incremental'
       readonly secrets: number
       readonly tasks: number
     }
-  /** A task has begun. `pid` is missing if a function does the task. */
+  /** A task has started. `pid` is missing if a function runs the task. */
   | {
       readonly event: 'task-started'
       readonly taskId: string
@@ -211,23 +234,31 @@ export type NodeAnnouncement =
   | { readonly event: 'task-history-failed'; readonly taskId: string; readonly code: string; readonly message: string }
   /** A running task has new values of its secrets. */
   | { readonly event: 'secrets-updated'; readonly taskId: string }
-  /** New values could not be given to a running task yet. It keeps those that it has. It is tried again, unless a template refuses the value. */
+  /**
+   * New values could not be delivered to a running task yet. The task keeps its current values. The delivery is tried
+   * again, unless a template refuses the value.
+   */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /**
    * A program of a task does not handle the signal for new secrets, or a shell defers its trap. The program gets the
    * signal once it handles it.
    */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
-  /** A manager has sent a secret that the node did not take: a version `older` than the one that it has, or one that is `not-granted` to any of its tasks. */
+  /**
+   * The node has refused a secret from a manager: the version is `older` than the one that it has, or the secret is
+   * `not-granted` to any of its tasks.
+   */
   | {
       readonly event: 'secret-refused'
       readonly secretId: string
       readonly valueVersion?: number
       readonly reason: 'not-granted' | 'older'
     }
-  /** Secret files of a running task had been deleted. The node has made them again. */
+  /** Secret files of a running task had been deleted. The node has restored them. */
   | { readonly event: 'files-put-back'; readonly taskId: string }
-  /** Deleted secret files of a running task could not be made again yet, or its program cannot see them and is stopped. */
+  /**
+   * Deleted secret files of a running task could not be restored yet, or its program cannot see them and is stopped.
+   */
   | { readonly event: 'files-missing'; readonly taskId?: string; readonly code: string; readonly message: string }
   /** Secrets could not be removed from memory. It is tried again. */
   | {
@@ -242,24 +273,24 @@ export type NodeAnnouncement =
   /** The node has ended. `held` and `files` count the secrets and files that could not be removed. */
   | { readonly event: 'wiped'; readonly held: number; readonly files: number }
 
-/** Something that an operator should know of, with the instant in epoch milliseconds. */
+/** An announcement with its time, in epoch milliseconds. */
 type At<Announcement> = Announcement & { readonly at: number }
 
 export type PeerRefused = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
 
-/** Stands where a reader was too slow. */
+/** Replaces the events that a slow reader has missed. */
 export type Missed = At<Extract<SharedAnnouncement, { readonly event: 'missed' }>>
 
-/** What a manager tells; `event` names the kind. */
+/** An event of a manager. `event` names the kind. */
 export type ManagerEvent = At<ManagerAnnouncement>
 
-/** What a node tells; `event` names the kind. */
+/** An event of a node. `event` names the kind. */
 export type NodeEvent = At<NodeAnnouncement>
 
-/** How the parts of a manager tell what an operator should know of. */
+/** The function by which the parts of a manager announce events. */
 export type Announce = (announcement: ManagerAnnouncement) => void
 
-/** The same for the parts of a node. */
+/** The function by which the parts of a node announce events. */
 export type AnnounceNode = (announcement: NodeAnnouncement) => void
 
 /** An event of any kind. */

@@ -32,7 +32,7 @@ interface TestbedParts {
 export function createManagerOpener({ clock, network, sourceCalls, take }: TestbedParts): typeof openManager {
   const managers = new Map<string, ManagerMemory>()
 
-  /** The memory of the manager in a directory. A founding that failed leaves none. */
+  /** Returns the state of the manager in a directory, and founds it if needed. A failed founding stores nothing. */
   const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
     const known = managers.get(path)
     if (known !== undefined) return known

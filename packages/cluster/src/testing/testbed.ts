@@ -13,15 +13,16 @@ import { createTestClock, keepAlive } from './test-clock.ts'
 import { createManagerOpener } from './testbed-managers.ts'
 
 /**
- * Managers and nodes for the tests of a program, in this process. Pass {@link Testbed.openManager} and {@link Testbed.openNode} where the program takes the ones of
- * `leastwise`: everything decides as they do, and nothing is written or sent. What is opened again in the same `directory` has what it had.
+ * Managers and nodes for testing a program in this process. Use {@link Testbed.openManager} and {@link
+ * Testbed.openNode} in place of the functions from `leastwise`. They make the same decisions, but write and send
+ * nothing. A manager or node that is reopened with the same `directory` keeps its state.
  *
- * `task.spawn` runs real programs, as the user of the test. `node.tls` and `manager.tls` go by the clock of the machine: use them before {@link Testbed.advance}.
+ * `task.spawn` runs real programs, as the user of the test. `node.tls` and `manager.tls` use the machine's clock, so
+ * use them before {@link Testbed.advance}.
  *
- * `advance` ends the waits of managers and nodes: `readyWithinMs`, `lostAfterMs`, grace periods, the patience of a
- * rotation, and the polling of sources. A long `advance` takes larger and larger steps, so a wait that repeats ends
- * less often than in real time. `sleep` always ends at its instant. Real programs of tasks go by the clock of the
- * machine.
+ * `advance` ends the waits of managers and nodes: `readyWithinMs`, `lostAfterMs`, grace periods, the timeouts of a
+ * rotation, and the polling of sources. A long `advance` takes larger and larger steps, so a repeating wait ends less
+ * often than in real time. `sleep` always ends at its exact time. Real programs of tasks use the machine's clock.
  *
  * Options of `openManager` in a testbed:
  *
@@ -34,23 +35,31 @@ import { createManagerOpener } from './testbed-managers.ts'
 export interface Testbed extends AsyncDisposable {
   readonly openManager: typeof openManager
   readonly openNode: typeof openNode
-  /** The time for all of them, epoch milliseconds. It goes on by itself, too. */
+  /** The testbed's time, in epoch milliseconds. It also advances in real time. */
   readonly now: () => number
   /** Waits on this clock. Pass it to a program that sleeps between its jobs. */
   readonly sleep: (ms: number, options?: { readonly signal?: AbortSignal }) => Promise<void>
-  /** Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, and the waits of managers and nodes end in their order. */
+  /**
+   * Moves the clock forward. On the way, each `sleep` ends at its time, certificates are renewed, and the waits of
+   * managers and nodes end in order.
+   */
   readonly advance: (ms: number) => Promise<void>
-  /** Cuts the connections of a node to its manager, until the returned function is called. Its tasks run on. The node connects again within a few seconds on this clock. */
+  /**
+   * Cuts a node's connections to its manager, until the returned function is called. Its tasks keep running. The node
+   * then reconnects within a few seconds on this clock.
+   */
   readonly disconnect: (node: Pick<Node, 'id'>) => () => void
-  /** Closes all managers and nodes of the testbed. Their tasks get no grace period. No others can be opened afterwards. */
+  /**
+   * Closes all managers and nodes of the testbed. Their tasks get no grace period. Nothing can be opened afterwards.
+   */
   readonly close: () => Promise<void>
 }
 
-/** So long `advance` waits for the renewal of a node, which may have no manager. */
+/** How long `advance` waits for a node's renewal. The node may have no manager. */
 const LONGEST_RENEWAL_MS = 2000
 
-/** What is open under a name, once. */
-function createTurnstile(): (name: string) => () => void {
+/** Returns a function that locks a name, so that each manager or node is open only once. */
+function createNameLock(): (name: string) => () => void {
   const taken = new Set<string>()
   return (name) => {
     if (taken.has(name)) throw new ClusterError('ALREADY_RUNNING', `${name} is open already; close it first`)
@@ -61,7 +70,7 @@ function createTurnstile(): (name: string) => () => void {
   }
 }
 
-/** Closes what is open, and what is still being opened. */
+/** Closes all managers or nodes, including those that are still opening. */
 async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promise<void> }>>): Promise<void> {
   await Promise.all(
     [...openings].map(async (opening) => {
@@ -76,7 +85,7 @@ export function createTestbed(): Testbed {
   const clock = createTestClock()
   const network = createMemoryNetwork()
   const sourceCalls = createSourceCalls()
-  const take = createTurnstile()
+  const take = createNameLock()
   const startManager = createManagerOpener({ clock, network, sourceCalls, take })
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
   /** By the id of the node. */
@@ -105,7 +114,7 @@ export function createTestbed(): Testbed {
         signal: AbortSignal.any([signal, over.signal]),
         onEvent: (event) => {
           if (event.event === 'renewal-scheduled') renewals.set(path, event.when)
-          // It has no manager, and tries again by itself.
+          // The node has no manager, and retries by itself.
           if (event.event === 'renewal-failed') renewals.delete(path)
           options.onEvent?.(event)
         },

@@ -8,32 +8,39 @@ import type { NodeTrust } from './trust/node-trust.ts'
 /**
  * Options of {@link openNode}.
  *
- * A node or manager that has joined needs no `token`, and starts with its used one. If the token names another root
- * than the data directory, the event `token-unused` says so. That is harmless after a rotation of the root. If the
- * manager at the given address proves to be of the token's cluster and not of the node's, the process ends with
- * `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its identity; use an empty one to join.
+ * A node or manager that has joined needs no `token`, and also starts with the token that it has used. If the token
+ * names another root than the data directory, the event `token-unused` reports that. This is harmless after a root
+ * rotation. If the manager at the given address is verified to belong to the token's cluster and not to the node's, the
+ * process ends with `TOKEN_OF_ANOTHER_CLUSTER`. The directory keeps its identity; use an empty one to join.
  */
 export interface NodeOptions {
-  /** The node's own directory; its last part is made when it is missing. One of a `leastwise-orchestrator` worker opens, too. */
+  /**
+   * The node's data directory. It is created if it is missing, but its parent must exist. The directory of a
+   * `leastwise-orchestrator` worker works, too.
+   */
   readonly directory: string
-  /** `HOST:PORT` of managers. One is enough, because the node learns the others. A function is called again while no manager can be reached: their addresses may have changed. */
+  /**
+   * The managers, as `HOST:PORT`. One is enough, because the node learns the others. A function is called again while
+   * no manager can be reached, since their addresses may have changed.
+   */
   readonly managers: readonly string[] | (() => readonly string[])
   /** The join token, needed the first time. */
   readonly token?: string
-  /** The name in lists of nodes; the name of this machine unless given. */
+  /** The node's name in lists. The default is the host name of this machine. */
   readonly name?: string
   /** Directories that tasks may use although this process is not root. */
   readonly share?: readonly string[]
   /**
-   * Runs only what these operators have signed: `{ root, ...systemTrust({ file, source }) }`, where `root` is their `root.json`, or its SHA-256. Without `source` the managers are asked, who need `trustPublic`. A task with a `spec` is refused.
-   * `zone` says where the node is, for work that they allow in certain zones only.
+   * Runs only tasks that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. `root` is their
+   * `root.json`, or its SHA-256. Without `source` the node asks its managers, which need the option `trustPublic`. A
+   * task with a `spec` is refused. `zone` is the node's zone, for work that the operators allow only in certain zones.
    */
   readonly trust?: NodeTrust
-  /** See the symbol. */
+  /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
   readonly [dangerouslyWriteSecretsToDisk]?: true
-  /** Stops joining, and later closes the node. */
+  /** Aborts the join, or closes the node if it is open. */
   readonly signal?: AbortSignal
-  /** Hears the same as {@link Node.events}, also while the node is being opened. */
+  /** Receives the same events as {@link Node.events}, including those while the node is opening. */
   readonly onEvent?: (event: NodeEvent) => void
 }
 
@@ -48,12 +55,12 @@ const OPTIONS = {
   trust: 'anything?',
 } as const
 
-/** Printable, and no longer than a name in DNS. */
+/** Printable, and no longer than a DNS name. */
 const NAME = /^\P{C}{1,253}$/u
 
 const isSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
 
-/** JavaScript may give anything, and a node that has joined by then would have spent its token. */
+/** Validates `trust` before the node joins and spends its token. JavaScript callers can pass any value. */
 const isTrust = (trust: Partial<NodeTrust> | null): boolean => {
   const { root, memory, source } = trust ?? {}
   const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))

@@ -11,7 +11,7 @@ import type { Versioned } from './rules.ts'
  * - the next state is not plain data: `TypeError` for a small state. For a large one the log keeps the events in place
  *   of a snapshot, and a manager announces `background-failed` with `STATE_NOT_KEPT`.
  * - the events of one call take more than 16 MiB, or 1 MiB with etcd: `ENTRY_TOO_LARGE`.
- * - all states together would take more than 256 MiB: `STATE_TOO_LARGE`. Events that make room are still taken.
+ * - all states together would take more than 256 MiB: `STATE_TOO_LARGE`. Events that make room are still accepted.
  * - `evolve` fails on a stored event: `STATE_UNREADABLE` for this state. The log keeps all of its events.
  *
  * A state of up to 4 KiB is small. `decide`, `commit` and `state` give copies of it, and a change to a copy has no
@@ -25,7 +25,7 @@ import type { Versioned } from './rules.ts'
  *   slow.
  * - If `evolve` works in place, later events can change what you got. Read them right after the `await`, or keep a
  *   `structuredClone`.
- * - A process holds up to four copies of it, and a journal two. They are built anew after `evolve` has thrown, and
+ * - A process holds up to four copies of it, and a journal two. They are rebuilt after `evolve` has thrown, and
  *   after another manager was faster with the same state.
  */
 export interface AnyDecider extends Pick<Versioned, 'migrate' | 'previous' | 'version'> {

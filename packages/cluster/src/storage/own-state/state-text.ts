@@ -7,7 +7,7 @@
 
 /** A value, encoded. */
 export interface StateText {
-  /** JSON. Strings, booleans, null and finite numbers stand for themselves. Anything else is an array with a tag first. */
+  /** JSON. Strings, booleans, null and finite numbers are unchanged. Any other value is an array with a tag first. */
   readonly text: string
   /** Whether the encoding of `plain-data.ts` keeps every detail, too. */
   readonly isPlain: boolean

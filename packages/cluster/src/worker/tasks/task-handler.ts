@@ -66,7 +66,7 @@ export interface TaskResult {
  * Runs one task. The function may return the end of a program unchanged, or a list of such ends. The first failed
  * program in the list fails the task. If the function throws, the task has failed.
  *
- * The signal fires when the task is stopped. The function then has its secrets for the grace period. It returns a result
+ * The signal fires when the task is stopped. The function keeps its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
  *
  * A function that never reads its signal keeps its result, too. A function whose program was stopped has failed. The
