@@ -39,6 +39,8 @@ export default defineConfig({
   test: {
     setupFiles: ['test/support/matchers.ts'],
     reporters: ['default', './tools/closing-line.mjs'],
+    // Node 20 parses the extra certificates at each start of a process, and no test needs them.
+    env: { NODE_EXTRA_CA_CERTS: '' },
     testTimeout: 120_000,
     maxWorkers: 4,
     hookTimeout: 120_000,
