@@ -4,7 +4,7 @@ import { clientContextOptions } from '@leastwise/identity/node'
 import type { AssignmentChange, NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { SessionMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
-import { nowAndThen } from '../../packages/swarm/src/node/agent/now-and-then.ts'
+import { createLogRateLimit } from '../../packages/swarm/src/node/agent/now-and-then.ts'
 import { field, openCall, rawCall, rawHttp2, rawTls } from '../support/swarm-raw.ts'
 import { startManager } from '../support/swarm-server.ts'
 
@@ -75,7 +75,7 @@ it('a heartbeat is answered while more secrets are on their way than a connectio
 describe('what is said of somebody', () => {
   it('is said again after a pause, also when the clock was set back', () => {
     let now = 0
-    const isTold = nowAndThen(1000, () => now)
+    const isTold = createLogRateLimit(1000, () => now)
     expect([isTold('a'), isTold('a'), isTold('b')]).toEqual([true, false, true])
     now = 999
     expect(isTold('a')).toBe(false)
@@ -87,7 +87,7 @@ describe('what is said of somebody', () => {
 
   it('is not said of thousands at once', () => {
     let now = 0
-    const isTold = nowAndThen(1000, () => now)
+    const isTold = createLogRateLimit(1000, () => now)
     const names = Array.from({ length: 5000 }, (_, at) => `10.0.${at}`)
     expect(names.filter(isTold)).toHaveLength(1024)
     now = 1000

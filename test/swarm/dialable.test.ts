@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { dialable, isUndialable } from '../../packages/swarm/src/manager/dialable.ts'
+import { withDialableAddresses, isUndialable } from '../../packages/swarm/src/manager/dialable.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
 
@@ -14,11 +14,11 @@ describe('an address of a manager', () => {
   )
 
   it.each(['127.0.0.1:2377', '[::1]:2377', '[fe80::1%eth0]:2377', 'manager_1:1'])('is left as it is: %s', (address) => {
-    expect(dialable([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
+    expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
   })
 
   it('that nobody can dial gives way to the one by which the node came, once', () => {
-    expect(dialable([peer('0.0.0.0:1'), peer('[::]:1'), peer('a:1')], '192.0.2.9:4242')).toEqual([
+    expect(withDialableAddresses([peer('0.0.0.0:1'), peer('[::]:1'), peer('a:1')], '192.0.2.9:4242')).toEqual([
       peer('192.0.2.9:4242'),
       peer('a:1'),
     ])

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { createPlaces, MAX_STRANGERS, networkOf } from '../../packages/swarm/src/node/server/places.ts'
+import { createConnectionSlots, MAX_UNKNOWN_PEERS, networkOf } from '../../packages/swarm/src/node/server/places.ts'
 
 let port = 0
 
@@ -34,7 +34,7 @@ const openOf = (connections: readonly Connection[]): number => connections.filte
 
 describe('peers that are not known yet', () => {
   it('have so many places at an address, and one in the middle makes room', () => {
-    const places = createPlaces(LIMITS)
+    const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
     const own = several(6)
     for (const { socket } of [...others, ...own]) expect(places.take(socket)).toBe(true)
@@ -43,13 +43,13 @@ describe('peers that are not known yet', () => {
   })
 
   it('make room at the address that has most of them, when there is none left', () => {
-    const places = createPlaces({ ...LIMITS, maxConnectionsPerAddress: MAX_STRANGERS })
-    const crowd = several(MAX_STRANGERS - 2)
+    const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
+    const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')
     const late = several(3, '10.0.0.3')
     for (const { socket } of [...few, ...crowd, ...late]) expect(places.take(socket)).toBe(true)
     expect(openOf(few) + openOf(late)).toBe(5)
-    expect(openOf(crowd)).toBe(MAX_STRANGERS - 5)
+    expect(openOf(crowd)).toBe(MAX_UNKNOWN_PEERS - 5)
     expect(openOf(crowd.slice(0, 1000)) + openOf(crowd.slice(-1000))).toBe(2000)
   })
 
@@ -65,7 +65,7 @@ describe('peers that are not known yet', () => {
 
 describe('nodes', () => {
   it('are not counted by address', () => {
-    const places = createPlaces(LIMITS)
+    const places = createConnectionSlots(LIMITS)
     const connections = several(50)
     for (const [number, connection] of connections.entries()) {
       expect(places.take(connection.socket)).toBe(true)
@@ -76,7 +76,7 @@ describe('nodes', () => {
   })
 
   it('give up their oldest connection for a new one, and nobody else’s', () => {
-    const places = createPlaces(LIMITS)
+    const places = createConnectionSlots(LIMITS)
     const other = new Connection()
     places.take(other.socket)
     places.assign(other, 'other')
@@ -91,7 +91,7 @@ describe('nodes', () => {
   })
 
   it('keep their places when strangers want them all', () => {
-    const places = createPlaces({ ...LIMITS, maxConnections: 3 })
+    const places = createConnectionSlots({ ...LIMITS, maxConnections: 3 })
     const nodes = several(3)
     for (const connection of nodes.slice(0, 2)) {
       places.take(connection.socket)
@@ -106,7 +106,7 @@ describe('nodes', () => {
   })
 
   it('leave nothing behind', () => {
-    const places = createPlaces(LIMITS)
+    const places = createConnectionSlots(LIMITS)
     const connections = several(4)
     for (const { socket } of connections) places.take(socket)
     places.assign(connections[0]!, 'node')

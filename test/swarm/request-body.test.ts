@@ -4,10 +4,10 @@ import { PassThrough } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Code } from '@connectrpc/connect'
 import { describe, expect, it } from 'vitest'
-import { Held, readQuestion, requestBody, requestMessages } from '../../packages/swarm/src/node/grpc/request-body.ts'
+import { Reservation, readRequestMessage, requestBody, requestMessages } from '../../packages/swarm/src/node/grpc/request-body.ts'
 import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import type { PeerShare } from '../../packages/swarm/src/node/server/peer-share.ts'
-import { createTurns } from '../../packages/swarm/src/node/server/turns.ts'
+import { createCallQueues } from '../../packages/swarm/src/node/server/turns.ts'
 
 const message = (bytes: number): Buffer => {
   const framed = Buffer.alloc(5 + bytes, 7)
@@ -19,7 +19,7 @@ const message = (bytes: number): Buffer => {
 function callBy(stream: PassThrough, share: Omit<PeerShare, 'begin' | 'end' | 'release'> & Partial<PeerShare>) {
   const call = callOf(stream as unknown as ServerHttp2Stream)
   const whole = { begin: () => true, end: () => undefined, release: () => undefined, ...share }
-  return { call, held: new Held(whole) }
+  return { call, held: new Reservation(whole) }
 }
 
 /** Reads a request whose parts are sent one after the other; `most` is what its sender has left. */
@@ -36,7 +36,7 @@ async function read(parts: readonly Uint8Array[], { most = 100, ends = true, req
   let error: unknown = null
   try {
     const { call, held: taken } = callBy(stream, { hold, requestMs })
-    const body = requestBody(async () => await readQuestion(call, taken))
+    const body = requestBody(async () => await readRequestMessage(call, taken))
     for await (const piece of body) pieces.push(piece)
   } catch (thrown) {
     error = thrown
@@ -67,7 +67,7 @@ it('a request that was over before anybody listened is not waited for', async ()
   const stream = new PassThrough({ autoDestroy: false })
   await once(stream.resume().end(), 'end')
   const { call, held } = callBy(stream, { hold: () => true, requestMs: 60_000 })
-  expect(await readQuestion(call, held)).toEqual({
+  expect(await readRequestMessage(call, held)).toEqual({
     bytes: new Uint8Array(),
     refusal: null,
   })
@@ -138,7 +138,7 @@ describe('a request of any number of messages', () => {
 })
 
 it('calls begin in turns: who has many waits for himself', async () => {
-  const inTurn = createTurns()
+  const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {
     await new Promise<void>((resolve) => {

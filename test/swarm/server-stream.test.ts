@@ -3,7 +3,7 @@ import { SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { cutKey, returnsKey } from '../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../packages/swarm/src/manager/port.ts'
-import { ServerStream, SoleStreams } from '../../packages/swarm/src/manager/server-stream.ts'
+import { ServerStream, OneStreamPerNode } from '../../packages/swarm/src/manager/server-stream.ts'
 
 /** A call whose server returns what it iterates, unless told otherwise. */
 function call({ returns = true } = {}) {
@@ -43,7 +43,7 @@ describe('a stream of the manager', () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),
-      say: String,
+      encode: String,
     }))
     const said = []
     for (let count = 0; count < 3; count += 1) said.push((await stream.next()).value)
@@ -56,7 +56,7 @@ describe('a stream of the manager', () => {
 
   it('ends with the signal of a call whose server does no more than that', async () => {
     const { context, seen, over } = call({ returns: false })
-    const stream = new ServerStream(context, () => ({ values: deaf, say: String }))
+    const stream = new ServerStream(context, () => ({ values: deaf, encode: String }))
     const waiting = stream.next()
     over.abort(new Error('gone'))
     await expect(waiting).rejects.toThrow('gone')
@@ -71,7 +71,7 @@ describe('a stream of the manager', () => {
         signal.addEventListener('abort', () => {
           over = signal.reason
         })
-        return { values: letters('a')({ signal }), say: String }
+        return { values: letters('a')({ signal }), encode: String }
       })
       await stream.next()
       const waiting = isWaiting ? stream.next() : null
@@ -103,11 +103,11 @@ describe('a stream of the manager', () => {
 
   it('gives way to the next one of its node, and says when the node has none any more', async () => {
     const gone: string[] = []
-    const kind = new SoleStreams('its letters', (nodeId) => gone.push(nodeId))
+    const kind = new OneStreamPerNode('its letters', (nodeId) => gone.push(nodeId))
     const open = (nodeId: string) =>
       new ServerStream(call().context, (scope) => {
         scope.replace(kind, nodeId)
-        return { values: deaf, say: String }
+        return { values: deaf, encode: String }
       })
     const [first, second, other] = [open('a'), open('a'), open('b')]
     const refused = expect(first.next()).rejects.toThrowCode('SESSION_REPLACED')

@@ -9,7 +9,7 @@ import {
   REGISTRATION_WINDOW_MS,
 } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createBeatPauses } from '../../packages/swarm/src/agent/spread.ts'
+import { createHeartbeatPauses } from '../../packages/swarm/src/agent/spread.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
@@ -43,7 +43,7 @@ describe('ten thousand nodes that come back in the same moment', () => {
   const even = (NODES * SLOT_MS) / HEARTBEAT_PERIOD_MS
 
   it('beat evenly from then on', () => {
-    const spread = load((seed) => createBeatPauses(seededRandom(seed)))
+    const spread = load((seed) => createHeartbeatPauses(seededRandom(seed)))
     expect(Math.max(...spread)).toBeLessThan(1.4 * even)
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
@@ -74,10 +74,10 @@ describe('an agent', () => {
   })
 
   it('never waits longer than the manager says, and a new session begins with a beat of its own', () => {
-    const pause = createBeatPauses(fixed)
+    const pause = createHeartbeatPauses(fixed)
     expect([pause(1000), pause(1000), pause(1200)]).toEqual([250, 1000, 1200])
     for (let seed = 0; seed < 100; seed += 1) {
-      const first = createBeatPauses(seededRandom(seed))(HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
+      const first = createHeartbeatPauses(seededRandom(seed))(HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
       expect(first > 0 && first <= HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS).toBe(true)
     }
   })

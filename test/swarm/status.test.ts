@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { Code, ConnectError } from '@connectrpc/connect'
 import { CODE_TRAILER, SWARM_ERROR_CODES, SwarmError, wireStatusOf } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { answerError } from '../../packages/swarm/src/wire/answer.ts'
+import { toNodeError } from '../../packages/swarm/src/wire/answer.ts'
 import { toConnectError } from '../../packages/swarm/src/wire/status.ts'
 
 const MARK = 'marked-secret-5d1e'
@@ -54,7 +54,7 @@ const broken = (code: string): Error => Object.assign(new Error('x'), { code })
 
 describe('an error on its way in', () => {
   const sent = (status: Code, code?: string, message = 'x'): unknown =>
-    answerError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
+    toNodeError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
 
   it('keeps the code that the manager gave', () => {
     for (const code of [
@@ -78,7 +78,7 @@ describe('an error on its way in', () => {
     ['a web server', new ConnectError('unsupported content type text/html', Code.Unknown)],
     ['a web server without the page', new ConnectError('HTTP 404', Code.Unimplemented)],
   ])('from %s says that no manager is there', (_what, error) => {
-    expect(answerError(error)).toMatchObject({
+    expect(toNodeError(error)).toMatchObject({
       code: 'MANAGER_REFUSED',
       message: 'the server at this address is not a manager; check address and port',
     })
@@ -107,17 +107,17 @@ describe('an error on its way in', () => {
     'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
   ])('says untrusted for %s', (code) => {
     const cause = Object.assign(new Error('tls'), { code })
-    expect(answerError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
+    expect(toNodeError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
       code: 'MANAGER_UNTRUSTED',
     })
   })
 
   it('passes a coded error, and wraps the rest', () => {
     const own = new SwarmError('MESSAGE_MALFORMED', 'x')
-    expect(answerError(own)).toBe(own)
-    expect(answerError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({
+    expect(toNodeError(own)).toBe(own)
+    expect(toNodeError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({
       code: 'MANAGER_UNREACHABLE',
     })
-    expect(answerError(new Error('x'))).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    expect(toNodeError(new Error('x'))).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 })

@@ -1,10 +1,10 @@
 /** A promise that rejects with the signal's reason. Disposing it removes the listener. */
-interface Abortion extends Disposable {
+interface AbortListener extends Disposable {
   readonly aborted: Promise<never>
 }
 
 /** Listens to a signal until the result is disposed, so that long-lived signals do not collect unused listeners. */
-export function onAbort(signal: AbortSignal): Abortion {
+export function onAbort(signal: AbortSignal): AbortListener {
   let listener: () => void = () => undefined
   const aborted = new Promise<never>((_resolve, reject) => {
     listener = () => {

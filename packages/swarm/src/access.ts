@@ -109,7 +109,7 @@ export const returnsKey: ContextKey<boolean> = createContextKey<boolean>(false, 
   description: 'the server calls return on an answer when its call ends',
 })
 
-async function* translated<T>(messages: AsyncIterable<T>): AsyncGenerator<T, void, void> {
+async function* convertErrors<T>(messages: AsyncIterable<T>): AsyncGenerator<T, void, void> {
   try {
     yield* messages
   } catch (error) {
@@ -118,7 +118,7 @@ async function* translated<T>(messages: AsyncIterable<T>): AsyncGenerator<T, voi
 }
 
 /** Refuses an expired caller. A connection can outlive the certificate that it was opened with. */
-function checkTime(caller: PeerIdentity | null, now: number): void {
+function checkExpiry(caller: PeerIdentity | null, now: number): void {
   if (caller !== null && now > caller.notAfter)
     throw new IdentityError(
       'PEER_EXPIRED',
@@ -127,9 +127,9 @@ function checkTime(caller: PeerIdentity | null, now: number): void {
 }
 
 /** Checks access again for each message. A caller could delay its message until it has lost its rights. */
-async function* judgedAfter<T>(messages: AsyncIterable<T>, judge: () => void): AsyncGenerator<T, void, void> {
+async function* checkEachMessage<T>(messages: AsyncIterable<T>, checkCaller: () => void): AsyncGenerator<T, void, void> {
   for await (const message of messages) {
-    judge()
+    checkCaller()
     yield message
   }
 }
@@ -145,19 +145,19 @@ export const gateOf = (interceptor: Interceptor): Gate | undefined => gates.get(
 /** Creates the interceptor that runs before every handler. It checks access, and converts all errors for the wire. */
 export function accessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
   const gate: Gate = (service, method, caller) => {
-    checkTime(caller, rules.clock.now())
+    checkExpiry(caller, rules.clock.now())
     checkAccess(`${service}/${method}`, caller, rules)
   }
   const interceptor: Interceptor = (next) => async (request) => {
     try {
-      const judge = (): void => {
+      const checkCaller = (): void => {
         gate(request.service.typeName, request.method.name, request.contextValues.get(callerKey))
       }
-      judge()
+      checkCaller()
       const response = await next(
-        request.stream ? { ...request, message: judgedAfter(request.message, judge) } : request,
+        request.stream ? { ...request, message: checkEachMessage(request.message, checkCaller) } : request,
       )
-      return response.stream ? { ...response, message: translated(response.message) } : response
+      return response.stream ? { ...response, message: convertErrors(response.message) } : response
     } catch (error) {
       throw toConnectError(error)
     }

@@ -6,7 +6,7 @@ import { ServedConnection } from '../../../packages/swarm/src/node/http2/connect
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
 import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
-import { createGuests } from '../../../packages/swarm/src/node/server/guests.ts'
+import { createConnectedPeers } from '../../../packages/swarm/src/node/server/guests.ts'
 import { createPeerShares } from '../../../packages/swarm/src/node/server/peer-share.ts'
 import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { close, open } from './forms.ts'
@@ -131,7 +131,7 @@ it.each([0x7e, 0x0f, 0x1f])('a reference to a long name costs as much as one to 
 })
 
 it('calls that are reset while they wait for their turn do not delay the calls behind them', async () => {
-  const guests = createGuests(
+  const guests = createConnectedPeers(
     { routes: () => undefined, identify: () => null, authorize: () => undefined },
     DEFAULT_SERVER_LIMITS,
   )
@@ -154,7 +154,7 @@ it('calls that are reset while they wait for their turn do not delay the calls b
     guests.receive(connection, guest, call, { ':path': '/' })
     return call
   }
-  for (let count = 0; count < 1000; count += 1) receive().over()
+  for (let count = 0; count < 1000; count += 1) receive().markEnded()
   const last = receive()
   await setImmediate()
   await setImmediate()

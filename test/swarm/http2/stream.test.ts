@@ -15,7 +15,7 @@ it('a sender may send more when half of the room was taken, and is refused beyon
   expect(admitted).toEqual([100])
   // What he had sent before he knew of it counts.
   expect(stream.receive(Buffer.alloc(60), 0)).toBe(true)
-  stream.narrow(50)
+  stream.shrinkWindow(50)
   expect(stream.receive(Buffer.alloc(0), 0)).toBe(true)
   expect(stream.receive(Buffer.alloc(1), 0)).toBe(false)
   expect(stream.take()).toHaveLength(60)

@@ -16,7 +16,7 @@ const UNNAMED_SCORE = -3
 export interface ManagerPool {
   /** Returns the address to try next. `unit`, in [0, 1), chooses among equal scores. */
   readonly pick: (unit: number) => string
-  readonly observe: (address: string, experience: 'bad' | 'good') => void
+  readonly observe: (address: string, outcome: 'bad' | 'good') => void
   /** Adds addresses that are never forgotten. */
   readonly add: (addresses: readonly string[]) => void
   /** Replaces the list of managers. Returns false, and changes nothing, if the new list is empty or unchanged. */
@@ -37,9 +37,9 @@ export function createManagerPool(first: readonly [string, ...string[]]): Manage
       const candidates = [...scores].filter(([, score]) => score === best).map(([address]) => address)
       return candidates[Math.floor(unit * candidates.length)] ?? first[0]
     },
-    observe: (address, experience) => {
+    observe: (address, outcome) => {
       const score = scores.get(address)
-      if (score !== undefined) scores.set(address, (score + (experience === 'good' ? FULL_SCORE : -FULL_SCORE)) / 2)
+      if (score !== undefined) scores.set(address, (score + (outcome === 'good' ? FULL_SCORE : -FULL_SCORE)) / 2)
     },
     add: (addresses) => {
       const fresh = addresses.filter((address) => !given.includes(address))

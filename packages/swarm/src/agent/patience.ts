@@ -1,8 +1,8 @@
 /** The first timeout, in milliseconds. Docker's nodes use the same. */
-const FIRST_MS = 5000
+const FIRST_TIMEOUT_MS = 5000
 
 /** The longest timeout, in milliseconds. */
-const MOST_MS = 60_000
+const MAX_TIMEOUT_MS = 60_000
 
 /**
  * How long a node waits for a manager that is known to respond, in milliseconds. It applies to the handshake of a
@@ -24,15 +24,15 @@ export interface Patience {
  * them.
  */
 export function createPatience(): Patience {
-  let nextMs = FIRST_MS
+  let nextMs = FIRST_TIMEOUT_MS
   return {
     take: () => {
       const ms = nextMs
-      nextMs = Math.min(2 * ms, MOST_MS)
+      nextMs = Math.min(2 * ms, MAX_TIMEOUT_MS)
       return ms
     },
     rewarded: () => {
-      nextMs = FIRST_MS
+      nextMs = FIRST_TIMEOUT_MS
     },
   }
 }

@@ -18,23 +18,23 @@ export interface SecretReportQueue {
 /** An empty queue; it outlives the sessions of the agent that reads it. */
 export function createSecretReportQueue(): SecretReportQueue {
   const waiting: SecretReport[] = []
-  const news = createTrigger()
-  const keep = (): void => {
+  const reportsAdded = createTrigger()
+  const trimAndWake = (): void => {
     waiting.splice(0, waiting.length - MAX_WAITING_REPORTS)
-    news.request()
+    reportsAdded.request()
   }
   return {
     add: (reports) => {
       for (const report of reports) waiting.push(report)
-      keep()
+      trimAndWake()
     },
     take: async ({ signal }) => {
-      while (waiting.length === 0) await news.wake({ signal })
+      while (waiting.length === 0) await reportsAdded.wake({ signal })
       return waiting.splice(0, MAX_SECRET_REPORTS)
     },
     giveBack: (reports) => {
       waiting.unshift(...reports)
-      keep()
+      trimAndWake()
     },
   }
 }

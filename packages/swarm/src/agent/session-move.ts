@@ -35,28 +35,28 @@ export interface Move {
 
 /** Plans the move of a session that begins now, with the present credentials. */
 export function planMove({ current, doubted, certified, registrations, clock, random }: MoveOptions): Move {
-  const began = current()
-  const reported = tlsReportOf(began)
+  const initial = current()
+  const reported = tlsReportOf(initial)
   const { request, wake } = createTrigger()
-  const retold = async (signal: AbortSignal): Promise<void> => {
+  const waitForTrustChange = async (signal: AbortSignal): Promise<void> => {
     while (sameReport(reported, tlsReportOf(current()))) await doubted.wake({ signal })
     const pauseMs = Math.max(drawUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
     await clock.sleep(pauseMs, { signal })
   }
   // A connection keeps the certificate that it started with. A manager accepts that certificate for a short time after
   // the renewal. The delay lets reports that are in flight arrive before the move.
-  const renewed = async (signal: AbortSignal): Promise<void> => {
-    while (current().certificateChain === began.certificateChain) await certified.wake({ signal })
+  const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
+    while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
     const moveAt = clock.now() + MOVE_MS + drawUpTo(MOVE_MS, random)
     while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
   }
-  const requested = async (signal: AbortSignal): Promise<void> => {
+  const waitForRequest = async (signal: AbortSignal): Promise<void> => {
     await wake({ signal })
   }
   return {
     request,
     due: async (signal) => {
-      await firstOf(signal, [retold, renewed, requested])
+      await firstOf(signal, [waitForTrustChange, waitForRenewal, waitForRequest])
     },
   }
 }

@@ -19,7 +19,7 @@ export const drawUpTo = (mostMs: number, random: RandomSource): number => mostMs
  *
  * @returns A function from the period in a heartbeat's answer to the pause after it, in milliseconds.
  */
-export function createBeatPauses(random: RandomSource): (periodMs: number) => number {
+export function createHeartbeatPauses(random: RandomSource): (periodMs: number) => number {
   let first = true
   return (periodMs) => {
     if (!first) return periodMs

@@ -31,13 +31,13 @@ interface Running {
 function start({ last }: Successor, former: Running | null, parent: AbortSignal): Running {
   const scope = linkSignals(parent)
   let failure: Failure | null = null
-  let tell: (refusal: Failure | null) => void = () => undefined
+  let reportStart: (refusal: Failure | null) => void = () => undefined
   const begun = new Promise<Failure | null>((resolve) => {
-    tell = resolve
+    reportStart = resolve
   })
   const takeOver = async (): Promise<void> => {
     await former?.end()
-    tell(null)
+    reportStart(null)
   }
   const over = last({ signal: scope.signal, takeOver, formerEnd: former?.over ?? null })
     .catch((error: unknown) => {
@@ -46,7 +46,7 @@ function start({ last }: Successor, former: Running | null, parent: AbortSignal)
     .finally(() => {
       failure ??= { error: new Error('the session ended without a reason') }
       scope[Symbol.dispose]()
-      tell(failure)
+      reportStart(failure)
     })
   return {
     begun,
@@ -74,7 +74,7 @@ export async function inSuccession(
 ): Promise<never> {
   let current: Running | null = null
   /** Runs `wait`, and stops it early if the session ends. */
-  const during = async (session: Running, wait: (signal: AbortSignal) => Promise<void>): Promise<void> => {
+  const waitUnlessEnded = async (session: Running, wait: (signal: AbortSignal) => Promise<void>): Promise<void> => {
     using waiting = linkSignals(signal)
     const waited = wait(waiting.signal)
     waited.catch(() => undefined)
@@ -91,13 +91,13 @@ export async function inSuccession(
       const refusal = await running.begun
       if (refusal === null) {
         current = running
-        await during(running, successor.due)
+        await waitUnlessEnded(running, successor.due)
         const failure = running.failure()
         if (failure !== null) throw failure.error
       } else {
         const { error } = refusal
         if (current?.failure() !== null) throw error
-        await during(current, async (waiting) => {
+        await waitUnlessEnded(current, async (waiting) => {
           await pause(error, waiting)
         })
       }

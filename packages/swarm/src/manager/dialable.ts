@@ -18,7 +18,7 @@ export function isUndialable(address: string): boolean {
  *
  * @param reached - The address on which the node's connection arrived. It replaces addresses that cannot be dialed.
  */
-export function dialable(managers: ManagerList, reached: string | null): ManagerList {
+export function withDialableAddresses(managers: ManagerList, reached: string | null): ManagerList {
   if (reached === null) return managers
   const byAddress = new Map<string, ManagerPeer>()
   for (const manager of managers) {

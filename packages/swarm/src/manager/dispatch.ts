@@ -16,11 +16,11 @@ import { idField } from '../wire/fields.ts'
 import { durationOf } from '../wire/instant.ts'
 import { encodeSessionMessage } from '../wire/session-message.ts'
 import { decodeTaskStatuses } from '../wire/task-status.ts'
-import { dialable } from './dialable.ts'
-import { connectedNodes } from './heartbeats.ts'
+import { withDialableAddresses } from './dialable.ts'
+import { createConnectedNodes } from './heartbeats.ts'
 import type { SwarmManager } from './port.ts'
-import { ServerStream, SoleStreams } from './server-stream.ts'
-import { hearEnd, type Session, type SessionRegistry } from './sessions.ts'
+import { ServerStream, OneStreamPerNode } from './server-stream.ts'
+import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
 
 /**
  * The pause between two complete assignment sets in one session, in milliseconds. For each set, the manager copies all
@@ -30,18 +30,18 @@ import { hearEnd, type Session, type SessionRegistry } from './sessions.ts'
 const COMPLETE_SET_PAUSE_MS = 1000
 
 /** How often a session is checked while a second holder of the identity may claim it, in milliseconds. */
-const RIVAL_LOOK_MS = 250
+const RIVAL_CHECK_MS = 250
 
 /** These functions are at module level, so that a stream which keeps them does not keep its request in memory. */
-const updatesFor =
+const createUpdateEncoder =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
   (update: SessionUpdate): readonly SessionMessage[] => [
-    encodeSessionMessage(nodeId, sessionId, { ...update, managers: dialable(update.managers, reached) }),
+    encodeSessionMessage(nodeId, sessionId, { ...update, managers: withDialableAddresses(update.managers, reached) }),
   ]
-function* inParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
+function* encodeInParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
   for (const part of partsOf(set, true)) yield encodeAssignmentSet(part)
 }
-function* whole(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
+function* encodeWhole(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
   for (const part of partsOf(set, false)) yield encodeAssignmentSet(part)
 }
 
@@ -59,7 +59,7 @@ const MAX_PERIODS = 4096
 type HeartbeatAnswer = Readonly<{ period: ReturnType<typeof durationOf> }>
 
 /** Returns the same frozen answer for the same period, so that a server encodes it only once. */
-function heartbeatAnswers(): (periodMs: number) => HeartbeatAnswer {
+function createHeartbeatAnswerCache(): (periodMs: number) => HeartbeatAnswer {
   const answers = new Map<number, HeartbeatAnswer>()
   return (periodMs) => {
     const known = answers.get(periodMs)
@@ -79,9 +79,9 @@ export function dispatcherService(
   const sessionOf = (context: HandlerContext, sessionId: string): Session =>
     sessions.find(callerOf(context).nodeId, idField(sessionId, 'caller', 'session id'))
 
-  const nodes = connectedNodes(manager, { clock, sessions })
-  const sessionStreams = new SoleStreams('its session', nodes.leave)
-  const assignmentStreams = new SoleStreams('assignments')
+  const nodes = createConnectedNodes(manager, { clock, sessions })
+  const sessionStreams = new OneStreamPerNode('its session', nodes.leave)
+  const assignmentStreams = new OneStreamPerNode('assignments')
   const endStreams = ({ nodeId }: Session, reason: unknown): void => {
     sessionStreams.end(nodeId, reason)
     assignmentStreams.end(nodeId, reason)
@@ -91,12 +91,12 @@ export function dispatcherService(
   const known = (live: Session): Session => {
     if (!lastSetAt.has(live)) {
       lastSetAt.set(live, -Infinity)
-      hearEnd(live, endStreams)
+      onSessionEnd(live, endStreams)
     }
     return live
   }
 
-  const resumed = (nodeId: string, sessionId: string): Session | null => {
+  const resumeSession = (nodeId: string, sessionId: string): Session | null => {
     try {
       sessions.beat(nodeId, sessionId, clock.now())
       return sessions.find(nodeId, sessionId)
@@ -110,12 +110,12 @@ export function dispatcherService(
       const { nodeId } = callerOf(context)
       const description = decodeDescription(request.description)
       // A node that has lost the stream, or has a new description, continues its current session.
-      const live = resumed(nodeId, request.sessionId) ?? sessions.register(nodeId, clock.now(), request.sessionId)
+      const live = resumeSession(nodeId, request.sessionId) ?? sessions.register(nodeId, clock.now(), request.sessionId)
       stream.replace(sessionStreams, nodeId)
       nodes.add(known(live))
       return {
         values: manager.session({ nodeId, sessionId: live.sessionId }, description, stream.options()),
-        say: updatesFor(live, context.values.get(reachedKey)),
+        encode: createUpdateEncoder(live, context.values.get(reachedKey)),
       }
     })
 
@@ -124,7 +124,7 @@ export function dispatcherService(
       const live = known(sessionOf(context, sessionId))
       stream.replace(assignmentStreams, live.nodeId)
       // Send nothing while the identity may have a second holder.
-      while (live.rival?.(clock.now()) === 'possible') await clock.sleep(RIVAL_LOOK_MS, stream)
+      while (live.rival?.(clock.now()) === 'possible') await clock.sleep(RIVAL_CHECK_MS, stream)
       const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_SET_PAUSE_MS
       const wait = Math.min(earliest - clock.now(), COMPLETE_SET_PAUSE_MS)
       if (wait > 0) await clock.sleep(wait, stream)
@@ -134,11 +134,11 @@ export function dispatcherService(
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {
         values: manager.assignments({ nodeId: live.nodeId, sessionId: live.sessionId }, stream.options()),
-        say: header === null ? whole : inParts,
+        encode: header === null ? encodeWhole : encodeInParts,
       }
     })
 
-  const answerFor = heartbeatAnswers()
+  const answerFor = createHeartbeatAnswerCache()
 
   return {
     session,

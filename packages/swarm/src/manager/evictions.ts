@@ -3,7 +3,7 @@ import { callerOf } from '../access.ts'
 import type { Evictions } from '../gen/leastwise/v1/evictions_pb.ts'
 import { safeNumber } from '../wire/fields.ts'
 import type { EvictionsPort } from './port.ts'
-import { ServerStream, SoleStreams } from './server-stream.ts'
+import { ServerStream, OneStreamPerNode } from './server-stream.ts'
 
 // Table (eviction lists):
 // - stream | `Evictions/Follow` is a stream that stays open, one for each node. The node sends the number of its list.
@@ -13,17 +13,17 @@ import { ServerStream, SoleStreams } from './server-stream.ts'
 //   verifies the signature first, then each part, and acts after the last one.
 // - root rotation | While the root rotates, the chain under a list ends in the cross-signed root.
 
-const said = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
+const encodeList = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
 
 /** Pushes the signed lists of evictions. */
 export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof Evictions> {
-  const streams = new SoleStreams('evictions')
+  const streams = new OneStreamPerNode('evictions')
   return {
     follow: ({ known }, context) =>
       new ServerStream(context, (stream) => {
         const number = safeNumber(known, 'caller', 'number of the last list')
         stream.replace(streams, callerOf(context).nodeId)
-        return { values: evictions.lists(number, stream.options()), say: said }
+        return { values: evictions.lists(number, stream.options()), encode: encodeList }
       }),
   }
 }

@@ -12,7 +12,7 @@ import type { Session, SessionRegistry } from './sessions.ts'
  */
 const SHORTEST_SLEEP_MS = 100
 
-const lost = (): SwarmError => new SwarmError('SESSION_UNKNOWN', 'heartbeats stopped, open a new session')
+const sessionLostError = (): SwarmError => new SwarmError('SESSION_UNKNOWN', 'heartbeats stopped, open a new session')
 
 /** The sessions whose node has an open session stream. */
 export interface ConnectedNodes {
@@ -22,7 +22,7 @@ export interface ConnectedNodes {
 }
 
 /** Ends a session when its stream ends or its heartbeats stop. All sessions share one timer. */
-export function connectedNodes(
+export function createConnectedNodes(
   { presence }: Pick<SwarmManager, 'presence'>,
   { clock, sessions }: { readonly clock: Clock; readonly sessions: SessionRegistry },
 ): ConnectedNodes {
@@ -30,12 +30,12 @@ export function connectedNodes(
   let sleep: { readonly until: number; readonly stop: AbortController } | null = null
 
   /** Ends the overdue sessions, and returns the time of the next check. */
-  const look = (now: number): number => {
+  const expireSessions = (now: number): number => {
     let next = Infinity
     for (const session of connected.values()) {
       const deadline = sessions.deadline(session) ?? Infinity
       if (now <= deadline) next = Math.min(next, deadline)
-      else if (sessions.end(session, lost())) presence?.(session.nodeId, 'down', session.heardAt?.())
+      else if (sessions.end(session, sessionLostError())) presence?.(session.nodeId, 'down', session.heardAt?.())
     }
     return next
   }
@@ -44,7 +44,7 @@ export function connectedNodes(
       const now = clock.now()
       let until = now + SHORTEST_SLEEP_MS
       try {
-        until = Math.max(until, look(now) + 1)
+        until = Math.max(until, expireSessions(now) + 1)
       } catch {
         // The host's `presence` callback threw for one node. The other sessions are checked after the shortest pause.
       }
@@ -70,7 +70,7 @@ export function connectedNodes(
       const session = connected.get(nodeId)
       connected.delete(nodeId)
       if (connected.size === 0) sleep?.stop.abort()
-      if (session !== undefined && sessions.end(session, lost())) presence?.(nodeId, 'disconnected')
+      if (session !== undefined && sessions.end(session, sessionLostError())) presence?.(nodeId, 'disconnected')
     },
   }
 }

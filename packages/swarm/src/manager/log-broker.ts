@@ -14,7 +14,7 @@ export const MAX_LOG_READERS = 32
 /** How long a reader waits for a node that has lost its session or has not opened one yet, in milliseconds. */
 export const LOG_NODE_WAIT_MS = 5_000
 
-const LOOK_MS = 250
+const POLL_MS = 250
 const MAX_TRIES = 3
 /** The smallest difference between the times of two outputs of a task, in milliseconds. */
 const TICK_MS = 0.001
@@ -50,7 +50,7 @@ const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
 class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
   /** These readers are aborted when the node stops listening. */
   readonly readers = new Set<LinkedSignal>()
-  readonly #untold: LogSubscription[] = []
+  readonly #unsent: LogSubscription[] = []
   readonly #onEnd: (listener: Listener) => void
   #wake: ((result: IteratorResult<LogSubscription, void>) => void) | null = null
   #isOver = false
@@ -61,26 +61,26 @@ class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
   [Symbol.asyncIterator](): this {
     return this
   }
-  tell(subscription: LogSubscription): void {
-    this.#untold.push(subscription)
-    this.#go()
+  send(subscription: LogSubscription): void {
+    this.#unsent.push(subscription)
+    this.#deliver()
   }
   next(): Promise<IteratorResult<LogSubscription, void>> {
     return new Promise((resolve) => {
       this.#wake = resolve
-      this.#go()
+      this.#deliver()
     })
   }
   async return(): Promise<IteratorResult<LogSubscription, void>> {
     if (!this.#isOver) this.#onEnd(this)
     this.#isOver = true
-    this.#go()
+    this.#deliver()
     return await Promise.resolve(OVER)
   }
-  #go(): void {
+  #deliver(): void {
     const wake = this.#wake
     if (wake === null) return
-    const value = this.#isOver ? undefined : this.#untold.shift()
+    const value = this.#isOver ? undefined : this.#unsent.shift()
     if (value === undefined && !this.#isOver) return
     this.#wake = null
     wake(value === undefined ? OVER : { done: false, value })
@@ -96,7 +96,7 @@ interface Reading {
 
 const unreachable = (message: string): SwarmError => new SwarmError('OUTPUT_UNREACHABLE', message)
 
-async function* followedBy<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<T, void, void> {
+async function* prepend<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<T, void, void> {
   yield first
   for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value
 }
@@ -112,17 +112,17 @@ export function createLogBroker({
   const listeners = new Map<string, Listener>()
   const readings = new Map<string, Reading>()
 
-  const listenerOf = async (nodeId: string, signal: AbortSignal): Promise<Listener> => {
-    for (let waitedMs = 0; waitedMs <= LOG_NODE_WAIT_MS; waitedMs += LOOK_MS) {
+  const waitForListener = async (nodeId: string, signal: AbortSignal): Promise<Listener> => {
+    for (let waitedMs = 0; waitedMs <= LOG_NODE_WAIT_MS; waitedMs += POLL_MS) {
       const listener = listeners.get(nodeId)
       if (listener !== undefined) return listener
-      await clock.sleep(LOOK_MS, { signal })
+      await clock.sleep(POLL_MS, { signal })
     }
     throw unreachable('the node of the task is not connected, or of a version that does not give what its tasks print')
   }
 
   /** Registers a subscription. Returns the output that the node publishes for it, and functions that end it. */
-  const expect = (id: string, nodeId: string) => {
+  const registerReading = (id: string, nodeId: string) => {
     let settle = { resolve: (): void => undefined, reject: (_error: unknown): void => undefined }
     const over = new Promise<void>((resolve, reject) => {
       settle = { resolve, reject }
@@ -146,12 +146,12 @@ export function createLogBroker({
         throw unreachable(`${MAX_LOG_READERS} read what this node's tasks print already; end one of them`)
       let since = from
       for (let tries = 0; tries < MAX_TRIES; tries += 1) {
-        const listener = await listenerOf(nodeId, signal)
+        const listener = await waitForListener(nodeId, signal)
         const subscription = { id: createId(random), taskIds: [taskId], since, follow, close: false }
-        const published = expect(subscription.id, nodeId)
+        const published = registerReading(subscription.id, nodeId)
         using scope = linkSignals(signal)
         listener.readers.add(scope)
-        listener.tell(subscription)
+        listener.send(subscription)
         try {
           for await (const { outputs, close } of until(await within(published.logs, scope.signal), scope.signal)) {
             if (close) return
@@ -172,9 +172,9 @@ export function createLogBroker({
           listener.readers.delete(scope)
           readings.delete(subscription.id)
           published.resolve()
-          listener.tell({ ...subscription, close: true })
+          listener.send({ ...subscription, close: true })
         }
-        await clock.sleep(LOOK_MS, { signal })
+        await clock.sleep(POLL_MS, { signal })
       }
       throw unreachable('the node breaks off what it says of this task; look into its log')
     },
@@ -197,7 +197,7 @@ export function createLogBroker({
       const take = reading?.take ?? null
       if (reading?.nodeId !== nodeId || take === null) throw malformed('caller', 'subscription')
       reading.take = null
-      await take(followedBy(first.value, parts))
+      await take(prepend(first.value, parts))
     },
   }
 }

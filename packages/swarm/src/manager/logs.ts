@@ -10,7 +10,7 @@ import type { LogSubscription, PublishedLogs, TaskOutput } from '../task-output.
 import { idField } from '../wire/fields.ts'
 import { decodePublished, decodeRange, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
 import type { LogBroker } from './log-broker.ts'
-import { ServerStream, SoleStreams } from './server-stream.ts'
+import { ServerStream, OneStreamPerNode } from './server-stream.ts'
 
 // Table (output of tasks):
 // - subscription | In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one
@@ -26,17 +26,17 @@ async function* read(nodeId: string, messages: AsyncIterable<PublishLogsMessage>
   for await (const message of messages) yield decodePublished(nodeId, message)
 }
 
-const subscribed = (subscription: LogSubscription): readonly SubscriptionMessage[] => [encodeSubscription(subscription)]
+const toSubscriptionMessages = (subscription: LogSubscription): readonly SubscriptionMessage[] => [encodeSubscription(subscription)]
 
 /** Sends log subscriptions to nodes, and receives the output of their tasks. */
 export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerService> {
-  const streams = new SoleStreams('log subscriptions')
+  const streams = new OneStreamPerNode('log subscriptions')
   return {
     listenSubscriptions: (_request, context) =>
       new ServerStream(context, (stream) => {
         const { nodeId } = callerOf(context)
         stream.replace(streams, nodeId)
-        return { values: logs.subscriptions(nodeId), say: subscribed }
+        return { values: logs.subscriptions(nodeId), encode: toSubscriptionMessages }
       }),
     publishLogs: async (messages, context) => {
       const { nodeId } = callerOf(context)
@@ -55,7 +55,7 @@ export function logsService(logs: LogBroker): ServiceImpl<typeof Logs> {
         const taskId = idField(request.taskId, 'caller', 'task id')
         return {
           values: logs.read({ nodeId, taskId }, { ...decodeRange(request.options), signal }),
-          say: (output: TaskOutput) => [{ message: encodeOutput(nodeId, output) }],
+          encode: (output: TaskOutput) => [{ message: encodeOutput(nodeId, output) }],
         }
       }),
   }

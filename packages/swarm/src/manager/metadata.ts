@@ -3,19 +3,19 @@ import { callerOf } from '../access.ts'
 import type { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
 import { textField } from '../wire/fields.ts'
 import type { MetadataPort } from './port.ts'
-import { ServerStream, SoleStreams } from './server-stream.ts'
+import { ServerStream, OneStreamPerNode } from './server-stream.ts'
 
-const said = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
+const encodePart = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
 
 /** Serves the metadata that the operators have signed. */
 export function metadataService(metadata: MetadataPort): ServiceImpl<typeof Metadata> {
-  const streams = new SoleStreams('metadata')
+  const streams = new OneStreamPerNode('metadata')
   return {
     fetch: ({ name }, context) =>
       new ServerStream(context, (stream) => {
         const wanted = textField(name, 'caller', 'name of the file')
         stream.replace(streams, callerOf(context).nodeId)
-        return { values: metadata.read(wanted, stream.options()), say: said }
+        return { values: metadata.read(wanted, stream.options()), encode: encodePart }
       }),
   }
 }

@@ -47,7 +47,7 @@ const SILENCE: AsyncIterable<never> = {
 
 // A stock engine gives up its whole session when this stream ends with an error, so it stays open and silent.
 const idle = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
-  new ServerStream(context, () => ({ values: SILENCE, say: () => [] }))
+  new ServerStream(context, () => ({ values: SILENCE, encode: () => [] }))
 
 /**
  * Creates the routes of Docker Swarm's node protocol for a {@link SwarmManager}, to be mounted into a router.

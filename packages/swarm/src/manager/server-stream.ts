@@ -7,7 +7,7 @@ import type { Waiting } from './port.ts'
 export interface Content<Value, Message> {
   readonly values: AsyncIterable<Value>
   /** Encodes a value. The stream keeps this function until it ends, so it should not refer to the request. */
-  readonly say: (value: Value) => Iterable<Message>
+  readonly encode: (value: Value) => Iterable<Message>
 }
 
 /** Called when the first message is requested, and released after that. */
@@ -19,7 +19,7 @@ const OVER = new DOMException('the call is over', 'AbortError')
 const END: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 /** Stops the host's iterator without waiting, because a blocked host would also block the caller. */
-const letGo = (values: AsyncIterator<unknown>): void => {
+const stopIterator = (values: AsyncIterator<unknown>): void => {
   const ending = async (): Promise<void> => {
     await values.return?.()
   }
@@ -36,14 +36,14 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   #context: HandlerContext | null
   #begin: Begin<Value, Message> | null
   #values: AsyncIterator<Value> | null = null
-  #say: Content<Value, Message>['say'] | null = null
+  #encode: Content<Value, Message>['encode'] | null = null
   /** The unsent messages of the last value. */
   #messages: Iterator<Message> | null = null
   #resolve: ((result: IteratorResult<Message, void>) => void) | null = null
   #reject: ((reason: unknown) => void) | null = null
   #cut: (() => void) | null = null
   #controller: AbortController | null = null
-  #kind: SoleStreams | null = null
+  #kind: OneStreamPerNode | null = null
   #nodeId = ''
   #isOver = false
   #failure: { readonly reason: unknown } | null = null
@@ -79,7 +79,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   }
 
   /** Makes this the node's only stream of its kind. */
-  replace(kind: SoleStreams, nodeId: string): void {
+  replace(kind: OneStreamPerNode, nodeId: string): void {
     this.#kind = kind
     this.#nodeId = nodeId
     kind.take(nodeId, this)
@@ -90,7 +90,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
       this.#resolve = resolve
       this.#reject = reject
       if (this.#isOver) this.#settle()
-      else this.#go()
+      else this.#advance()
     })
   }
 
@@ -109,7 +109,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     cut?.()
   }
 
-  readonly #hear = (result: IteratorResult<Value, unknown>): void => {
+  readonly #onValue = (result: IteratorResult<Value, unknown>): void => {
     if (this.#isOver) return
     if (result.done === true) {
       this.#values = null
@@ -118,11 +118,11 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
       return
     }
     try {
-      this.#messages = this.#say?.(result.value)[Symbol.iterator]() ?? null
+      this.#messages = this.#encode?.(result.value)[Symbol.iterator]() ?? null
     } catch (error) {
       this.#fail(error)
     }
-    this.#go()
+    this.#advance()
   }
 
   readonly #fail = (reason: unknown): void => {
@@ -133,7 +133,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   }
 
   /** Delivers the next unsent message, or requests the next value from the host. */
-  #go(): void {
+  #advance(): void {
     if (this.#isOver) return
     try {
       const next = this.#messages?.next()
@@ -143,7 +143,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
       }
       this.#messages = null
       if (this.#values === null) this.#open()
-      else this.#values.next().then(this.#hear, this.#fail)
+      else this.#values.next().then(this.#onValue, this.#fail)
     } catch (error) {
       this.#fail(error)
     }
@@ -165,11 +165,11 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     else this.#read(content)
   }
 
-  #read({ values, say }: Content<Value, Message>): void {
+  #read({ values, encode }: Content<Value, Message>): void {
     if (this.#isOver) return
-    this.#say = say
+    this.#encode = encode
     this.#values = values[Symbol.asyncIterator]()
-    this.#go()
+    this.#advance()
   }
 
   #endWith(signal: AbortSignal): void {
@@ -199,17 +199,17 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#context = null
     this.#begin = null
     this.#values = null
-    this.#say = null
+    this.#encode = null
     this.#messages = null
     this.#cut = null
     this.#controller?.abort(reason)
-    if (values !== null) letGo(values)
+    if (values !== null) stopIterator(values)
     this.#kind?.leave(this.#nodeId, this)
   }
 }
 
 /** A stream that can be ended early. */
-interface Ending {
+interface EndableStream {
   readonly end: (reason: unknown) => void
 }
 
@@ -217,8 +217,8 @@ interface Ending {
  * Allows each node one stream of a kind. A newer stream ends the older one, so that a node cannot make the manager send
  * the same data many times at once.
  */
-export class SoleStreams {
-  readonly #streams = new Map<string, Ending>()
+export class OneStreamPerNode {
+  readonly #streams = new Map<string, EndableStream>()
   readonly #what: string
   readonly #onGone: (nodeId: string) => void
 
@@ -228,7 +228,7 @@ export class SoleStreams {
     this.#onGone = onGone
   }
 
-  take(nodeId: string, stream: Ending): void {
+  take(nodeId: string, stream: EndableStream): void {
     const before = this.#streams.get(nodeId)
     this.#streams.set(nodeId, stream)
     before?.end(
@@ -236,7 +236,7 @@ export class SoleStreams {
     )
   }
 
-  leave(nodeId: string, stream: Ending): void {
+  leave(nodeId: string, stream: EndableStream): void {
     if (this.#streams.get(nodeId) !== stream) return
     this.#streams.delete(nodeId)
     this.#onGone(nodeId)

@@ -90,7 +90,7 @@ export interface SessionRegistryOptions {
 }
 
 /** Called when a session has ended, with the reason. */
-type Hearing = (session: Session, reason: unknown) => void
+type EndListener = (session: Session, reason: unknown) => void
 
 /** The session of one node. Its signal is created on first use. */
 class Registration implements Session {
@@ -104,11 +104,11 @@ class Registration implements Session {
   /** The ids of the earlier sessions that were replaced, in a chain that leads to this one. */
   readonly replaced: readonly string[]
   /** True after the first heartbeat, which shows that the holder is alive and knows this session. */
-  isUsed = false
+  hasHeartbeat = false
   /** True if the holder's earlier session was replaced by another live holder. */
   readonly isReturn: boolean
-  readonly doubtedUntil: number
-  hearing: readonly Hearing[] = NOBODY
+  readonly rivalPossibleUntil: number
+  endListeners: readonly EndListener[] = NO_LISTENERS
   #controller: AbortController | null = null
   #end: { readonly reason: SwarmError } | null = null
 
@@ -126,7 +126,7 @@ class Registration implements Session {
     this.spread = given.spread
     this.replaced = given.replaced
     this.isReturn = given.isReturn
-    this.doubtedUntil = given.doubtedUntil
+    this.rivalPossibleUntil = given.rivalPossibleUntil
   }
   get signal(): AbortSignal {
     if (this.#controller === null) {
@@ -139,24 +139,24 @@ class Registration implements Session {
     return this.lastHeartbeatAt
   }
   rival(now: number): 'certain' | 'possible' | null {
-    if (this.isReturn) return this.isUsed ? 'certain' : 'possible'
-    return now < this.doubtedUntil ? 'possible' : null
+    if (this.isReturn) return this.hasHeartbeat ? 'certain' : 'possible'
+    return now < this.rivalPossibleUntil ? 'possible' : null
   }
   end(reason: SwarmError): void {
     this.#end = { reason }
     this.#controller?.abort(reason)
-    for (const hear of this.hearing) hear(this, reason)
+    for (const listener of this.endListeners) listener(this, reason)
   }
 }
 
-const NOBODY: readonly Hearing[] = []
+const NO_LISTENERS: readonly EndListener[] = []
 
 /** Calls back when a session ends. It uses the session's signal only if the host has supplied its own registry. */
-export function hearEnd(session: Session, hear: Hearing): void {
-  if (session instanceof Registration) session.hearing = [...session.hearing, hear]
+export function onSessionEnd(session: Session, listener: EndListener): void {
+  if (session instanceof Registration) session.endListeners = [...session.endListeners, listener]
   else
     session.signal.addEventListener('abort', () => {
-      hear(session, session.signal.reason)
+      listener(session, session.signal.reason)
     })
 }
 
@@ -178,7 +178,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
   /**
    * Called once for each session. System randomness for each heartbeat would double the work that is done for it here.
    */
-  const drawSpread = (): number => {
+  const randomSpread = (): number => {
     const [high = 0, low = 0] = random.bytes(2)
     return (high << 8) | low
   }
@@ -223,16 +223,16 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
     register: (nodeId, now, last = '') => {
       admit(nodeId, now)
       const before = entries.get(nodeId)
-      const isReturn = before?.isUsed === true && before.replaced.includes(last)
+      const isReturn = before?.hasHeartbeat === true && before.replaced.includes(last)
       const isKnown = before === undefined || before.sessionId === last || before.replaced.includes(last)
       if (before !== undefined)
         end(before, new SwarmError('SESSION_REPLACED', 'node has registered again, go on with the newer session'))
       const session = new Registration({
         ...{ nodeId, sessionId: createId(random), registeredAt: now, isReturn },
         periodMs: periodMs + spreadMs,
-        spread: drawSpread(),
+        spread: randomSpread(),
         replaced: before === undefined ? [] : [...before.replaced, before.sessionId].slice(-MAX_REPLACED),
-        doubtedUntil: isKnown ? now : now + RIVAL_WAIT_MS,
+        rivalPossibleUntil: isKnown ? now : now + RIVAL_WAIT_MS,
       })
       entries.set(nodeId, session)
       return session
@@ -240,7 +240,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
     beat: (nodeId, sessionId, now) => {
       const entry = entryOf(nodeId, sessionId)
       entry.lastHeartbeatAt = now
-      entry.isUsed = true
+      entry.hasHeartbeat = true
       entry.spread = nextSpread(entry.spread)
       const share = Math.max(1, entries.size / NODES_IN_PERIOD)
       entry.periodMs = Math.round(share * (periodMs + spreadMs * (entry.spread / 32_767.5 - 1)))

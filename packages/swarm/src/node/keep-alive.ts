@@ -14,6 +14,6 @@ const KEEP_ALIVE_MS = 30_000
  * limit. A node whose heartbeats use a newer connection than its streams would receive no more work. HTTP/2 pings are
  * not used, because gRPC servers may disconnect a client that pings often.
  */
-export function keptAlive<Connection extends Socket>(connection: Connection): Connection {
+export function enableKeepAlive<Connection extends Socket>(connection: Connection): Connection {
   return connection.setKeepAlive(true, KEEP_ALIVE_MS)
 }

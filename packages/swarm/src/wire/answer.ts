@@ -36,7 +36,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
 }
 
 /** The manager's codes that the node reports under another code. */
-const BY_ANOTHER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
+const NODE_CODES: Readonly<Record<string, SwarmErrorCode>> = {
   PEER_EVICTED: 'NODE_EVICTED',
   RECOVERY_PROOF_INVALID: 'RECOVERY_REFUSED',
   RECOVERY_CHALLENGE_EXPIRED: 'RECOVERY_REFUSED',
@@ -81,7 +81,7 @@ function isOtherProtocol(error: ConnectError): boolean {
 export const isWrongTime = (error: unknown): boolean =>
   error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => WRONG_TIME.test(code))
 
-const SILENT: ReadonlySet<Code> = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Canceled, Code.Aborted])
+const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Canceled, Code.Aborted])
 
 /** Whether a failed call says that the manager does not know the method. */
 export const isUnimplemented = (error: unknown): boolean =>
@@ -93,22 +93,22 @@ export const isRefusedReport = (error: unknown): boolean => {
   return code === 'REQUEST_MALFORMED' || code === 'REQUEST_TOO_LARGE'
 }
 
-function byStatus(error: ConnectError): SwarmError {
-  const made = (code: SwarmErrorCode, message: string): SwarmError => new SwarmError(code, message, { cause: error })
+function errorFromStatus(error: ConnectError): SwarmError {
+  const createError = (code: SwarmErrorCode, message: string): SwarmError => new SwarmError(code, message, { cause: error })
   if (error.code === Code.InvalidArgument) {
     return error.rawMessage.includes(DOCKER_TOKEN_TEXT)
-      ? made('JOIN_TOKEN_REJECTED', BAD_TOKEN)
-      : made('MANAGER_REFUSED', 'the manager does not accept the request; compare the versions of both sides')
+      ? createError('JOIN_TOKEN_REJECTED', BAD_TOKEN)
+      : createError('MANAGER_REFUSED', 'the manager does not accept the request; compare the versions of both sides')
   }
   if (error.code === Code.PermissionDenied && error.rawMessage.includes(DOCKER_REMOVED_TEXT))
-    return made('NODE_EVICTED', REMOVED)
+    return createError('NODE_EVICTED', REMOVED)
   if (error.code === Code.NotFound)
-    return made('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
+    return createError('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
   if (isOtherProtocol(error))
-    return made('MANAGER_REFUSED', 'the server at this address is not a manager; check address and port')
-  return SILENT.has(error.code)
-    ? made('MANAGER_UNREACHABLE', 'the manager did not answer; check its address, and that it runs')
-    : made('MANAGER_REFUSED', 'the manager refused the call; look at its output')
+    return createError('MANAGER_REFUSED', 'the server at this address is not a manager; check address and port')
+  return NO_ANSWER_CODES.has(error.code)
+    ? createError('MANAGER_UNREACHABLE', 'the manager did not answer; check its address, and that it runs')
+    : createError('MANAGER_REFUSED', 'the manager refused the call; look at its output')
 }
 
 /**
@@ -116,7 +116,7 @@ function byStatus(error: ConnectError): SwarmError {
  *
  * The code in the trailer has priority. Then come Docker's messages and the plain gRPC status.
  */
-export function answerError(error: unknown): Error {
+export function toNodeError(error: unknown): Error {
   if (!(error instanceof ConnectError)) {
     if (error instanceof Error && codeOf(error) !== null && !isConnectionError(error)) return error
     return new SwarmError(
@@ -125,9 +125,9 @@ export function answerError(error: unknown): Error {
       { cause: error },
     )
   }
-  const said = error.metadata.get(CODE_TRAILER) ?? ''
-  if (Object.hasOwn(REFUSALS, said))
-    return new SwarmError(BY_ANOTHER_CODE[said] ?? (said as SwarmErrorCode), REFUSALS[said] ?? '', { cause: error })
+  const sentCode = error.metadata.get(CODE_TRAILER) ?? ''
+  if (Object.hasOwn(REFUSALS, sentCode))
+    return new SwarmError(NODE_CODES[sentCode] ?? (sentCode as SwarmErrorCode), REFUSALS[sentCode] ?? '', { cause: error })
   // The host's own `authorize` callback refused the manager. Keep its error.
   for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   for (const code of causeCodes(error.cause)) {
@@ -144,7 +144,7 @@ export function answerError(error: unknown): Error {
         { cause: error },
       )
   }
-  return byStatus(error)
+  return errorFromStatus(error)
 }
 
 const isConnectionError = (error: Error): boolean => /^E[A-Z]/.test(codeOf(error) ?? '')

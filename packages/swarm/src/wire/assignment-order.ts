@@ -12,7 +12,7 @@ const rankOf = ({ action, item }: AssignmentChange): number => (item.kind === 't
  * Sorts changes into the order in which a node applies them. Docker's manager may send a task before or after its
  * secrets. The sort is stable. Of two changes to one secret, only the later one is kept.
  */
-export function inApplyingOrder(changes: readonly AssignmentChange[]): readonly AssignmentChange[] {
+export function sortForApplying(changes: readonly AssignmentChange[]): readonly AssignmentChange[] {
   const last = new Map<string, AssignmentChange>()
   for (const change of changes) if (change.item.kind === 'secret') last.set(idOf(change), change)
   const standing = changes.filter((change) => change.item.kind === 'task' || last.get(idOf(change)) === change)

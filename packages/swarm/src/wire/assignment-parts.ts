@@ -1,5 +1,5 @@
 import type { AssignmentChange, AssignmentSet } from '../task.ts'
-import { inApplyingOrder } from './assignment-order.ts'
+import { sortForApplying } from './assignment-order.ts'
 
 // Table (parts of assignments):
 // - large sets | Sets over 1 MiB are sent in parts, and the node applies all together. Parts of a complete set come as
@@ -79,7 +79,7 @@ export function joinParts(): (message: AssignmentSet) => AssignmentSet | null {
     if (parts === null) return message
     for (const change of message.changes) parts.push(change)
     if (message.kind === 'incremental') return null
-    const changes = inApplyingOrder(parts)
+    const changes = sortForApplying(parts)
     parts = null
     return { ...message, appliesTo: '', changes }
   }

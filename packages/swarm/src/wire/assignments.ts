@@ -8,7 +8,7 @@ import {
   type AssignmentChange as WireChange,
 } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import type { AssignmentChange, AssignmentSet, UnreadableItem } from '../task.ts'
-import { inApplyingOrder } from './assignment-order.ts'
+import { sortForApplying } from './assignment-order.ts'
 import { idField, isId, malformed, textField } from './fields.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 
@@ -97,7 +97,7 @@ export function decodeAssignmentSet(message: AssignmentsMessage): AssignmentSet 
     kind: message.type === AssignmentsType.COMPLETE ? 'complete' : 'incremental',
     appliesTo: textField(message.appliesTo, 'manager', 'applies-to mark'),
     resultsIn: textField(message.resultsIn, 'manager', 'results-in mark'),
-    changes: inApplyingOrder(changes),
+    changes: sortForApplying(changes),
     ...(unreadable.length === 0 ? {} : { unreadable }),
   }
 }

@@ -34,14 +34,14 @@ export function textField(text: string, sender: Sender, what: string): string {
 const utf8 = { encoder: new TextEncoder(), decoder: new TextDecoder() }
 
 /** Truncates a string to {@link MAX_TEXT_CHARS} characters. */
-export const clipped = (text: string): string =>
+export const truncateText = (text: string): string =>
   text.length > MAX_TEXT_CHARS ? `${text.slice(0, MAX_TEXT_CHARS - 1).replace(/[\uD800-\uDBFF]$/, '')}…` : text
 
 /** Encodes any string as UTF-8. A long string is truncated, and invalid characters are replaced. */
-export const writeAnyText = (text: string): Uint8Array<ArrayBuffer> => utf8.encoder.encode(clipped(text))
+export const writeAnyText = (text: string): Uint8Array<ArrayBuffer> => utf8.encoder.encode(truncateText(text))
 
 /** Decodes any bytes as UTF-8, with the same truncation and replacement as {@link writeAnyText}. */
-export const readAnyText = (bytes: Uint8Array): string => clipped(utf8.decoder.decode(bytes))
+export const readAnyText = (bytes: Uint8Array): string => truncateText(utf8.decoder.decode(bytes))
 
 /** Validates that a required message field is present. */
 export function present<T>(value: T | undefined, sender: Sender, what: string): T {

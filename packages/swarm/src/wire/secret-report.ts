@@ -6,7 +6,7 @@ import {
 } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import type { SecretReport } from '../secret-report.ts'
 import { secretReportStates } from './codebook.ts'
-import { clipped, idField, malformed, safeNumber } from './fields.ts'
+import { truncateText, idField, malformed, safeNumber } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 
 // Table (reports on secrets):
@@ -21,7 +21,7 @@ export const encodeSecretReport = ({ taskId, secretId, version, state, at, reaso
     version: BigInt(version),
     state: secretReportStates.encode(state),
     atMs: BigInt(Math.trunc(at)),
-    reason: clipped(reason),
+    reason: truncateText(reason),
   })
 
 function decodeSecretReport({ taskId, secretId, version, state, atMs, reason }: WireReport): SecretReport {
@@ -32,7 +32,7 @@ function decodeSecretReport({ taskId, secretId, version, state, atMs, reason }: 
     version: safeNumber(version, 'caller', 'version of a secret'),
     state: secretReportStates.decode(state, 'caller'),
     at: safeNumber(atMs, 'caller', 'instant'),
-    reason: clipped(reason),
+    reason: truncateText(reason),
   }
 }
 

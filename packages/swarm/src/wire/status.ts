@@ -61,7 +61,7 @@ const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
 }
 
 /** The codes that are sent as another code. */
-const TOLD_AS: Readonly<Record<string, string>> = {
+const SENT_AS: Readonly<Record<string, string>> = {
   // All token errors look the same, so the holder of an invalid token learns nothing about its history.
   TOKEN_MALFORMED: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNSUPPORTED_VERSION: 'JOIN_TOKEN_REJECTED',
@@ -96,7 +96,7 @@ export const nameOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
  */
 export function wireStatusOf(error: unknown): WireStatus {
   const own = codeOf(error) ?? ''
-  const code = Object.hasOwn(TOLD_AS, own) ? (TOLD_AS[own] ?? '') : own
+  const code = Object.hasOwn(SENT_AS, own) ? (SENT_AS[own] ?? '') : own
   const row = Object.hasOwn(TABLE, code) ? TABLE[code] : undefined
   return row === undefined ? INTERNAL : { status: row[0], code, message: row[1] }
 }

@@ -1,7 +1,7 @@
 import type { UnknownField } from '@bufbuild/protobuf'
 
 /** Field numbers of SwarmKit's ContainerSpec that this package does not pass on, and that change what a task may do or needs. */
-const OF_CONTAINER: ReadonlyMap<number, string> = new Map([
+const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
   [8, 'mounts'],
   [11, 'groups'],
   [13, 'tty'],
@@ -24,7 +24,7 @@ const OF_CONTAINER: ReadonlyMap<number, string> = new Map([
 ])
 
 /** The same for SwarmKit's TaskSpec. */
-const OF_SPEC: ReadonlyMap<number, string> = new Map([[2, 'resources']])
+const TASK_SPEC_FIELDS: ReadonlyMap<number, string> = new Map([[2, 'resources']])
 
 /** These fields concern only the manager, or the pulling of images. */
 const NOT_FOR_THE_TASK = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
@@ -53,7 +53,7 @@ export const unsupportedOf = (
   spec: readonly UnknownField[] | undefined,
 ): readonly string[] => [
   ...new Set([
-    ...namesOf(container, OF_CONTAINER, NOT_FOR_THE_TASK.container),
-    ...namesOf(spec, OF_SPEC, NOT_FOR_THE_TASK.spec),
+    ...namesOf(container, CONTAINER_FIELDS, NOT_FOR_THE_TASK.container),
+    ...namesOf(spec, TASK_SPEC_FIELDS, NOT_FOR_THE_TASK.spec),
   ]),
 ]

@@ -14,7 +14,7 @@ export interface FollowEvictionsOptions
   readonly evictions: HeldEvictions
 }
 
-async function oneStream({
+async function readEvictionStream({
   evictions,
   calls,
   trustBundle,
@@ -46,7 +46,7 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
   for (let backoffMs = 0; ; ) {
     const startedAt = clock.now()
     try {
-      await oneStream(options)
+      await readEvictionStream(options)
     } catch (error) {
       signal.throwIfAborted()
       if (isUnimplemented(error)) {
@@ -80,16 +80,16 @@ export async function watchStaleness({
   emit,
   signal,
 }: Pick<FollowEvictionsOptions, 'clock' | 'emit' | 'evictions' | 'signal'>): Promise<void> {
-  const revived = createTrigger()
-  const leave = evictions.follow({ recheck: revived.request })
+  const listChanged = createTrigger()
+  const leave = evictions.follow({ recheck: listChanged.request })
   // The initial value matches the empty view, so nothing is reported before the first list.
-  let said = 0
+  let reportedExpiry = 0
   try {
     for (;;) {
       const { validUntil } = evictions.view
       const left = validUntil - clock.now()
-      if (left < 0 && validUntil !== said) {
-        said = validUntil
+      if (left < 0 && validUntil !== reportedExpiry) {
+        reportedExpiry = validUntil
         emit({ type: 'evictions-stale', since: validUntil })
         evictions.recheck()
       }
@@ -98,7 +98,7 @@ export async function watchStaleness({
           await clock.sleep(left < 0 ? LONGEST_SLEEP_MS : Math.min(left + 1, LONGEST_SLEEP_MS), { signal: waiting })
         },
         async (waiting) => {
-          await revived.wake({ signal: waiting })
+          await listChanged.wake({ signal: waiting })
         },
       ])
       signal.throwIfAborted()

@@ -38,8 +38,8 @@ const isRefusedCaller = (error: unknown): boolean =>
  *
  * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
-function repeatingOn(link: ManagerLink, newer: () => Promise<ManagerLink | null>): ManagerLink {
-  const instead = async (error: unknown, signal: AbortSignal | undefined): Promise<ManagerLink['dispatcher']> => {
+function withRetryOnNewerLink(link: ManagerLink, newer: () => Promise<ManagerLink | null>): ManagerLink {
+  const dispatcherForRetry = async (error: unknown, signal: AbortSignal | undefined): Promise<ManagerLink['dispatcher']> => {
     const next = isRefusedCaller(error) ? await within(newer(), signal ?? new AbortController().signal) : null
     if (next === null) throw error
     return next.dispatcher
@@ -52,12 +52,12 @@ function repeatingOn(link: ManagerLink, newer: () => Promise<ManagerLink | null>
       heartbeat: async (request, options) =>
         await dispatcher
           .heartbeat(request, options)
-          .catch(async (error: unknown) => await (await instead(error, options?.signal)).heartbeat(request, options)),
+          .catch(async (error: unknown) => await (await dispatcherForRetry(error, options?.signal)).heartbeat(request, options)),
       updateTaskStatus: async (request, options) =>
         await dispatcher
           .updateTaskStatus(request, options)
           .catch(
-            async (error: unknown) => await (await instead(error, options?.signal)).updateTaskStatus(request, options),
+            async (error: unknown) => await (await dispatcherForRetry(error, options?.signal)).updateTaskStatus(request, options),
           ),
       async *assignments(request, options) {
         let hasBegun = false
@@ -68,7 +68,7 @@ function repeatingOn(link: ManagerLink, newer: () => Promise<ManagerLink | null>
           }
         } catch (error) {
           if (hasBegun) throw error
-          yield* (await instead(error, options?.signal)).assignments(request, options)
+          yield* (await dispatcherForRetry(error, options?.signal)).assignments(request, options)
         }
       },
     },
@@ -82,7 +82,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   const beganAt = clock.now()
   const over = new AbortController()
   const open = (credentials: NodeCredentials): ManagerLink => {
-    const link: ManagerLink = repeatingOn(linkTo(address, credentials), async () => {
+    const link: ManagerLink = withRetryOnNewerLink(linkTo(address, credentials), async () => {
       followRenewal()
       await changing
       return calls === link ? null : calls
@@ -96,13 +96,13 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   /** The certificate chain of the connection that carries the calls, or that is being opened for them. */
   let { certificateChain } = began
   /** Closes a connection after a delay. A call may be in flight on it, and its failure would end the session. */
-  const retire = (link: ManagerLink): void => {
+  const closeLater = (link: ManagerLink): void => {
     const close = (): void => {
       link[Symbol.dispose]()
     }
     clock.sleep(CALL_TIMEOUT_MS, { signal: over.signal }).then(close, close)
   }
-  const change = async (next: ManagerLink, chain: string): Promise<void> => {
+  const switchLink = async (next: ManagerLink, chain: string): Promise<void> => {
     opening = next
     // The manager may delay the handshake for longer than the timeout of a call.
     const isOpen = await Promise.resolve(next.open?.()).then(
@@ -111,7 +111,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     )
     if (opening === next) opening = null
     if (isOpen && chain === certificateChain && !over.signal.aborted) {
-      if (calls !== streams) retire(calls)
+      if (calls !== streams) closeLater(calls)
       calls = next
       return
     }
@@ -123,12 +123,12 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     const newest = current()
     if (newest.certificateChain === certificateChain || over.signal.aborted) return
     ;({ certificateChain } = newest)
-    changing = change(open(newest), certificateChain)
+    changing = switchLink(open(newest), certificateChain)
   }
 
   let noticeMs: number | null = null
   /** Runs with each heartbeat, so that a clock jump is noticed without a timer. */
-  const lookAtExpiry = (): void => {
+  const checkExpiry = (): void => {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
     if (leftMs > 2 * NOTICE_MS) return
@@ -140,7 +140,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     streams,
     calls: () => {
       followRenewal()
-      lookAtExpiry()
+      checkExpiry()
       return calls
     },
     [Symbol.dispose]: () => {

@@ -14,10 +14,10 @@ export type PublishOutputOptions = Pick<
   'clock' | 'nodeId' | 'random' | 'signal' | 'streams' | 'worker'
 >
 
-const enough = (): DOMException => new DOMException('the log subscription has ended', 'AbortError')
+const subscriptionEndedError = (): DOMException => new DOMException('the log subscription has ended', 'AbortError')
 
 /** Says that the node no longer knows the task. This differs from a task that has printed nothing. */
-const forgotten = (taskId: string): TaskOutput => ({
+const unknownTaskOutput = (taskId: string): TaskOutput => ({
   taskId,
   stream: 'stderr',
   at: 0,
@@ -25,7 +25,7 @@ const forgotten = (taskId: string): TaskOutput => ({
   missed: 'all',
 })
 
-async function* publication(
+async function* readSubscribedOutput(
   { nodeId, worker }: PublishOutputOptions,
   { id: subscriptionId, taskIds, since, follow }: LogSubscription,
   signal: AbortSignal,
@@ -38,7 +38,7 @@ async function* publication(
     })
   for (const taskId of taskIds) {
     const outputs = worker.taskOutput?.(taskId, { since, follow, signal }) ?? null
-    if (outputs === null) yield part([forgotten(taskId)])
+    if (outputs === null) yield part([unknownTaskOutput(taskId)])
     else for await (const batch of until(outputs, signal)) yield part(batch)
   }
   yield part([], true)
@@ -51,21 +51,21 @@ async function listen(options: PublishOutputOptions): Promise<void> {
     using scope = linkSignals()
     open.set(subscription.id, scope)
     try {
-      await streams.logBroker.publishLogs(publication(options, subscription, scope.signal), { signal: scope.signal })
+      await streams.logBroker.publishLogs(readSubscribedOutput(options, subscription, scope.signal), { signal: scope.signal })
     } finally {
       open.delete(subscription.id)
-      scope.abort(enough())
+      scope.abort(subscriptionEndedError())
     }
   }
   try {
     for await (const message of streamOf(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
       const subscription = decodeSubscription(message)
-      if (subscription.close) open.get(subscription.id)?.abort(enough())
+      if (subscription.close) open.get(subscription.id)?.abort(subscriptionEndedError())
       // After a failure the manager informs the reader, which asks again.
       else publish(subscription).catch(() => undefined)
     }
   } finally {
-    for (const scope of open.values()) scope.abort(enough())
+    for (const scope of open.values()) scope.abort(subscriptionEndedError())
   }
 }
 

@@ -1,7 +1,7 @@
 import { linkSignals, onAbort, until } from '../../abortable.ts'
 import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
 import { firstOf } from '../../agent/first-of.ts'
-import { createBeatPauses } from '../../agent/spread.ts'
+import { createHeartbeatPauses } from '../../agent/spread.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Clock } from '../../ports.ts'
 import type { TaskStatusUpdate, UnreadableItem } from '../../task.ts'
@@ -26,31 +26,31 @@ const MIN_HEARTBEAT_MS = 50
 /** Longest pause between heartbeats, in milliseconds. */
 const MAX_HEARTBEAT_MS = 60_000
 
-type Running = AgentSessionOptions & { readonly sessionId: string }
+type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 
 /**
  * A timer that is this late shows that the process was stalled and could not serve its connections. In milliseconds.
  */
-const HELD_UP_MS = 1000
+const STALL_MS = 1000
 
 /**
  * Returns a check for whether much more than `meantMs` has passed since this call. The process was then stalled and has
  * not read its input yet, so a timeout is not the manager's fault.
  */
-function holdUp(clock: Clock, meantMs: number): () => boolean {
+function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
-  return () => clock.now() - startedAt > meantMs + HELD_UP_MS
+  return () => clock.now() - startedAt > expectedMs + STALL_MS
 }
 
-async function heartbeats({ calls, sessionId, clock, random, signal }: Running): Promise<void> {
-  const pauseAfter = createBeatPauses(random)
+async function sendHeartbeats({ calls, sessionId, clock, random, signal }: RunningSession): Promise<void> {
+  const pauseAfter = createHeartbeatPauses(random)
   for (;;) {
-    const isHeldUp = holdUp(clock, CALL_TIMEOUT_MS)
+    const wasStalled = createStallCheck(clock, CALL_TIMEOUT_MS)
     const answer = await call(
       signal,
       async (options) => await calls().dispatcher.heartbeat({ sessionId }, options),
     ).catch((error: unknown) => {
-      if (!isHeldUp()) throw error
+      if (!wasStalled()) throw error
       return null
     })
     // Try again: the manager keeps a session for several heartbeat periods.
@@ -60,7 +60,7 @@ async function heartbeats({ calls, sessionId, clock, random, signal }: Running):
   }
 }
 
-async function tell(running: Running, statuses: readonly TaskStatusUpdate[]): Promise<void> {
+async function sendStatuses(running: RunningSession, statuses: readonly TaskStatusUpdate[]): Promise<void> {
   const { calls, sessionId, emit, signal } = running
   for (const batch of statusBatches(statuses))
     try {
@@ -69,15 +69,15 @@ async function tell(running: Running, statuses: readonly TaskStatusUpdate[]): Pr
     } catch (error) {
       if (!isRefusedReport(error)) throw error
       // Do not retry a refused status. It would be refused again, and would end the session of all tasks each time.
-      if (batch.length > 1) for (const status of batch) await tell(running, [status])
+      if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
       else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: nameOf(error) })
     }
 }
 
 /** Reports the assignments that this node cannot read, to the manager and to the host. */
-async function reject(running: Running, unreadable: readonly UnreadableItem[]): Promise<void> {
+async function reportUnreadable(running: RunningSession, unreadable: readonly UnreadableItem[]): Promise<void> {
   for (const { kind, id, reason } of unreadable) running.emit({ type: 'assignment-unreadable', kind, id, reason })
-  await tell(
+  await sendStatuses(
     running,
     unreadable.flatMap(({ kind, id, reason }) =>
       kind === 'task' && isId(id)
@@ -97,7 +97,7 @@ async function reject(running: Running, unreadable: readonly UnreadableItem[]): 
   )
 }
 
-async function oneAssignmentStream(running: Running, lastFailure: string): Promise<void> {
+async function readAssignmentStream(running: RunningSession, lastFailure: string): Promise<void> {
   const { streams, calls, sessionId, worker, emit, signal } = running
   using stream = linkSignals(signal)
   // Every manager checks the session of a report, also of an empty one.
@@ -117,14 +117,14 @@ async function oneAssignmentStream(running: Running, lastFailure: string): Promi
       if (next.appliesTo !== cursor)
         throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream restarts')
       cursor = next.resultsIn
-      await reject(running, next.unreadable ?? [])
+      await reportUnreadable(running, next.unreadable ?? [])
       const set = whole(next)
       if (set === null) continue
       await worker.applyAssignments(set, { signal, confirm })
       emit({ type: 'assignments', kind: set.kind, resultsIn: set.resultsIn, changes: set.changes.length })
     }
   } finally {
-    stream.abort(ended())
+    stream.abort(sessionEndedError())
   }
   throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the assignment stream')
 }
@@ -139,12 +139,12 @@ const SESSION_OVER: ReadonlySet<string> = new Set([
   'SESSION_UNKNOWN',
 ])
 
-async function assignments(running: Running): Promise<void> {
+async function followAssignments(running: RunningSession): Promise<void> {
   const { clock, random, emit, signal } = running
   let lastFailure = NO_FAILURE
   for (let backoffMs = 0; ; ) {
     try {
-      await oneAssignmentStream(running, lastFailure)
+      await readAssignmentStream(running, lastFailure)
     } catch (error) {
       signal.throwIfAborted()
       const code = codeOf(error) ?? 'WORKER_FAILED'
@@ -158,15 +158,15 @@ async function assignments(running: Running): Promise<void> {
   }
 }
 
-async function statuses(running: Running): Promise<void> {
+async function statuses(running: RunningSession): Promise<void> {
   const { worker, signal } = running
-  for await (const batch of until(worker.taskStatuses({ signal }), signal)) await tell(running, batch)
+  for await (const batch of until(worker.taskStatuses({ signal }), signal)) await sendStatuses(running, batch)
   // The session continues when the host has nothing more to report.
   using abortion = onAbort(signal)
   await abortion.aborted
 }
 
-async function evictionsFrom({ evictions, ...running }: Running): Promise<void> {
+async function followEvictionsIfUsed({ evictions, ...running }: RunningSession): Promise<void> {
   if (evictions !== null) await followEvictions({ ...running, evictions })
   else await onAbort(running.signal).aborted
 }
@@ -175,20 +175,20 @@ async function evictionsFrom({ evictions, ...running }: Running): Promise<void> 
  * Waits for the first message of the session stream, with a timeout. The stream has no deadline and heartbeats have not
  * started yet, so a silent manager would otherwise block the node.
  */
-async function firstInTime<T>(
+async function waitForFirstMessage<T>(
   messages: AsyncIterator<T, void>,
   { clock, patienceMs }: Pick<AgentSessionOptions, 'clock' | 'patienceMs'>,
   signal: AbortSignal,
 ) {
   using waiting = linkSignals(signal)
-  const outOfPatience = async (): Promise<void> => {
-    let isHeldUp: () => boolean
+  const waitForTimeout = async (): Promise<void> => {
+    let wasStalled: () => boolean
     do {
-      isHeldUp = holdUp(clock, patienceMs)
+      wasStalled = createStallCheck(clock, patienceMs)
       await clock.sleep(patienceMs, { signal: waiting.signal })
-    } while (isHeldUp())
+    } while (wasStalled())
   }
-  const late = outOfPatience().then(() => {
+  const late = waitForTimeout().then(() => {
     throw new SwarmError('MANAGER_UNREACHABLE', 'manager did not begin the session in time, register again')
   })
   try {
@@ -210,8 +210,8 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
   using scope = linkSignals(options.signal)
   const messages = streamOf(scope.signal, (callOptions) => streams.dispatcher.session(request, callOptions))
   try {
-    const first = await firstInTime(messages, options, scope.signal)
-    if (first.done === true) throw ended()
+    const first = await waitForFirstMessage(messages, options, scope.signal)
+    if (first.done === true) throw sessionEndedError()
     const notice = decodeSessionMessage(first.value)
     await takeOver()
     emit({ type: 'session', sessionId: notice.sessionId, address })
@@ -226,10 +226,10 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
         { once: true },
       )
       for await (const message of messages) await onNotice(decodeSessionMessage(message))
-      throw ended()
+      throw sessionEndedError()
     }
     const { sessionId } = notice
-    const jobs = [heartbeats, assignments, statuses, publishOutput, evictionsFrom, sendSecretReports]
+    const jobs = [sendHeartbeats, followAssignments, statuses, publishOutput, followEvictionsIfUsed, sendSecretReports]
     await firstOf(options.signal, [
       listen,
       ...jobs.map((job) => async (signal: AbortSignal) => {
@@ -237,9 +237,9 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
       }),
     ])
   } finally {
-    scope.abort(ended())
+    scope.abort(sessionEndedError())
     await messages.return().catch(() => undefined)
   }
 }
 
-const ended = (): SwarmError => new SwarmError('MANAGER_UNREACHABLE', 'manager ended the session, register again')
+const sessionEndedError = (): SwarmError => new SwarmError('MANAGER_UNREACHABLE', 'manager ended the session, register again')

@@ -52,15 +52,15 @@ export interface JoinOptions extends LinkOptions {
 }
 
 /** Only these errors are retried. Any other error would occur again. */
-const PASSING: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGISTRATION_LIMIT', 'SESSION_UNKNOWN'])
+const RETRIED_CODES: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGISTRATION_LIMIT', 'SESSION_UNKNOWN'])
 
-const instant = (at: number): string => new Date(at).toISOString()
+const formatTime = (at: number): string => new Date(at).toISOString()
 
 /** Describes the validity period of the root, because a failed handshake does not reveal the manager's certificate. */
 const validityOf = ({ roots: [root] }: TrustBundle): string =>
   root === undefined
     ? ''
-    : `; the root of the cluster is valid from ${instant(root.notBefore)} to ${instant(root.notAfter)}`
+    : `; the root of the cluster is valid from ${formatTime(root.notBefore)} to ${formatTime(root.notAfter)}`
 
 /**
  * Turns a join token into an identity. It verifies the trust bundle, creates a key, requests a certificate and
@@ -86,22 +86,22 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
   const attempt = async (address: string): Promise<NodeCredentials> => {
     const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink })
     try {
-      return await certified(address, bundle, [])
+      return await requestCertificate(address, bundle, [])
     } catch (error) {
       if (isWrongTime(error))
         throw new SwarmError(
           'MANAGER_UNTRUSTED',
-          `the certificate of the manager is not valid at ${instant(clock.now())}, the time of this machine; compare the clocks of both${validityOf(bundle)}`,
+          `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${validityOf(bundle)}`,
           { cause: error },
         )
       if (!isDisbelief(error)) throw error
       // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
       const bridges = await lookForBridges({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
-      return await certified(address, bundle, bridges)
+      return await requestCertificate(address, bundle, bridges)
     }
   }
-  const certified = async (
+  const requestCertificate = async (
     address: string,
     bundle: TrustBundle,
     bridges: readonly string[],
@@ -125,7 +125,7 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
     } catch (error) {
       signal.throwIfAborted()
       const code = nameOf(error)
-      if (tries >= Math.max(JOIN_ATTEMPTS, addresses.length) || !PASSING.has(code)) throw error
+      if (tries >= Math.max(JOIN_ATTEMPTS, addresses.length) || !RETRIED_CODES.has(code)) throw error
       options.onFailed?.({ code, address, retryInMs: JOIN_PAUSE_MS })
     }
     await clock.sleep(JOIN_PAUSE_MS, { signal })

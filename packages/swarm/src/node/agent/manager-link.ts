@@ -35,10 +35,10 @@ import { Logs } from '../../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../../gen/leastwise/v1/metadata_pb.ts'
 import { Recovery } from '../../gen/leastwise/v1/recovery_pb.ts'
 import { SecretReports } from '../../gen/leastwise/v1/secret_reports_pb.ts'
-import { answerError } from '../../wire/answer.ts'
+import { toNodeError } from '../../wire/answer.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../../wire/limits.ts'
 import { createCallTransport } from '../grpc/call-transport.ts'
-import { keptAlive } from '../keep-alive.ts'
+import { enableKeepAlive } from '../keep-alive.ts'
 
 /** The timeout of a unary call, in milliseconds. Docker's nodes use the same timeout. */
 export const CALL_TIMEOUT_MS = 5000
@@ -177,7 +177,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
   const servername = isIP(where.host) === 0 ? where.host : ''
   const gate = gateFor(trust)
   const createConnection = (): TLSSocket => {
-    const socket = secureWithin(MAX_HANDSHAKE_MS, keptAlive(connect({ servername, ...options, ...where })))
+    const socket = secureWithin(MAX_HANDSHAKE_MS, enableKeepAlive(connect({ servername, ...options, ...where })))
     socket.once('secureConnect', () => {
       try {
         gate?.admit(socket)
@@ -189,14 +189,14 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
     return socket
   }
   const sessionManager = new ClientSession(BASE_URL, {}, { ...options, createConnection })
-  const taking = (readMaxBytes: number): Transport => createCallTransport(sessionManager, readMaxBytes)
+  const transportWithLimit = (readMaxBytes: number): Transport => createCallTransport(sessionManager, readMaxBytes)
   return {
-    ...clientsOf(taking(trust.kind === 'unverified' ? MAX_BOOTSTRAP_ANSWER_BYTES : MAX_ANSWER_BYTES)),
-    metadata: createClient(Metadata, taking(MAX_METADATA_PART_BYTES)),
+    ...clientsOf(transportWithLimit(trust.kind === 'unverified' ? MAX_BOOTSTRAP_ANSWER_BYTES : MAX_ANSWER_BYTES)),
+    metadata: createClient(Metadata, transportWithLimit(MAX_METADATA_PART_BYTES)),
     managerNotAfter: () => gate?.peers()[0]?.notAfter ?? null,
     open: async () => {
       if ((await sessionManager.connect()) !== 'error') return
-      throw answerError(
+      throw toNodeError(
         new ConnectError('no connection', Code.Unavailable, undefined, undefined, sessionManager.error()),
       )
     },
@@ -217,7 +217,7 @@ export async function call<T>(
     return await run({ signal, timeoutMs: CALL_TIMEOUT_MS })
   } catch (error) {
     signal.throwIfAborted()
-    throw answerError(error)
+    throw toNodeError(error)
   }
 }
 
@@ -235,7 +235,7 @@ export async function* streamOf<T>(
     yield* open({ signal: stream.signal })
   } catch (error) {
     signal.throwIfAborted()
-    throw answerError(error)
+    throw toNodeError(error)
   } finally {
     stream.abort(new DOMException('this node has stopped reading the stream', 'AbortError'))
   }

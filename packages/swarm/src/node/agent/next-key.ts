@@ -33,7 +33,7 @@ export interface NextKey {
 }
 
 /** These errors are final for a request: its result is unusable, and the same request would give the same result. */
-const SPENT: ReadonlySet<string> = new Set(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE', 'TRUST_BUNDLE_UNRELATED'])
+const FINAL_CODES: ReadonlySet<string> = new Set(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE', 'TRUST_BUNDLE_UNRELATED'])
 
 export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
   let current = kept
@@ -41,16 +41,16 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
   const drop = (): void => {
     current = null
   }
-  const asked = (): PendingKey | null => {
+  const pendingKey = (): PendingKey | null => {
     // A key that has been certified since is now the current key, not the next one.
     const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
     return current === null || equalBytes(current.publicKey, certified) ? null : current
   }
   return {
-    wasAsked: () => asked() !== null,
+    wasAsked: () => pendingKey() !== null,
     take: async () => {
       held = false
-      const known = asked()
+      const known = pendingKey()
       if (known !== null) return known
       const fresh = await createPendingKey()
       await save(fresh)
@@ -61,7 +61,7 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
       held = true
     },
     failed: (error) => {
-      if (!held && SPENT.has(codeOf(error) ?? '')) drop()
+      if (!held && FINAL_CODES.has(codeOf(error) ?? '')) drop()
     },
     drop,
   }

@@ -7,16 +7,16 @@ const MAX_NAMES = 1024
  *
  * @param pauseMs - The shortest time between two messages for one name, in milliseconds.
  */
-export function nowAndThen(pauseMs: number, now: () => number): (name: string) => boolean {
-  let saidAt = new Map<string, number>()
+export function createLogRateLimit(pauseMs: number, now: () => number): (name: string) => boolean {
+  let loggedAt = new Map<string, number>()
   return (name) => {
     const at = now()
-    const before = saidAt.get(name)
+    const before = loggedAt.get(name)
     if (before !== undefined && at >= before && at - before < pauseMs) return false
-    if (saidAt.size >= MAX_NAMES) saidAt = new Map([...saidAt].filter(([, said]) => at >= said && at - said < pauseMs))
+    if (loggedAt.size >= MAX_NAMES) loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
     // With this many names at once, one more message adds no information.
-    if (saidAt.size >= MAX_NAMES) return false
-    saidAt.set(name, at)
+    if (loggedAt.size >= MAX_NAMES) return false
+    loggedAt.set(name, at)
     return true
   }
 }

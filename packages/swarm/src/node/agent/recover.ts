@@ -44,7 +44,7 @@ export async function recover(link: ManagerLink, options: RecoverOptions): Promi
     )
     const request = { nodeId, serial, csr: key.csr, challenge, signature }
     const answer = await call(signal, async (calling) => await link.recovery.recover(request, calling))
-    if (idField(answer.nodeId, 'manager', 'node id') !== nodeId) throw foreign()
+    if (idField(answer.nodeId, 'manager', 'node id') !== nodeId) throw wrongNodeError()
     return nodeId
   }
   return await certify(link, {
@@ -82,5 +82,5 @@ export async function recoverInTime(options: RecoverInTimeOptions): Promise<Node
   }
 }
 
-const foreign = (): SwarmError =>
+const wrongNodeError = (): SwarmError =>
   new SwarmError('CERTIFICATE_UNACCEPTABLE', 'manager answers for another node, try another manager')

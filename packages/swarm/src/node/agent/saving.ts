@@ -28,7 +28,7 @@ export interface Saving<T> {
 }
 
 export function createSaving<T>({ save, onFailure, clock, random }: SavingOptions<T>): Saving<T> {
-  let wanted: { readonly value: T } | null = null
+  let unsaved: { readonly value: T } | null = null
   let pauseMs = 0
   let retryInMs = 0
   // Saves run one at a time, so that an older value cannot overwrite a newer one.
@@ -36,38 +36,38 @@ export function createSaving<T>({ save, onFailure, clock, random }: SavingOption
   const failed = createTrigger()
 
   const attempt = async (): Promise<void> => {
-    const mine = wanted
-    if (mine === null) return
+    const attempted = unsaved
+    if (attempted === null) return
     try {
-      await save(mine.value)
-      if (wanted === mine) wanted = null
+      await save(attempted.value)
+      if (unsaved === attempted) unsaved = null
     } catch (error) {
-      if (wanted !== mine) return
+      if (unsaved !== attempted) return
       pauseMs = Math.min(Math.max(FIRST_PAUSE_MS, 2 * pauseMs), MAX_PAUSE_MS)
       retryInMs = pauseMs * (1 - unitOf(random) / 2)
       onFailure(error, retryInMs)
       failed.request()
     }
   }
-  const inTurn = async (): Promise<void> => {
+  const queueAttempt = async (): Promise<void> => {
     tries = tries.then(attempt)
     await tries
   }
 
   return {
     take: async (value) => {
-      wanted = { value }
+      unsaved = { value }
       pauseMs = 0
-      await inTurn()
+      await queueAttempt()
     },
     forget: () => {
-      wanted = null
+      unsaved = null
     },
     insist: async (signal) => {
       for (;;) {
         await failed.wake({ signal })
         await clock.sleep(retryInMs, { signal })
-        await inTurn()
+        await queueAttempt()
       }
     },
   }

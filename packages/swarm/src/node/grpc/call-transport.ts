@@ -25,7 +25,7 @@ import { headersOf } from './direct-calls.ts'
 const HEAD_BYTES = 5
 
 /** @throws ConnectError if the message cannot be encoded. Only that call fails. */
-function framed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
+function encodeFramed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
   try {
     return encodeEnvelope(0, toBinary(input, create(input, message)))
   } catch (error) {
@@ -43,7 +43,7 @@ const isOrdinaryTrailer = (trailer: IncomingHttpHeaders): boolean =>
   trailer['grpc-status'] === '0' && trailer['grpc-status-details-bin'] === undefined
 
 /** Returns the message of a plain successful answer, or null for any other answer. */
-function onlyMessage<O extends DescMessage>(
+function decodePlainAnswer<O extends DescMessage>(
   output: O,
   { header, trailer }: Received,
   body: Buffer,
@@ -58,7 +58,7 @@ function onlyMessage<O extends DescMessage>(
 }
 
 /** Creates a Connect transport that parses an answer which has already arrived. */
-const byConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxBytes: number): Transport =>
+const replayThroughConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxBytes: number): Transport =>
   createTransport({
     httpClient: async () =>
       await Promise.resolve({
@@ -85,7 +85,7 @@ async function send<I extends DescMessage>(
   for await (const message of messages) {
     if (isOver()) return
     await new Promise<void>((resolve) => {
-      stream.write(framed(input, message), () => {
+      stream.write(encodeFramed(input, message), () => {
         resolve()
       })
     })
@@ -102,7 +102,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
     unary: async (method, signal, timeoutMs, headers, input) => {
       const received: Received = { header: {}, trailer: {} }
       const parts: Buffer[] = []
-      const question = framed(method.input, input)
+      const requestBytes = encodeFramed(method.input, input)
       await new Promise<void>((resolve, reject) => {
         const finish = beginExchange(session, {
           ...{ method, signal, timeoutMs, headers, received },
@@ -115,7 +115,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
               finish()
               stream.close(constants.NGHTTP2_CANCEL)
             })
-            stream.end(question)
+            stream.end(requestBytes)
           },
           onOver: (failure) => {
             if (failure === null) resolve()
@@ -124,9 +124,9 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         })
       })
       const body = Buffer.concat(parts)
-      const message = onlyMessage(method.output, received, body)
+      const message = decodePlainAnswer(method.output, received, body)
       if (message === null)
-        return await byConnect(received, createAsyncIterable([body]), readMaxBytes).unary(
+        return await replayThroughConnect(received, createAsyncIterable([body]), readMaxBytes).unary(
           ...([method, undefined, undefined, undefined, input] as const),
         )
       return {
@@ -147,12 +147,12 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         ...{ stream: null, isOver: false, failure: null },
       }
       let wake = (): void => undefined
-      const news = async (): Promise<void> => {
+      const waitForChange = async (): Promise<void> => {
         await new Promise<void>((resolve) => {
           wake = resolve
         })
       }
-      const told = input[Symbol.asyncIterator]()
+      const requests = input[Symbol.asyncIterator]()
       const finish = beginExchange(session, {
         ...{ method, signal, timeoutMs, headers, received },
         onOpen: (stream) => {
@@ -162,14 +162,14 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
               wake()
             })
           const isOver = (): boolean => state.isOver
-          send(stream, method.input, { [Symbol.asyncIterator]: () => told }, isOver).catch(finish)
+          send(stream, method.input, { [Symbol.asyncIterator]: () => requests }, isOver).catch(finish)
         },
         onOver: (failure) => {
           state.isOver = true
           state.failure = failure
           wake()
           // Stop the request iterator. Its producer may be waiting for a manager that no longer reads.
-          told.return?.().catch(() => undefined)
+          requests.return?.().catch(() => undefined)
         },
       })
       const parts = async function* (): AsyncGenerator<Uint8Array, void, void> {
@@ -178,15 +178,15 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
           const part = (state.stream?.read() ?? null) as Buffer | null
           if (part !== null) yield part
           else if (state.isOver) return
-          else await news()
+          else await waitForChange()
         }
       }
       const messages = async function* (): AsyncGenerator<MessageShape<(typeof method)['output']>, void, void> {
         try {
-          while (received.header[':status'] === undefined && !state.isOver) await news()
+          while (received.header[':status'] === undefined && !state.isOver) await waitForChange()
           if (state.failure === null && !isOrdinaryHeader(received.header)) {
-            const judged = byConnect(received, parts(), readMaxBytes)
-            yield* (await judged.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
+            const fallback = replayThroughConnect(received, parts(), readMaxBytes)
+            yield* (await fallback.stream(method, undefined, undefined, undefined, createAsyncIterable([]))).message
             return
           }
           yield* pipe(

@@ -17,8 +17,8 @@ import {
 import { callerKey, gateOf, returnsKey } from '../../access.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { Question } from './request-body.ts'
-import { type Cut, PIECE_BYTES, writeChunk } from './write-answer.ts'
+import type { RequestMessage } from './request-body.ts'
+import { type AnswerCutoff, PIECE_BYTES, writeChunk } from './write-answer.ts'
 
 /** One request. */
 export interface DirectCall {
@@ -26,7 +26,7 @@ export interface DirectCall {
   readonly headers: IncomingHttpHeaders
   readonly url: string
   readonly values: ContextValues
-  readonly cut: Cut
+  readonly cut: AnswerCutoff
 }
 
 /**
@@ -38,11 +38,11 @@ export interface DirectCall {
  */
 export interface DirectMethod {
   /** Whether the fast path can handle the request, as far as its headers show. */
-  readonly takes: (call: DirectCall) => boolean
+  readonly accepts: (call: DirectCall) => boolean
   /** True for a server stream. It lasts as long as the caller stays, and no longer needs its request message. */
-  readonly goesOn: boolean
+  readonly isStreaming: boolean
   /** Answers the call. Returns null if the request message is incomplete or invalid. */
-  readonly answer: (question: Question, call: DirectCall) => Promise<void> | null
+  readonly answer: (message: RequestMessage, call: DirectCall) => Promise<void> | null
 }
 
 const HEAD_BYTES = 5
@@ -58,7 +58,7 @@ export function headersOf(headers: IncomingHttpHeaders): Headers {
   return plain
 }
 
-const isWhole = ({ bytes, refusal }: Question): boolean =>
+const isWhole = ({ bytes, refusal }: RequestMessage): boolean =>
   refusal === null &&
   bytes.length >= HEAD_BYTES &&
   bytes[0] === 0 &&
@@ -68,18 +68,18 @@ const HEADER = { ':status': 200, 'content-type': contentTypeProto }
 const TRAILER = { 'grpc-status': grpcStatusOk }
 
 /** The response headers and trailers that a handler has set. */
-interface Said {
+interface ResponseMetadata {
   header: Headers | null
   trailer: Headers | null
 }
 
-const headerOf = ({ header }: Said): OutgoingHttpHeaders =>
+const headerOf = ({ header }: ResponseMetadata): OutgoingHttpHeaders =>
   header === null ? HEADER : { ':status': 200, ...Object.fromEntries(header) }
-const trailerOf = ({ trailer }: Said): OutgoingHttpHeaders => (trailer === null ? TRAILER : Object.fromEntries(trailer))
+const trailerOf = ({ trailer }: ResponseMetadata): OutgoingHttpHeaders => (trailer === null ? TRAILER : Object.fromEntries(trailer))
 
-function fail(said: Said, thrown: unknown): void {
-  said.trailer ??= new Headers(TRAILER)
-  setTrailerStatus(said.trailer, toConnectError(thrown))
+function fail(metadata: ResponseMetadata, thrown: unknown): void {
+  metadata.trailer ??= new Headers(TRAILER)
+  setTrailerStatus(metadata.trailer, toConnectError(thrown))
 }
 
 /** The context that a handler receives. The signal and the headers are created on first use. */
@@ -88,15 +88,15 @@ class DirectContext implements HandlerContext {
   readonly protocolName = 'grpc'
   readonly method: DescMethod
   readonly #call: DirectCall
-  readonly #said: Said
+  readonly #metadata: ResponseMetadata
   readonly #endsAt: number | undefined
   #requestHeader: Headers | null = null
   #signal: AbortSignal | null = null
 
-  constructor(method: DescMethod, call: DirectCall, said: Said) {
+  constructor(method: DescMethod, call: DirectCall, metadata: ResponseMetadata) {
     this.method = method
     this.#call = call
-    this.#said = said
+    this.#metadata = metadata
     const leftMs = timeoutOf(call)
     this.#endsAt = leftMs === undefined ? undefined : Date.now() + leftMs
   }
@@ -113,10 +113,10 @@ class DirectContext implements HandlerContext {
     return (this.#requestHeader ??= headersOf(this.#call.headers))
   }
   get responseHeader(): Headers {
-    return (this.#said.header ??= new Headers({ 'content-type': contentTypeProto }))
+    return (this.#metadata.header ??= new Headers({ 'content-type': contentTypeProto }))
   }
   get responseTrailer(): Headers {
-    return (this.#said.trailer ??= new Headers(TRAILER))
+    return (this.#metadata.trailer ??= new Headers(TRAILER))
   }
   timeoutMs(): number | undefined {
     return this.#endsAt === undefined ? undefined : this.#endsAt - Date.now()
@@ -129,7 +129,7 @@ class DirectContext implements HandlerContext {
       leftMs === undefined
         ? undefined
         : setTimeout(() => {
-            controller.abort(tooLate())
+            controller.abort(timeoutError())
           }, leftMs)
     this.#call.stream.whenOver(() => {
       clearTimeout(late)
@@ -140,7 +140,7 @@ class DirectContext implements HandlerContext {
   }
 }
 
-const tooLate = (): ConnectError => new ConnectError('the operation timed out', Code.DeadlineExceeded)
+const timeoutError = (): ConnectError => new ConnectError('the operation timed out', Code.DeadlineExceeded)
 
 /**
  * Stops the iterator when the call ends, even while it waits for a message. This package's iterators stop at once. A
@@ -152,9 +152,9 @@ function returnWith(stream: CallStream, messages: AsyncIterator<unknown>): void 
   })
 }
 
-function returnAfter(leftMs: number, stream: CallStream, messages: AsyncIterator<unknown>, said: Said): void {
+function returnAfter(leftMs: number, stream: CallStream, messages: AsyncIterator<unknown>, metadata: ResponseMetadata): void {
   const late = setTimeout(() => {
-    fail(said, tooLate())
+    fail(metadata, timeoutError())
     messages.return?.().catch(() => undefined)
   }, leftMs)
   stream.whenOver(() => {
@@ -165,17 +165,17 @@ function returnAfter(leftMs: number, stream: CallStream, messages: AsyncIterator
 /** Returns the caller's timeout for the whole answer, in milliseconds. */
 function timeoutOf({ headers }: DirectCall): number | undefined {
   const timeout = headers['grpc-timeout']
-  return timeout === undefined ? undefined : parseTimeout(single(timeout), Infinity).timeoutMs
+  return timeout === undefined ? undefined : parseTimeout(singleValue(timeout), Infinity).timeoutMs
 }
 
 /** Returns the value of a header, or null if the header is missing or repeated. */
-const single = (value: string | string[] | undefined): string | null => (typeof value === 'string' ? value : null)
+const singleValue = (value: string | string[] | undefined): string | null => (typeof value === 'string' ? value : null)
 
 /**
  * @param maxCallMs - Longest time that a caller may ask for.
  * @returns null if the method has a streamed request, or if our access gate is not its only interceptor.
  */
-export function directMethod(
+export function createDirectMethod(
   spec: MethodImplSpec,
   options: Partial<UniversalHandlerOptions>,
   maxCallMs: number,
@@ -187,12 +187,12 @@ export function directMethod(
   const { method } = spec
   const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
   const [input, output] = [serialization.getI(true), serialization.getO(true)]
-  const judge = ({ values }: DirectCall): void => {
+  const checkCaller = ({ values }: DirectCall): void => {
     gate(method.parent.typeName, method.name, values.get(callerKey))
   }
   /** Caches the encoding of frozen messages. A handler that returns the same message again saves most of the work. */
   const known = new WeakMap<object, Uint8Array>()
-  const pieceOf = (message: MessageInitShape<DescMessage>): Uint8Array => {
+  const encodeMessage = (message: MessageInitShape<DescMessage>): Uint8Array => {
     const before = known.get(message)
     if (before !== undefined) return before
     const piece = encodeEnvelope(0, output.serialize(create(method.output, message)))
@@ -200,97 +200,97 @@ export function directMethod(
     return piece
   }
 
-  const once = async (asked: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
+  const answerUnary = async (request: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
     if (spec.kind !== 'unary') return
-    const said: Said = { header: null, trailer: null }
+    const metadata: ResponseMetadata = { header: null, trailer: null }
     let piece: Uint8Array | undefined
     try {
-      judge(call)
-      piece = pieceOf(await spec.impl(asked, new DirectContext(method, call, said)))
+      checkCaller(call)
+      piece = encodeMessage(await spec.impl(request, new DirectContext(method, call, metadata)))
     } catch (thrown) {
-      fail(said, thrown)
+      fail(metadata, thrown)
     }
     const { stream, cut } = call
     if (stream.isOver) return
-    stream.respond(headerOf(said))
-    if (piece === undefined || piece.length <= PIECE_BYTES) stream.end(() => trailerOf(said), piece)
-    else if (await writeChunk(stream, piece, cut)) stream.end(() => trailerOf(said))
+    stream.respond(headerOf(metadata))
+    if (piece === undefined || piece.length <= PIECE_BYTES) stream.end(() => trailerOf(metadata), piece)
+    else if (await writeChunk(stream, piece, cut)) stream.end(() => trailerOf(metadata))
   }
 
   /** Writes a streamed answer. It holds no reference to the request, so that the request can be freed. */
-  const follow = async (
+  const writeStream = async (
     stream: CallStream,
     messages: AsyncIterator<MessageInitShape<DescMessage>>,
-    said: Said,
-    cut: Cut,
+    metadata: ResponseMetadata,
+    cut: AnswerCutoff,
   ): Promise<void> => {
     let hasBegun = false
     try {
       for (;;) {
         const next = await messages.next()
         if (next.done === true || stream.isOver) break
-        if (!hasBegun) stream.respond(headerOf(said))
+        if (!hasBegun) stream.respond(headerOf(metadata))
         hasBegun = true
-        if (!(await writeChunk(stream, pieceOf(next.value), cut))) break
+        if (!(await writeChunk(stream, encodeMessage(next.value), cut))) break
       }
     } catch (thrown) {
-      fail(said, thrown)
+      fail(metadata, thrown)
     }
     if (stream.isOver) return
-    if (!hasBegun) stream.respond(headerOf(said))
-    stream.end(() => trailerOf(said))
+    if (!hasBegun) stream.respond(headerOf(metadata))
+    stream.end(() => trailerOf(metadata))
   }
 
-  const begin = (asked: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
+  const answerStream = (request: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
     if (spec.kind !== 'server_streaming') return Promise.resolve()
     const { stream, cut } = call
-    const said: Said = { header: null, trailer: null }
+    const metadata: ResponseMetadata = { header: null, trailer: null }
     let messages: AsyncIterator<MessageInitShape<DescMessage>>
     try {
       // Check access again: a caller that delays its request message may have lost its rights since the headers.
-      judge(call)
+      checkCaller(call)
       call.values.set(returnsKey, true)
-      messages = spec.impl(asked, new DirectContext(method, call, said))[Symbol.asyncIterator]()
+      messages = spec.impl(request, new DirectContext(method, call, metadata))[Symbol.asyncIterator]()
     } catch (thrown) {
-      fail(said, thrown)
-      stream.respond(headerOf(said))
-      stream.end(() => trailerOf(said))
+      fail(metadata, thrown)
+      stream.respond(headerOf(metadata))
+      stream.end(() => trailerOf(metadata))
       return Promise.resolve()
     }
     returnWith(stream, messages)
     const leftMs = timeoutOf(call)
-    if (leftMs !== undefined) returnAfter(leftMs, stream, messages, said)
-    return follow(stream, messages, said, cut)
+    if (leftMs !== undefined) returnAfter(leftMs, stream, messages, metadata)
+    return writeStream(stream, messages, metadata, cut)
   }
 
   return {
-    goesOn: spec.kind === 'server_streaming',
-    takes: (call) => {
+    isStreaming: spec.kind === 'server_streaming',
+    accepts: (call) => {
       const { headers } = call
-      if (parseContentType(single(headers['content-type']))?.binary !== true) return false
+      if (parseContentType(singleValue(headers['content-type']))?.binary !== true) return false
       if ((headers['grpc-encoding'] ?? 'identity') !== 'identity') return false
       if (headers['grpc-timeout'] !== undefined) {
-        const timeout = single(headers['grpc-timeout'])
+        const timeout = singleValue(headers['grpc-timeout'])
         if (timeout === null || parseTimeout(timeout, maxCallMs).error !== undefined) return false
       }
       if (spec.kind === 'unary') return true
       // A caller without access to a stream is refused before its request message is read.
       try {
-        judge(call)
+        checkCaller(call)
         return true
       } catch {
         return false
       }
     },
-    answer: (question, call) => {
-      if (!isWhole(question)) return null
-      let asked: MessageShape<DescMessage>
+    answer: (message, call) => {
+      if (!isWhole(message)) return null
+      let request: MessageShape<DescMessage>
       try {
-        asked = input.parse(question.bytes.subarray(HEAD_BYTES))
+        request = input.parse(message.bytes.subarray(HEAD_BYTES))
       } catch {
         return null
       }
-      return spec.kind === 'unary' ? once(asked, call) : begin(asked, call)
+      return spec.kind === 'unary' ? answerUnary(request, call) : answerStream(request, call)
     },
   }
 }

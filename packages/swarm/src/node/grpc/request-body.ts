@@ -8,24 +8,24 @@ import type { PeerShare } from '../server/peer-share.ts'
 /** The prefix of a gRPC message: the compression flag and the length. */
 const HEAD_BYTES = 5
 
-const tooLarge = (): Error =>
+const tooLargeError = (): Error =>
   toConnectError(
     new SwarmError('REQUEST_TOO_LARGE', 'requests of this peer take more than its share, send less at a time'),
   )
 
-const tooLate = (): Error => new ConnectError('request did not arrive in time', Code.DeadlineExceeded)
+const timeoutError = (): Error => new ConnectError('request did not arrive in time', Code.DeadlineExceeded)
 
-const gone = (): Error => new ConnectError('the caller has gone', Code.Canceled)
+const canceledError = (): Error => new ConnectError('the caller has gone', Code.Canceled)
 
 /** The only message of a request, with its prefix, in one buffer. */
-export interface Question {
+export interface RequestMessage {
   readonly bytes: Uint8Array
   /** The reason why reading stopped early, or null. */
   readonly refusal: Error | null
 }
 
 /** The bytes that a call has reserved from its peer's share. They are released when the call ends. */
-export class Held {
+export class Reservation {
   readonly #share: PeerShare
   #bytes = 0
 
@@ -68,13 +68,13 @@ class Message {
   #hasLength = false
 
   /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's share. */
-  take(chunk: Uint8Array, held: Held): number | null {
+  take(chunk: Uint8Array, reservation: Reservation): number | null {
     let taken = 0
     if (!this.#hasLength) {
       taken = this.#copy(chunk)
       if (this.size < HEAD_BYTES) return taken
       const length = lengthIn(this.bytes)
-      if (!held.hold(length)) return null
+      if (!reservation.hold(length)) return null
       const head = this.bytes
       this.bytes = new Uint8Array(HEAD_BYTES + length)
       this.bytes.set(head)
@@ -92,13 +92,13 @@ class Message {
 }
 
 /** Reads the only message of a request. It does not wait if the message has fully arrived, which is the usual case. */
-export async function readQuestion(call: CallStream, held: Held): Promise<Question> {
+export async function readRequestMessage(call: CallStream, reservation: Reservation): Promise<RequestMessage> {
   const message = new Message()
   /** Consumes the chunks that have arrived. Returns the error that stops the reading, or null. */
   const take = (): Error | null => {
     for (let chunk = call.take(); chunk !== null; chunk = call.take()) {
-      const taken = message.take(chunk, held)
-      if (taken === null) return tooLarge()
+      const taken = message.take(chunk, reservation)
+      if (taken === null) return tooLargeError()
       if (taken < chunk.length) return toConnectError(malformed('caller', 'second message'))
     }
     return null
@@ -112,8 +112,8 @@ export async function readQuestion(call: CallStream, held: Held): Promise<Questi
         resolve(error)
       }
       const late = setTimeout(() => {
-        finish(tooLate())
-      }, held.requestMs)
+        finish(timeoutError())
+      }, reservation.requestMs)
       call.onChange = () => {
         const error = take()
         if (error !== null || call.isRead || call.isOver) finish(error)
@@ -122,8 +122,8 @@ export async function readQuestion(call: CallStream, held: Held): Promise<Questi
   return { bytes: message.bytes.subarray(0, message.size), refusal }
 }
 
-/** Yields the result of {@link readQuestion}. Reading starts at the first iteration. */
-export async function* requestBody(read: () => Promise<Question>): AsyncGenerator<Uint8Array, void, void> {
+/** Yields the result of {@link readRequestMessage}. Reading starts at the first iteration. */
+export async function* requestBody(read: () => Promise<RequestMessage>): AsyncGenerator<Uint8Array, void, void> {
   const { bytes, refusal } = await read()
   if (bytes.length > 0) yield bytes
   if (refusal !== null) throw refusal
@@ -133,16 +133,16 @@ export async function* requestBody(read: () => Promise<Question>): AsyncGenerato
  * Yields the messages of a streamed request, each in one buffer. While a message is processed, at most one HTTP/2
  * window is read ahead. The timeout applies to each message. The time between two messages is not limited.
  */
-export async function* requestMessages(call: CallStream, held: Held): AsyncGenerator<Uint8Array, void, void> {
+export async function* requestMessages(call: CallStream, reservation: Reservation): AsyncGenerator<Uint8Array, void, void> {
   let message = new Message()
   let late: NodeJS.Timeout | undefined
   try {
     for (;;) {
       const chunk = call.take()
       if (chunk === null) {
-        if (message.isLate) throw tooLate()
+        if (message.isLate) throw timeoutError()
         if (call.isRead) return
-        if (call.isOver) throw gone()
+        if (call.isOver) throw canceledError()
         await new Promise<void>((resolve) => {
           call.onChange = resolve
         })
@@ -153,15 +153,15 @@ export async function* requestMessages(call: CallStream, held: Held): AsyncGener
         late ??= setTimeout(() => {
           message.isLate = true
           call.onChange?.()
-        }, held.requestMs)
-        const taken = message.take(chunk.subarray(from), held)
-        if (taken === null) throw tooLarge()
+        }, reservation.requestMs)
+        const taken = message.take(chunk.subarray(from), reservation)
+        if (taken === null) throw tooLargeError()
         from += taken
         if (!message.isWhole) continue
         clearTimeout(late)
         late = undefined
         yield message.bytes
-        held.release(message.bytes.length - HEAD_BYTES)
+        reservation.release(message.bytes.length - HEAD_BYTES)
         message = new Message()
       }
     }

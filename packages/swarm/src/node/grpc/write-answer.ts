@@ -11,7 +11,7 @@ export interface Answer {
 }
 
 /** Ends an answer that its caller does not read. */
-export class Cut {
+export class AnswerCutoff {
   readonly #call: CallStream
   #isDone = false
 
@@ -45,7 +45,7 @@ export class Cut {
 export const PIECE_BYTES = 65_536
 
 /** Writes a chunk of the body in pieces. Returns false if the call has ended. */
-export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Cut): Promise<boolean> {
+export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: AnswerCutoff): Promise<boolean> {
   for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
     if (call.isOver) return false
     call.write(chunk.subarray(at, at + PIECE_BYTES))
@@ -54,7 +54,7 @@ export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Cut):
   return !call.isOver
 }
 
-export async function writeAnswer(call: CallStream, { header, body, trailer }: Answer, cut: Cut): Promise<void> {
+export async function writeAnswer(call: CallStream, { header, body, trailer }: Answer, cut: AnswerCutoff): Promise<void> {
   let hasBegun = false
   for await (const chunk of body ?? []) {
     if (call.isOver) return

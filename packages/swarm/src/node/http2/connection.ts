@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
 import type { OnCall } from './call-stream.ts'
 import { FrameReader } from './frame-reader.ts'
-import { FLAG, FRAME, frameOf, MAX_NUMBER, REASON, type Reason, SETTING, settingsFrame, unpadded } from './frames.ts'
+import { FLAG, FRAME, frameOf, MAX_NUMBER, REASON, type Reason, SETTING, settingsFrame, removePadding } from './frames.ts'
 import { HeaderFrames, type HeaderList } from './header-frames.ts'
 import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack.ts'
 import { Sender } from './sender.ts'
@@ -32,7 +32,7 @@ const UNREAD = new Error('the peer asks for more replies than it reads')
 const MAX_BROKEN_CALLS = 1000
 const BROKEN_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */
-const FAREWELL_MS = 1000
+const CLOSE_GRACE_MS = 1000
 
 /**
  * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
@@ -66,12 +66,12 @@ export class ServedConnection implements StreamCarrier {
     this.#sender = new Sender(
       socket,
       (stream) => {
-        this.#over(stream)
+        this.#removeStream(stream)
       },
       options.onProgress,
     )
     const reader = new FrameReader((type, flags, id, content) => {
-      if (this.#state !== 'over') this.#take(type, flags, id, content)
+      if (this.#state !== 'over') this.#onFrame(type, flags, id, content)
     })
     socket.on('data', (chunk: Buffer) => {
       if (this.#state !== 'over') this.#read(reader, chunk)
@@ -99,7 +99,7 @@ export class ServedConnection implements StreamCarrier {
   close(): void {
     if (this.#state !== 'open') return
     this.#socket.write(frameOf(FRAME.goAway, 0, 0, this.#lastId, REASON.none))
-    this.#leave()
+    this.#closeWhenIdle()
   }
 
   destroy(): void {
@@ -107,17 +107,17 @@ export class ServedConnection implements StreamCarrier {
     this.#end()
   }
 
-  #leave(): void {
+  #closeWhenIdle(): void {
     if (this.#state === 'open') this.#state = 'leaving'
-    if (this.#state === 'leaving' && this.#streams.size === 0) this.#farewell()
+    if (this.#state === 'leaving' && this.#streams.size === 0) this.#closeSocket()
   }
 
-  #farewell(): void {
+  #closeSocket(): void {
     this.#end()
     // Destroying the socket at once could discard data that the peer has not read yet.
     const late = setTimeout(() => {
       this.#socket.destroy()
-    }, FAREWELL_MS)
+    }, CLOSE_GRACE_MS)
     this.#socket.once('close', () => {
       clearTimeout(late)
     })
@@ -129,7 +129,7 @@ export class ServedConnection implements StreamCarrier {
     this.#state = 'over'
     for (const stream of this.#streams.values()) {
       this.#sender.forget(stream)
-      stream.over()
+      stream.markEnded()
     }
     this.#streams.clear()
     this.#options.onEnd()
@@ -138,7 +138,7 @@ export class ServedConnection implements StreamCarrier {
   #fail(reason: Reason): void {
     if (this.#state === 'over') return
     this.#socket.write(frameOf(FRAME.goAway, 0, 0, this.#lastId, reason))
-    this.#farewell()
+    this.#closeSocket()
   }
 
   /** Sends a reply that the peer can trigger without limit. Closes the connection if too many replies are unsent. */
@@ -154,11 +154,11 @@ export class ServedConnection implements StreamCarrier {
       })
   }
 
-  #over(stream: ServedStream): void {
+  #removeStream(stream: ServedStream): void {
     this.#streams.delete(stream.id)
     this.#sender.forget(stream)
-    stream.over()
-    if (this.#state === 'leaving') this.#leave()
+    stream.markEnded()
+    if (this.#state === 'leaving') this.#closeWhenIdle()
   }
 
   // Methods that streams call
@@ -174,7 +174,7 @@ export class ServedConnection implements StreamCarrier {
   reset(stream: ServedStream, reason: number): void {
     if (this.#state === 'over') return
     this.#reply(frameOf(FRAME.reset, 0, stream.id, reason))
-    this.#over(stream)
+    this.#removeStream(stream)
   }
 
   // Handling of incoming frames
@@ -191,32 +191,32 @@ export class ServedConnection implements StreamCarrier {
     this.#socket.uncork()
   }
 
-  #take(type: number, flags: number, id: number, content: Buffer): void {
+  #onFrame(type: number, flags: number, id: number, content: Buffer): void {
     const isExpected =
       this.#lists.expects(type, id) && (this.#hasSettings || (type === FRAME.settings && (flags & FLAG.ack) === 0))
-    const reason = isExpected ? this.#answer(type, flags, id, content) : REASON.protocol
+    const reason = isExpected ? this.#handleFrame(type, flags, id, content) : REASON.protocol
     if (reason !== null) this.#fail(reason)
   }
 
   /** Handles one frame. Returns the error code with which the connection must end, or null. */
-  #answer(type: number, flags: number, id: number, content: Buffer): Reason | null {
+  #handleFrame(type: number, flags: number, id: number, content: Buffer): Reason | null {
     switch (type) {
       case FRAME.data:
-        return this.#data(flags, id, content)
+        return this.#onData(flags, id, content)
       case FRAME.headers:
-        return this.#call(this.#lists.begin(flags, id, content))
+        return this.#onHeaders(this.#lists.begin(flags, id, content))
       case FRAME.continuation:
-        return this.#call(this.#lists.goOn(flags, content))
+        return this.#onHeaders(this.#lists.append(flags, content))
       case FRAME.windowUpdate:
-        return this.#widen(id, content)
+        return this.#onWindowUpdate(id, content)
       case FRAME.reset:
-        return this.#wasReset(id, content)
+        return this.#onReset(id, content)
       case FRAME.priority:
         if (id === 0) return REASON.protocol
         return content.length === 5 ? null : REASON.frameSize
       case FRAME.settings:
         if (id !== 0) return REASON.protocol
-        return this.#settings((flags & FLAG.ack) !== 0, content)
+        return this.#onSettings((flags & FLAG.ack) !== 0, content)
       case FRAME.ping:
         if (id !== 0) return REASON.protocol
         if (content.length !== 8) return REASON.frameSize
@@ -235,8 +235,8 @@ export class ServedConnection implements StreamCarrier {
     }
   }
 
-  #data(flags: number, id: number, content: Buffer): Reason | null {
-    const part = unpadded(flags, content)
+  #onData(flags: number, id: number, content: Buffer): Reason | null {
+    const part = removePadding(flags, content)
     if (id === 0 || id > this.#lastId || part === null) return REASON.protocol
     this.#admitted -= content.length
     if (this.#admitted < 0) return REASON.flowControl
@@ -247,21 +247,21 @@ export class ServedConnection implements StreamCarrier {
     const stream = this.#streams.get(id)
     // The stream was answered or reset while this frame was in flight.
     if (stream === undefined) return null
-    if (stream.hasEnded) return this.#break(stream, REASON.streamClosed)
-    if (!stream.receive(part, content.length - part.length)) return this.#break(stream, REASON.flowControl)
+    if (stream.hasEnded) return this.#resetBroken(stream, REASON.streamClosed)
+    if (!stream.receive(part, content.length - part.length)) return this.#resetBroken(stream, REASON.flowControl)
     if (part.length > 0) this.#options.onProgress()
-    return this.#arrived(stream, (flags & FLAG.endStream) !== 0)
+    return this.#onRequestPart(stream, (flags & FLAG.endStream) !== 0)
   }
 
-  #arrived(stream: ServedStream, isLast: boolean): Reason | null {
+  #onRequestPart(stream: ServedStream, isLast: boolean): Reason | null {
     // Without a `content-length`, `missing` is NaN, so both comparisons are false.
-    if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#break(stream, REASON.protocol)
+    if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#resetBroken(stream, REASON.protocol)
     if (isLast) stream.hasEnded = true
     stream.onChange?.()
     return null
   }
 
-  #call(list: HeaderList | Reason | null): Reason | null {
+  #onHeaders(list: HeaderList | Reason | null): Reason | null {
     if (list === null || typeof list === 'number') return list
     const { id, endsStream, block } = list
     const open = this.#streams.get(id)
@@ -272,9 +272,9 @@ export class ServedConnection implements StreamCarrier {
       if (!(error instanceof MalformedHeaders)) return REASON.compression
     }
     if (open !== undefined) {
-      if (open.hasEnded) return this.#break(open, REASON.streamClosed)
-      if (headers === undefined || !endsStream) return this.#break(open, REASON.protocol)
-      return this.#arrived(open, true)
+      if (open.hasEnded) return this.#resetBroken(open, REASON.streamClosed)
+      if (headers === undefined || !endsStream) return this.#resetBroken(open, REASON.protocol)
+      return this.#onRequestPart(open, true)
     }
     // These are trailers of a stream that was answered or reset meanwhile, or they arrive after GOAWAY.
     if (id <= this.#lastId) return this.#countBroken()
@@ -283,19 +283,19 @@ export class ServedConnection implements StreamCarrier {
     const stream = new ServedStream(id, this.#room, this.#streamWindow, this)
     this.#streams.set(id, stream)
     stream.hasEnded = endsStream
-    if (headers === undefined) return this.#break(stream, REASON.protocol)
-    if (headers === null) return this.#break(stream, REASON.calm)
-    if (this.#streams.size > this.#options.maxStreams) return this.#break(stream, REASON.refused)
+    if (headers === undefined) return this.#resetBroken(stream, REASON.protocol)
+    if (headers === null) return this.#resetBroken(stream, REASON.calm)
+    if (this.#streams.size > this.#options.maxStreams) return this.#resetBroken(stream, REASON.refused)
     stream.missing = Number(headers['content-length'])
-    if (endsStream && stream.missing > 0) return this.#break(stream, REASON.protocol)
+    if (endsStream && stream.missing > 0) return this.#resetBroken(stream, REASON.protocol)
     this.#options.onCall(stream, headers)
     return null
   }
 
-  #settings(isAck: boolean, content: Buffer): Reason | null {
+  #onSettings(isAck: boolean, content: Buffer): Reason | null {
     if (isAck) {
       this.#room = this.#options.roomBytes
-      for (const stream of this.#streams.values()) stream.narrow(this.#room)
+      for (const stream of this.#streams.values()) stream.shrinkWindow(this.#room)
       return content.length === 0 ? null : REASON.frameSize
     }
     if (content.length % 6 !== 0) return REASON.frameSize
@@ -315,27 +315,27 @@ export class ServedConnection implements StreamCarrier {
     return null
   }
 
-  #widen(id: number, content: Buffer): Reason | null {
+  #onWindowUpdate(id: number, content: Buffer): Reason | null {
     if (content.length !== 4) return REASON.frameSize
     const bytes = content.readUInt32BE(0) & MAX_NUMBER
     if (id > this.#lastId || (id === 0 && bytes === 0)) return REASON.protocol
     if (id === 0) return this.#sender.widen(bytes) ? null : REASON.flowControl
     const stream = this.#streams.get(id)
     if (stream === undefined) return null
-    if (bytes === 0) return this.#break(stream, REASON.protocol)
-    return this.#sender.widen(bytes, stream) ? null : this.#break(stream, REASON.flowControl)
+    if (bytes === 0) return this.#resetBroken(stream, REASON.protocol)
+    return this.#sender.widen(bytes, stream) ? null : this.#resetBroken(stream, REASON.flowControl)
   }
 
-  #wasReset(id: number, content: Buffer): Reason | null {
+  #onReset(id: number, content: Buffer): Reason | null {
     if (content.length !== 4) return REASON.frameSize
     if (id === 0 || id > this.#lastId) return REASON.protocol
     const stream = this.#streams.get(id)
-    if (stream !== undefined) this.#over(stream)
+    if (stream !== undefined) this.#removeStream(stream)
     return this.#countBroken()
   }
 
   /** Resets a call because of its caller's error. */
-  #break(stream: ServedStream, reason: Reason): Reason | null {
+  #resetBroken(stream: ServedStream, reason: Reason): Reason | null {
     this.reset(stream, reason)
     return this.#countBroken()
   }

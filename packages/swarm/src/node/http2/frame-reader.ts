@@ -6,7 +6,7 @@ export type OnFrame = (type: number, flags: number, id: number, content: Buffer)
 /** Splits a client's data into frames, however it is divided into chunks. */
 export class FrameReader {
   readonly #onFrame: OnFrame
-  #isGreeted = false
+  #hasPreface = false
   /** An incomplete frame. `#size` counts the bytes of that frame, or of the preface, that have arrived. */
   #partial: Buffer | null = null
   #size = 0
@@ -18,14 +18,14 @@ export class FrameReader {
   /** Reads a chunk. Returns the error code that stops the reading, or null. */
   read(chunk: Buffer): Reason | null {
     let at = 0
-    if (!this.#isGreeted) {
+    if (!this.#hasPreface) {
       at = Math.min(PREFACE.length - this.#size, chunk.length)
       if (PREFACE.compare(chunk, 0, at, this.#size, this.#size + at) !== 0) return REASON.protocol
       this.#size += at
-      this.#isGreeted = this.#size === PREFACE.length
+      this.#hasPreface = this.#size === PREFACE.length
     }
     while (at < chunk.length) {
-      const next = this.#partial === null ? this.#whole(chunk, at) : this.#collect(chunk, at, this.#partial)
+      const next = this.#partial === null ? this.#readFrame(chunk, at) : this.#collect(chunk, at, this.#partial)
       if (next === null) return REASON.frameSize
       at = next
     }
@@ -36,13 +36,13 @@ export class FrameReader {
    * Delivers a complete frame, or starts to collect an incomplete one. Returns the offset of the next frame, or null if
    * the frame is too large.
    */
-  #whole(chunk: Buffer, at: number): number | null {
+  #readFrame(chunk: Buffer, at: number): number | null {
     if (chunk.length - at >= HEAD_BYTES) {
       const length = chunk.readUIntBE(at, 3)
       if (length > MAX_FRAME_BYTES) return null
       const end = at + HEAD_BYTES + length
       if (end <= chunk.length) {
-        this.#give(chunk.subarray(at, end))
+        this.#deliver(chunk.subarray(at, end))
         return end
       }
     }
@@ -62,12 +62,12 @@ export class FrameReader {
       partial.copy(this.#partial)
     } else {
       this.#partial = null
-      this.#give(partial)
+      this.#deliver(partial)
     }
     return at + copied
   }
 
-  #give(frame: Buffer): void {
+  #deliver(frame: Buffer): void {
     const id = frame.readUInt32BE(5) & MAX_NUMBER
     this.#onFrame(frame.readUInt8(3), frame.readUInt8(4), id, frame.subarray(HEAD_BYTES))
   }

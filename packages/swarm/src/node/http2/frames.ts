@@ -67,7 +67,7 @@ export function settingsFrame(settings: readonly (readonly [id: number, value: n
 }
 
 /** Returns the payload of a frame without its padding, or null if the padding is longer than the frame. */
-export function unpadded(flags: number, content: Buffer): Buffer | null {
+export function removePadding(flags: number, content: Buffer): Buffer | null {
   if ((flags & FLAG.padded) === 0) return content
   const padding = content[0] ?? content.length
   return padding >= content.length ? null : content.subarray(1, content.length - padding)
@@ -93,7 +93,7 @@ export function addHeaders(frames: Frame[], block: Uint8Array, endsStream: boole
 }
 
 /** Encodes the frames of one stream into one buffer. */
-export function joined(id: number, frames: readonly Frame[]): Buffer {
+export function encodeFrames(id: number, frames: readonly Frame[]): Buffer {
   let size = 0
   for (const { content } of frames) size += HEAD_BYTES + content.length
   const bytes = Buffer.allocUnsafe(size)

@@ -1,4 +1,4 @@
-import { FLAG, FRAME, REASON, type Reason, unpadded } from './frames.ts'
+import { FLAG, FRAME, REASON, type Reason, removePadding } from './frames.ts'
 
 /** The largest number of frames in a header block. Empty frames count, too. */
 const MAX_PARTS = 16
@@ -10,7 +10,7 @@ export interface HeaderList {
   readonly block: Buffer
 }
 
-interface Begun {
+interface PartialBlock {
   readonly id: number
   readonly endsStream: boolean
   readonly parts: Buffer[]
@@ -20,7 +20,7 @@ interface Begun {
 /** Assembles header blocks that arrive in several frames. */
 export class HeaderFrames {
   readonly #maxBytes: number
-  #begun: Begun | null = null
+  #partial: PartialBlock | null = null
 
   /** @param maxBytes - The largest size of an encoded block. */
   constructor(maxBytes: number) {
@@ -29,32 +29,32 @@ export class HeaderFrames {
 
   /** Whether this frame is allowed now. No other frame may come between the parts of a block. */
   expects(type: number, id: number): boolean {
-    return this.#begun === null ? type !== FRAME.continuation : type === FRAME.continuation && id === this.#begun.id
+    return this.#partial === null ? type !== FRAME.continuation : type === FRAME.continuation && id === this.#partial.id
   }
 
   /**
    * Handles a HEADERS frame. Returns the block, null if parts are missing, or the error code that ends the connection.
    */
   begin(flags: number, id: number, content: Buffer): HeaderList | Reason | null {
-    const whole = unpadded(flags, content)
+    const whole = removePadding(flags, content)
     if (whole === null || id % 2 === 0) return REASON.protocol
     const hasPriority = (flags & FLAG.priority) !== 0
     if (hasPriority && whole.length < 5) return REASON.frameSize
     const block = hasPriority ? whole.subarray(5) : whole
     const endsStream = (flags & FLAG.endStream) !== 0
     if ((flags & FLAG.endHeaders) !== 0) return { id, endsStream, block }
-    this.#begun = { id, endsStream, parts: [Buffer.from(block)], size: block.length }
+    this.#partial = { id, endsStream, parts: [Buffer.from(block)], size: block.length }
     return null
   }
 
   /** Handles a CONTINUATION frame, with the same results as {@link begin}. */
-  goOn(flags: number, content: Buffer): HeaderList | Reason | null {
-    const begun = this.#begun
-    if (begun === null) return REASON.protocol
-    begun.size += content.length
-    if (begun.size > this.#maxBytes || begun.parts.push(Buffer.from(content)) > MAX_PARTS) return REASON.calm
+  append(flags: number, content: Buffer): HeaderList | Reason | null {
+    const partial = this.#partial
+    if (partial === null) return REASON.protocol
+    partial.size += content.length
+    if (partial.size > this.#maxBytes || partial.parts.push(Buffer.from(content)) > MAX_PARTS) return REASON.calm
     if ((flags & FLAG.endHeaders) === 0) return null
-    this.#begun = null
-    return { id: begun.id, endsStream: begun.endsStream, block: Buffer.concat(begun.parts) }
+    this.#partial = null
+    return { id: partial.id, endsStream: partial.endsStream, block: Buffer.concat(partial.parts) }
   }
 }

@@ -88,7 +88,7 @@ export class HpackDecoder {
 
   #field(block: Block): Field {
     const { next } = block
-    if (next >= 0x80) return this.#known(block.number(0x7f))
+    if (next >= 0x80) return this.#lookUp(block.number(0x7f))
     if (next >= 0x40) {
       const field = sharedField(this.#name(block, 0x3f), block.text())
       this.#add(field)
@@ -100,10 +100,10 @@ export class HpackDecoder {
 
   #name(block: Block, mask: number): FieldName {
     const index = block.number(mask)
-    return index === 0 ? validateName(block.text()) : this.#known(index)
+    return index === 0 ? validateName(block.text()) : this.#lookUp(index)
   }
 
-  #known(index: number): Field {
+  #lookUp(index: number): Field {
     const field = STATIC_FIELDS[index] ?? this.#table[this.#table.length - 1 + STATIC_FIELDS.length - index]
     if (index === 0 || field === undefined) throw new HpackError('the table has no such field')
     return field

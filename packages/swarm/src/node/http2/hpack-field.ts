@@ -28,10 +28,10 @@ const PSEUDO = new Map<string, number>([
   [':path', PART.path],
   [':authority', PART.authority],
 ])
-const OF_CONNECTIONS = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade'])
+const CONNECTION_HEADERS = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade'])
 
 export function validateName(name: string): FieldName {
-  const isPlain = NAME.test(name) && !OF_CONNECTIONS.has(name)
+  const isPlain = NAME.test(name) && !CONNECTION_HEADERS.has(name)
   return { name, namePart: isPlain ? PART.plain : (PSEUDO.get(name) ?? PART.wrong) }
 }
 

@@ -81,10 +81,10 @@ function checkParts(fields: readonly Field[], isTrailer: boolean): void {
 export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader => new Reader(options)
 
 /** The first index of each name in the static table. */
-const NUMBERS = new Map(STATIC_FIELDS.map(({ name }, number) => [name, number] as const).reverse())
+const STATIC_INDEXES = new Map(STATIC_FIELDS.map(({ name }, number) => [name, number] as const).reverse())
 
 /** @param head - The bits of the first byte that precede the number. */
-function numberOf(number: number, mask: number, head = 0): string {
+function encodeInteger(number: number, mask: number, head = 0): string {
   if (number < mask) return String.fromCharCode(head | number)
   let text = String.fromCharCode(head | mask)
   let left = number - mask
@@ -92,27 +92,27 @@ function numberOf(number: number, mask: number, head = 0): string {
   return text + String.fromCharCode(left)
 }
 
-const textOf = (text: string): string => numberOf(text.length, 0x7f) + text
+const encodeString = (text: string): string => encodeInteger(text.length, 0x7f) + text
 
-function fieldOf(name: string, value: string): string {
-  const first = NUMBERS.get(name)
-  if (first === undefined) return `\0${textOf(name)}${textOf(value)}`
+function encodeField(name: string, value: string): string {
+  const first = STATIC_INDEXES.get(name)
+  if (first === undefined) return `\0${encodeString(name)}${encodeString(value)}`
   for (let number = first; STATIC_FIELDS[number]?.name === name; number++)
-    if (STATIC_FIELDS[number]?.value === value) return numberOf(number, 0x7f, 0x80)
-  return numberOf(first, 0x0f) + textOf(value)
+    if (STATIC_FIELDS[number]?.value === value) return encodeInteger(number, 0x7f, 0x80)
+  return encodeInteger(first, 0x0f) + encodeString(value)
 }
 
 /** Sets the size of the peer's dynamic table to 0, whatever size its settings allow (RFC 7541 section 4.2). */
 const NO_TABLE = '\x20'
 
 /** Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. */
-export function headerBlock(headers: OutgoingHttpHeaders): Uint8Array {
+export function encodeHeaderBlock(headers: OutgoingHttpHeaders): Uint8Array {
   let [pseudo, plain] = [NO_TABLE, '']
   for (const name in headers) {
     const value = headers[name]
     if (value === undefined) continue
     for (const each of Array.isArray(value) ? value : [value]) {
-      const field = fieldOf(name.toLowerCase(), String(each))
+      const field = encodeField(name.toLowerCase(), String(each))
       if (name.startsWith(':')) pseudo += field
       else plain += field
     }

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
-import { addHeaders, FRAME, type Frame, joined, MAX_FRAME_BYTES, MAX_NUMBER } from './frames.ts'
-import { headerBlock } from './hpack.ts'
+import { addHeaders, FRAME, type Frame, encodeFrames, MAX_FRAME_BYTES, MAX_NUMBER } from './frames.ts'
+import { encodeHeaderBlock } from './hpack.ts'
 import { type ServedStream, WINDOW_BYTES } from './stream.ts'
 
 const NO_REASON = new Uint8Array(4)
@@ -51,15 +51,15 @@ export class Sender {
       return
     }
     const frames: Frame[] = []
-    if (stream.head !== null) addHeaders(frames, headerBlock(stream.head), false)
+    if (stream.head !== null) addHeaders(frames, encodeHeaderBlock(stream.head), false)
     stream.head = null
     this.#takePiece(stream, frames)
     const trailers = stream.piece === null ? stream.trailers : null
-    if (trailers !== null) addHeaders(frames, headerBlock(trailers()), true)
+    if (trailers !== null) addHeaders(frames, encodeHeaderBlock(trailers()), true)
     // A caller that is still sending its request is told to stop.
     if (trailers !== null && !stream.hasEnded) frames.push({ type: FRAME.reset, flags: 0, content: NO_REASON })
     if (frames.length > 0) {
-      this.#socket.write(joined(stream.id, frames))
+      this.#socket.write(encodeFrames(stream.id, frames))
       this.#onProgress()
     }
     if (trailers !== null) this.#onSent(stream)

@@ -60,7 +60,7 @@ export class ServedStream implements CallStream {
   }
 
   /** Shrinks the receive window, after the peer has acknowledged the setting. */
-  narrow(room: number): void {
+  shrinkWindow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room
     // The bytes that were read so far may fill the smaller window.
@@ -137,7 +137,7 @@ export class ServedStream implements CallStream {
   }
 
   /** Marks the stream as ended, and calls all listeners. */
-  over(): void {
+  markEnded(): void {
     if (this.isOver) return
     this.isOver = true
     this.#arrived = null

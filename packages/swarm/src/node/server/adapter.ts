@@ -8,9 +8,9 @@ import {
 import { createMethodUrl, type UniversalHandler } from '@connectrpc/connect/protocol'
 import type { PeerIdentity } from '@leastwise/identity'
 import { callerKey, cutKey, reachedKey } from '../../access.ts'
-import { type DirectCall, type DirectMethod, directMethod, headersOf } from '../grpc/direct-calls.ts'
-import { Held, type Question, readQuestion, requestBody, requestMessages } from '../grpc/request-body.ts'
-import { Cut, writeAnswer } from '../grpc/write-answer.ts'
+import { type DirectCall, type DirectMethod, createDirectMethod, headersOf } from '../grpc/direct-calls.ts'
+import { Reservation, type RequestMessage, readRequestMessage, requestBody, requestMessages } from '../grpc/request-body.ts'
+import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerShare } from './peer-share.ts'
 
@@ -32,7 +32,7 @@ export interface CallHandlerOptions {
 }
 
 /** How calls to one path are answered. */
-interface Method {
+interface MethodRoute {
   readonly handler: UniversalHandler
   readonly directly: DirectMethod | null
   readonly url: string
@@ -68,7 +68,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     service: (service, implementation, options = {}) => {
       router.service(service, implementation, options)
       for (const spec of Object.values(createServiceImplSpec(service, implementation).methods)) {
-        const method = directMethod(spec, options, maxCallMs)
+        const method = createDirectMethod(spec, options, maxCallMs)
         if (method !== null) direct.set(createMethodUrl('/', spec.method), method)
       }
       return recording
@@ -76,29 +76,29 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
   }
   routes(recording)
   const methods = new Map(
-    router.handlers.map((handler): [string, Method] => {
+    router.handlers.map((handler): [string, MethodRoute] => {
       const { requestPath } = handler
       // The host name that the caller sends is not needed, and may be invalid.
       return [requestPath, { handler, directly: direct.get(requestPath) ?? null, url: `https://manager${requestPath}` }]
     }),
   )
 
-  const byConnect = async (
+  const answerWithConnect = async (
     handler: UniversalHandler,
     call: DirectCall,
-    held: Held,
-    read: () => Promise<Question>,
+    reservation: Reservation,
+    read: () => Promise<RequestMessage>,
   ): Promise<void> => {
     const { stream, headers, url, values, cut } = call
     const over = new AbortController()
     stream.whenOver(() => {
       over.abort()
     })
-    const asksOnce = handler.method.methodKind === 'unary' || handler.method.methodKind === 'server_streaming'
+    const hasOneRequest = handler.method.methodKind === 'unary' || handler.method.methodKind === 'server_streaming'
     const { status, header, body, trailer } = await handler({
       ...{ httpVersion: '2.0', method: headers[':method'] ?? '', url, header: headersOf(headers) },
       ...{ signal: over.signal, contextValues: values },
-      body: asksOnce ? requestBody(read) : requestMessages(stream, held),
+      body: hasOneRequest ? requestBody(read) : requestMessages(stream, reservation),
     })
     const answer = {
       header: () => ({ ':status': status, ...Object.fromEntries(header ?? []) }),
@@ -108,27 +108,27 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     await writeAnswer(stream, answer, cut)
   }
 
-  const work = async (
-    { handler, directly, url }: Method,
+  const answerCall = async (
+    { handler, directly, url }: MethodRoute,
     stream: CallStream,
     headers: IncomingHttpHeaders,
     { peer, share, reached }: Caller,
   ): Promise<void> => {
-    const cut = new Cut(stream)
-    const held = new Held(share)
+    const cut = new AnswerCutoff(stream)
+    const reservation = new Reservation(share)
     const values = createContextValues().set(callerKey, peer).set(reachedKey, reached).set(cutKey, cut.now)
     const call = { stream, headers, url, values, cut }
-    if (directly === null || headers[':method'] !== 'POST' || !directly.takes(call)) {
-      stream.whenOver(held.end)
-      await byConnect(handler, call, held, async () => await readQuestion(stream, held))
+    if (directly === null || headers[':method'] !== 'POST' || !directly.accepts(call)) {
+      stream.whenOver(reservation.end)
+      await answerWithConnect(handler, call, reservation, async () => await readRequestMessage(stream, reservation))
       return
     }
-    const question = await readQuestion(stream, held)
-    const answered = directly.answer(question, call)
+    const message = await readRequestMessage(stream, reservation)
+    const answered = directly.answer(message, call)
     // A long-lived stream releases the memory of its request at once.
-    if (answered !== null && directly.goesOn) held.end()
-    else stream.whenOver(held.end)
-    closeOnFault(stream, answered ?? byConnect(handler, call, held, async () => await Promise.resolve(question)))
+    if (answered !== null && directly.isStreaming) reservation.end()
+    else stream.whenOver(reservation.end)
+    closeOnFault(stream, answered ?? answerWithConnect(handler, call, reservation, async () => await Promise.resolve(message)))
   }
 
   return (stream, headers, caller) => {
@@ -137,7 +137,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       stream.refuse(404)
       return
     }
-    work(method, stream, headers, caller).catch(() => {
+    answerCall(method, stream, headers, caller).catch(() => {
       stream.close()
     })
   }

@@ -7,7 +7,7 @@ import type { Clock } from '../../ports.ts'
 import { codeOf } from '../../wire/status.ts'
 
 /** The timeout for fetching a manager's chain, in milliseconds. It equals the timeout of a unary call. */
-const LOOK_TIMEOUT_MS = 5000
+const FETCH_TIMEOUT_MS = 5000
 
 /**
  * Returns the cross-signed root from the node's own chain as PEM, if it has Docker's form. TLS needs it in addition to
@@ -55,7 +55,7 @@ export async function lookForBridges({
     now: clock.now(),
     signal: scope.signal,
   })
-  const timeout = clock.sleep(LOOK_TIMEOUT_MS, { signal: scope.signal }).then(() => [])
+  const timeout = clock.sleep(FETCH_TIMEOUT_MS, { signal: scope.signal }).then(() => [])
   try {
     const bridges = await Promise.race([looking, timeout])
     return bridges.map(({ pem }) => pem)

@@ -4,30 +4,30 @@ import type { Authorizer, PeerIdentity } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { formatManagerAddress } from '../../agent/address.ts'
 import { SwarmError } from '../../errors.ts'
-import { nowAndThen } from '../agent/now-and-then.ts'
+import { createLogRateLimit } from '../agent/now-and-then.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { ServerLimits } from '../limits.ts'
 import { createCallHandler } from './adapter.ts'
 import { createPeerShares, type PeerShare } from './peer-share.ts'
-import { createPlaces, networkOf, type Places } from './places.ts'
+import { createConnectionSlots, networkOf, type ConnectionSlots } from './places.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
-import { createTurns } from './turns.ts'
+import { createCallQueues } from './turns.ts'
 
 /** A node needs two, and for some seconds four when it renews its certificate. */
 // Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
 export const MAX_CONNECTIONS_PER_NODE = 16
 
 /** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */
-const CROWDED_PAUSE_MS = 60_000
+const REPORT_PAUSE_MS = 60_000
 
 /** The peer of a connection, and its resource share. */
-export interface Guest extends ServedSession {
+export interface ConnectedPeer extends ServedSession {
   /** The id of an authorized node. Null for an anonymous caller, and for a node that was removed. */
   readonly member: string | null
   readonly share: PeerShare
   readonly reached: string
   /** The name of the queue in which its calls wait. */
-  readonly line: string
+  readonly queueName: string
 }
 
 /** A connection of either HTTP/2 implementation. */
@@ -37,15 +37,15 @@ export interface Connection {
 }
 
 /** All peers that are connected to one server. */
-export interface Guests extends Pick<Places, 'sockets' | 'take'> {
+export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'> {
   /**
    * Identifies the peer. Returns null, and closes the connection, if the peer is refused. Otherwise call `enter` next.
    */
-  readonly identify: (socket: TLSSocket) => Guest | null
-  readonly enter: (connection: Connection, guest: Guest) => void
-  readonly leave: (connection: Connection, guest: Guest) => void
+  readonly identify: (socket: TLSSocket) => ConnectedPeer | null
+  readonly enter: (connection: Connection, connected: ConnectedPeer) => void
+  readonly leave: (connection: Connection, connected: ConnectedPeer) => void
   /** Queues a call, and answers it in its turn. */
-  readonly receive: (connection: Connection, guest: Guest, call: CallStream, headers: IncomingHttpHeaders) => void
+  readonly receive: (connection: Connection, connected: ConnectedPeer, call: CallStream, headers: IncomingHttpHeaders) => void
   readonly recheck: () => readonly PeerIdentity[]
   readonly sessions: () => readonly ServedSession[]
   readonly connections: () => Iterable<Connection>
@@ -60,25 +60,25 @@ const permits = (authorize: Authorizer, peer: PeerIdentity): boolean => {
   }
 }
 
-export function createGuests(options: SwarmServerOptions, limits: ServerLimits): Guests {
+export function createConnectedPeers(options: SwarmServerOptions, limits: ServerLimits): ConnectedPeers {
   const { routes, identify, authorize, onRefused } = options
-  const served = new Map<Connection, Guest>()
+  const served = new Map<Connection, ConnectedPeer>()
   const shares = createPeerShares(limits.maxStreamsPerConnection)
-  const isTold = nowAndThen(CROWDED_PAUSE_MS, systemClock.now)
-  const places = createPlaces({ ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE }, (address, nodeId) => {
-    if (!isTold(nodeId ?? address)) return
+  const shouldReport = createLogRateLimit(REPORT_PAUSE_MS, systemClock.now)
+  const slots = createConnectionSlots({ ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE }, (address, nodeId) => {
+    if (!shouldReport(nodeId ?? address)) return
     const error = new SwarmError(
       'CONNECTIONS_TOO_MANY',
       'there is no place for this connection; see who has so many, or raise the limits of the server',
     )
     onRefused?.({ address, error, ...(nodeId === null ? {} : { nodeId }) })
   })
-  const inTurn = createTurns()
+  const queueCall = createCallQueues()
   const handle = createCallHandler({ routes, maxCallMs: limits.maxCallMs })
 
   return {
-    take: places.take,
-    sockets: places.sockets,
+    take: slots.take,
+    sockets: slots.sockets,
     identify: (socket) => {
       const address = socket.remoteAddress ?? ''
       let peer: PeerIdentity | null
@@ -91,36 +91,36 @@ export function createGuests(options: SwarmServerOptions, limits: ServerLimits):
       }
       // A removed node still has a certificate, but gets only the share of an anonymous caller.
       const member = peer !== null && permits(authorize, peer) ? peer.nodeId : null
-      if (member !== null) places.assign(socket, member)
+      if (member !== null) slots.assign(socket, member)
       return {
-        ...{ peer, address, member, share: shares.enter(member), line: member ?? networkOf(address) },
+        ...{ peer, address, member, share: shares.enter(member), queueName: member ?? networkOf(address) },
         reached: formatManagerAddress({
           host: (socket.localAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''),
           port: socket.localPort ?? 0,
         }),
       }
     },
-    enter: (connection, guest) => {
-      served.set(connection, guest)
+    enter: (connection, connected) => {
+      served.set(connection, connected)
     },
-    leave: (connection, guest) => {
+    leave: (connection, connected) => {
       served.delete(connection)
-      shares.leave(guest.member)
+      shares.leave(connected.member)
     },
-    receive: (connection, guest, call, headers) => {
-      if (!guest.share.begin()) {
+    receive: (connection, connected, call, headers) => {
+      if (!connected.share.begin()) {
         call.close(constants.NGHTTP2_REFUSED_STREAM)
         return
       }
-      call.whenOver(guest.share.end)
-      const leaveLine = inTurn(guest.line, () => {
+      call.whenOver(connected.share.end)
+      const leaveQueue = queueCall(connected.queueName, () => {
         call.onChange = null
         // The peer may have been disconnected while the call waited.
-        if (served.get(connection) === guest && !call.isOver) handle(call, headers, guest)
+        if (served.get(connection) === connected && !call.isOver) handle(call, headers, connected)
       })
       // A call that was reset frees its share at once, so the share alone would not limit the length of the queue.
       call.onChange = () => {
-        if (call.isOver) leaveLine()
+        if (call.isOver) leaveQueue()
       }
     },
     recheck: () => {

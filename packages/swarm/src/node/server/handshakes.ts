@@ -57,7 +57,7 @@ export type Handshakes = (socket: Socket, begin: () => void) => void
 export function createHandshakes({ greetingMs, whenIdle = setImmediate }: HandshakesOptions): Handshakes {
   /** The functions that start the queued handshakes. The newest is last. */
   const waiting: (() => void)[] = []
-  let isGoing = false
+  let isScheduled = false
   /** The number of connections that arrived since the last handshake, and its value in the previous turn. */
   let arrivals = 0
   let seen = 0
@@ -71,7 +71,7 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
     arrivals = 0
     seen = 0
     const newest = waiting.pop()
-    isGoing = newest !== undefined
+    isScheduled = newest !== undefined
     if (newest === undefined) return
     whenIdle(next)
     newest()
@@ -92,13 +92,13 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
       const at = waiting.indexOf(take)
       if (at >= 0) waiting.splice(at, 1)
       socket.setTimeout(0)
-      socket.off('data', hear).off('end', end).off('close', leave).off('timeout', end).off('error', end)
+      socket.off('data', onData).off('end', end).off('close', leave).off('timeout', end).off('error', end)
     }
     const end = (): void => {
       leave()
       socket.on('error', () => undefined).destroy()
     }
-    const hear = (chunk: Buffer): void => {
+    const onData = (chunk: Buffer): void => {
       greeting.push(chunk)
       size += chunk.length
       if (size > MAX_GREETING_BYTES) {
@@ -108,11 +108,11 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
       if (greeting.length > 1) return
       socket.setTimeout(0)
       waiting.push(take)
-      if (isGoing) return
-      isGoing = true
+      if (isScheduled) return
+      isScheduled = true
       whenIdle(next)
     }
-    socket.on('data', hear).once('end', end).once('close', leave).once('error', end)
+    socket.on('data', onData).once('end', end).once('close', leave).once('error', end)
     socket.setTimeout(greetingMs, end)
   }
 }

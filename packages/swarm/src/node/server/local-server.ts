@@ -53,7 +53,7 @@ export function createLocalSwarmServer(
   const served = new Set<LocalSession>()
   let isClosed = false
 
-  const mayStay = (peer: PeerIdentity | null): boolean => {
+  const isAuthorized = (peer: PeerIdentity | null): boolean => {
     try {
       if (peer !== null) authorize(peer)
       return true
@@ -89,14 +89,14 @@ export function createLocalSwarmServer(
       const end = (): void => {
         over.abort(unreachable())
       }
-      const answered = (handler: UniversalHandler): UniversalHandler =>
+      const withSession = (handler: UniversalHandler): UniversalHandler =>
         Object.assign(async (request: UniversalServerRequest) => {
           over.signal.throwIfAborted()
           session ??= openSession(trust, end)
           const contextValues = createContextValues().set(callerKey, session.peer).set(reachedKey, address)
           return await handler({ ...request, contextValues })
         }, handler)
-      const send = createUniversalHandlerClient(router.handlers.map(answered))
+      const send = createUniversalHandlerClient(router.handlers.map(withSession))
       const transport = createTransport({
         httpClient: async (request) =>
           await send({
@@ -121,7 +121,7 @@ export function createLocalSwarmServer(
       }
     },
     recheck: () => {
-      const cut = [...served].filter(({ peer }) => !mayStay(peer))
+      const cut = [...served].filter(({ peer }) => !isAuthorized(peer))
       for (const { end } of cut) end()
       return cut.flatMap(({ peer }) => peer ?? [])
     },

@@ -13,7 +13,7 @@ interface ShareLimits {
  * The share of a connection without a certificate. A joining node sends one request at a time, and the largest is a
  * certificate request.
  */
-const STRANGERS_SHARE: ShareLimits = {
+const UNKNOWN_PEER_SHARE: ShareLimits = {
   // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
   // Limit (Connections to a manager): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
@@ -23,7 +23,7 @@ const STRANGERS_SHARE: ShareLimits = {
 }
 
 /** The share of a node, over all its connections. It fits two requests of the largest size. */
-const nodesShare = (calls: number): ShareLimits => ({
+const nodeShareLimits = (calls: number): ShareLimits => ({
   calls,
   // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
   bytes: 2 * MAX_REQUEST_BYTES,
@@ -84,11 +84,11 @@ export interface PeerShares {
 
 /** @param calls - The largest number of open calls of a node. */
 export function createPeerShares(calls: number): PeerShares {
-  const limits = nodesShare(calls)
+  const limits = nodeShareLimits(calls)
   const nodes = new Map<string, { readonly share: PeerShare; connections: number }>()
   return {
     enter: (nodeId) => {
-      if (nodeId === null) return new Share(STRANGERS_SHARE)
+      if (nodeId === null) return new Share(UNKNOWN_PEER_SHARE)
       const node = nodes.get(nodeId) ?? { share: new Share(limits), connections: 0 }
       node.connections += 1
       nodes.set(nodeId, node)

@@ -10,7 +10,7 @@ export interface PlaceLimits {
 }
 
 /** Tracks which peer holds which connections. */
-export interface Places {
+export interface ConnectionSlots {
   /** Admits a connection whose peer is not known yet. Returns false if the limits leave no room for it. */
   readonly take: (socket: Socket) => boolean
   /** Records that the peer of this connection is authenticated. The connection now counts against that peer's limit. */
@@ -22,14 +22,14 @@ export interface Places {
  * Called for each connection that is refused or closed because of a limit. `peer` is null if it is not authenticated
  * yet.
  */
-export type OnCrowded = (address: string, peer: string | null) => void
+export type OnLimitReached = (address: string, peer: string | null) => void
 
 /** Identifies a connection by both its ends. A TLS socket has the same values as its TCP socket. */
 export type ConnectionEnd = Pick<Socket, 'localPort' | 'remoteAddress' | 'remotePort'>
 
 /** The limit on connections of unknown peers, from all addresses. A higher limit for one address overrides it. */
 // Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
-export const MAX_STRANGERS = 2048
+export const MAX_UNKNOWN_PEERS = 2048
 
 /** Returns the /64 network of an IPv6 address, because one host controls all of it. Other addresses are unchanged. */
 export function networkOf(address: string): string {
@@ -39,7 +39,7 @@ export function networkOf(address: string): string {
   return [...before, ...zeros, ...after].slice(0, 4).join(':')
 }
 
-interface Place {
+interface Slot {
   readonly socket: Socket
   readonly end: string
   readonly address: string
@@ -53,13 +53,13 @@ export const endOf = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: Con
   `${localPort} ${remoteAddress} ${remotePort}`
 
 /** The connections of each address or peer, the oldest first. */
-type Shares = Map<string, Set<Place>>
+type Shares = Map<string, Set<Slot>>
 
-function enter(shares: Shares, name: string, place: Place): Set<Place> {
-  const share = shares.get(name) ?? new Set<Place>()
-  shares.set(name, share.add(place))
-  place.leave = () => {
-    share.delete(place)
+function enter(shares: Shares, name: string, slot: Slot): Set<Slot> {
+  const share = shares.get(name) ?? new Set<Slot>()
+  shares.set(name, share.add(slot))
+  slot.leave = () => {
+    share.delete(slot)
     if (share.size === 0) shares.delete(name)
   }
   return share
@@ -76,25 +76,25 @@ function enter(shares: Shares, name: string, place: Place): Set<Place> {
  * Each known peer has its own limit, even if many peers share one address. At that limit its oldest connection is
  * closed.
  */
-export function createPlaces(limits: PlaceLimits, onCrowded: OnCrowded = () => undefined): Places {
-  const maxStrangers = Math.max(MAX_STRANGERS, limits.maxConnectionsPerAddress)
-  const places = new Map<string, Place>()
-  const strangers: Shares = new Map()
+export function createConnectionSlots(limits: PlaceLimits, onLimitReached: OnLimitReached = () => undefined): ConnectionSlots {
+  const maxUnknownPeers = Math.max(MAX_UNKNOWN_PEERS, limits.maxConnectionsPerAddress)
+  const slots = new Map<string, Slot>()
+  const unknownPeers: Shares = new Map()
   const known: Shares = new Map()
 
-  const forget = (place: Place): void => {
-    place.leave()
-    if (places.get(place.end) === place) places.delete(place.end)
+  const forget = (slot: Slot): void => {
+    slot.leave()
+    if (slots.get(slot.end) === slot) slots.delete(slot.end)
   }
   /** Closes the connection at index `older` of a group, counted from the oldest. Returns false if there is none. */
-  const giveUp = (share: Iterable<Place>, older: number): boolean => {
+  const closeAt = (share: Iterable<Slot>, older: number): boolean => {
     let left = older
-    for (const place of share) {
+    for (const slot of share) {
       left -= 1
       if (left >= 0) continue
-      forget(place)
-      onCrowded(place.address, place.peer)
-      place.socket.destroy()
+      forget(slot)
+      onLimitReached(slot.address, slot.peer)
+      slot.socket.destroy()
       return true
     }
     return false
@@ -104,35 +104,35 @@ export function createPlaces(limits: PlaceLimits, onCrowded: OnCrowded = () => u
     take: (socket) => {
       const address = socket.remoteAddress ?? ''
       const network = networkOf(address)
-      const own = strangers.get(network) ?? new Set<Place>()
+      const own = unknownPeers.get(network) ?? new Set<Slot>()
       let unknown = 0
       let most = own
-      for (const share of strangers.values()) {
+      for (const share of unknownPeers.values()) {
         unknown += share.size
         if (share.size > most.size) most = share
       }
-      const isFull = unknown >= maxStrangers || places.size >= limits.maxConnections
-      if (own.size >= limits.maxConnectionsPerAddress) giveUp(own, own.size >> 1)
-      else if (isFull && !giveUp(most, most.size >> 1)) {
-        onCrowded(address, null)
+      const isFull = unknown >= maxUnknownPeers || slots.size >= limits.maxConnections
+      if (own.size >= limits.maxConnectionsPerAddress) closeAt(own, own.size >> 1)
+      else if (isFull && !closeAt(most, most.size >> 1)) {
+        onLimitReached(address, null)
         return false
       }
-      const place: Place = { socket, end: endOf(socket), address, peer: null, leave: () => undefined }
-      places.set(place.end, place)
-      enter(strangers, network, place)
+      const slot: Slot = { socket, end: endOf(socket), address, peer: null, leave: () => undefined }
+      slots.set(slot.end, slot)
+      enter(unknownPeers, network, slot)
       socket.once('close', () => {
-        forget(place)
+        forget(slot)
       })
       return true
     },
     assign: (far, peer) => {
-      const place = places.get(endOf(far))
-      if (place === undefined) return
-      place.leave()
-      place.peer = peer
-      const own = enter(known, peer, place)
-      if (own.size > limits.maxConnectionsPerPeer) giveUp(own, 0)
+      const slot = slots.get(endOf(far))
+      if (slot === undefined) return
+      slot.leave()
+      slot.peer = peer
+      const own = enter(known, peer, slot)
+      if (own.size > limits.maxConnectionsPerPeer) closeAt(own, 0)
     },
-    sockets: () => [...places.values()].map(({ socket }) => socket),
+    sockets: () => [...slots.values()].map(({ socket }) => socket),
   }
 }

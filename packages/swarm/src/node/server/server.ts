@@ -11,10 +11,10 @@ import type { PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
 import { callOf } from '../http2/call-stream.ts'
 import { ServedConnection } from '../http2/connection.ts'
-import { keptAlive } from '../keep-alive.ts'
+import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { acceptWithoutAlpn } from './alpn.ts'
-import { createGuests, type Guest } from './guests.ts'
+import { createConnectedPeers, type ConnectedPeer } from './guests.ts'
 import { createHandshakes, limitHandshakes } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
@@ -46,8 +46,8 @@ export interface SwarmServer {
 /**
  * How many bytes of a request a peer may send before they are read. For an unknown peer, a certificate request fits.
  */
-const STRANGERS_WINDOW_BYTES = 16_384
-const MEMBERS_WINDOW_BYTES = 65_535
+const UNKNOWN_PEER_WINDOW_BYTES = 16_384
+const MEMBER_WINDOW_BYTES = 65_535
 
 const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings' in server
 
@@ -79,15 +79,15 @@ const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings
 export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const limits: ServerLimits = { ...DEFAULT_SERVER_LIMITS, ...options.limits }
   const servers = new Set<Server>()
-  const guests = createGuests(options, limits)
-  const inItsTurn = createHandshakes({ greetingMs: limits.handshakeTimeoutMs })
+  const peers = createConnectedPeers(options, limits)
+  const queueHandshake = createHandshakes({ greetingMs: limits.handshakeTimeoutMs })
 
-  const serveSession = (session: ServerHttp2Session, guest: Guest): void => {
-    const { member } = guest
-    if (member !== null) session.settings({ initialWindowSize: MEMBERS_WINDOW_BYTES })
-    guests.enter(session, guest)
+  const serveSession = (session: ServerHttp2Session, connected: ConnectedPeer): void => {
+    const { member } = connected
+    if (member !== null) session.settings({ initialWindowSize: MEMBER_WINDOW_BYTES })
+    peers.enter(session, connected)
     session.once('close', () => {
-      guests.leave(session, guest)
+      peers.leave(session, connected)
     })
     session.setTimeout(limits.firstCallTimeoutMs, () => {
       session.destroy()
@@ -99,11 +99,11 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // A reset also closes the stream, and is handled there.
       stream.on('error', () => undefined)
-      guests.receive(session, guest, callOf(stream), headers)
+      peers.receive(session, connected, callOf(stream), headers)
     })
   }
 
-  const serveSocket = (socket: TLSSocket, guest: Guest): void => {
+  const serveSocket = (socket: TLSSocket, connected: ConnectedPeer): void => {
     // Each renegotiation would cost a handshake. `node:http2` refuses them, too.
     socket.disableRenegotiation()
     const destroy = (): void => {
@@ -118,22 +118,22 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     const connection = new ServedConnection(socket, {
       maxStreams: limits.maxStreamsPerConnection,
       maxHeaderBytes: limits.maxHeaderBytes,
-      roomBytes: guest.member === null ? STRANGERS_WINDOW_BYTES : MEMBERS_WINDOW_BYTES,
+      roomBytes: connected.member === null ? UNKNOWN_PEER_WINDOW_BYTES : MEMBER_WINDOW_BYTES,
       now: systemClock.now,
       onCall: (call, headers) => {
         stopTimer()
-        if (guest.member === null) late = setTimeout(destroy, limits.anonymousIdleMs)
-        guests.receive(connection, guest, call, headers)
+        if (connected.member === null) late = setTimeout(destroy, limits.anonymousIdleMs)
+        peers.receive(connection, connected, call, headers)
       },
       onProgress: () => {
         late?.refresh()
       },
       onEnd: () => {
         stopTimer()
-        guests.leave(connection, guest)
+        peers.leave(connection, connected)
       },
     })
-    guests.enter(connection, guest)
+    peers.enter(connection, connected)
   }
 
   const serverOptions: SecureServerOptions = {
@@ -144,7 +144,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     handshakeTimeout: limits.handshakeTimeoutMs,
     maxSessionMemory: 64,
     settings: {
-      initialWindowSize: STRANGERS_WINDOW_BYTES,
+      initialWindowSize: UNKNOWN_PEER_WINDOW_BYTES,
       maxConcurrentStreams: limits.maxStreamsPerConnection,
       maxHeaderListSize: limits.maxHeaderBytes,
     },
@@ -153,8 +153,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const serveTls = (server: Server): void => {
     // This also serves a client that negotiates no protocol, as a stock Docker engine does after its first renewal.
     server.on('secureConnection', (socket) => {
-      const guest = guests.identify(socket)
-      if (guest !== null) serveSocket(socket, guest)
+      const connected = peers.identify(socket)
+      if (connected !== null) serveSocket(socket, connected)
     })
   }
 
@@ -169,10 +169,10 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     server.on('session', (session: ServerHttp2Session) => {
       // A broken connection emits an error, which would end the process without a listener.
       session.on('error', () => undefined)
-      const guest = arriving === null ? null : guests.identify(arriving)
+      const connected = arriving === null ? null : peers.identify(arriving)
       arriving = null
-      if (guest === null) session.destroy()
-      else serveSession(session, guest)
+      if (connected === null) session.destroy()
+      else serveSession(session, connected)
     })
   }
 
@@ -189,9 +189,9 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       server.on('connection', (socket: Socket) => {
         const isExposed =
           options[dangerouslyExposeManagerToTheInternet] !== true && isExposedConnection(socket.localAddress)
-        if (isExposed || !guests.take(socket)) socket.destroy()
+        if (isExposed || !peers.take(socket)) socket.destroy()
         else
-          inItsTurn(keptAlive(socket).setNoDelay(), () => {
+          queueHandshake(enableKeepAlive(socket).setNoDelay(), () => {
             begin.call(server, socket)
           })
       })
@@ -199,8 +199,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       if (isHttp2(server)) serveHttp2(server)
       else serveTls(server)
     },
-    recheck: guests.recheck,
-    sessions: guests.sessions,
+    recheck: peers.recheck,
+    sessions: peers.sessions,
     close: async ({ graceMs }) => {
       const closing = [...servers].map(async (server) => {
         await new Promise<void>((resolve) => {
@@ -209,11 +209,11 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
           })
         })
       })
-      for (const session of guests.connections()) session.close()
+      for (const session of peers.connections()) session.close()
       const closed = new AbortController()
       const cutting = systemClock.sleep(graceMs, { signal: closed.signal }).then(
         () => {
-          for (const socket of guests.sockets()) socket.destroy()
+          for (const socket of peers.sockets()) socket.destroy()
         },
         () => undefined,
       )

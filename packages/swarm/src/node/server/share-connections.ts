@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { createPlaces, type PlaceLimits } from './places.ts'
+import { createConnectionSlots, type PlaceLimits } from './places.ts'
 
 /** Options of {@link shareConnections}. */
 export interface ConnectionSharing extends PlaceLimits {
@@ -13,9 +13,9 @@ export interface ConnectionSharing extends PlaceLimits {
  * callers then cannot crowd out peers that have a certificate. Call it before the server listens.
  */
 export function shareConnections(server: Server, { nameOf, ...limits }: ConnectionSharing): void {
-  const places = createPlaces(limits)
+  const slots = createConnectionSlots(limits)
   server.on('connection', (socket: Socket) => {
-    if (!places.take(socket)) socket.destroy()
+    if (!slots.take(socket)) socket.destroy()
   })
   server.on('secureConnection', (socket) => {
     let name: string
@@ -24,6 +24,6 @@ export function shareConnections(server: Server, { nameOf, ...limits }: Connecti
     } catch {
       return
     }
-    places.assign(socket, name)
+    slots.assign(socket, name)
   })
 }

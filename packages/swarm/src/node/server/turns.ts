@@ -2,14 +2,14 @@
  * Queues a call in the queue named `line`, and calls `begin` in its turn. The result removes the call from the queue,
  * unless it is already first.
  */
-export type Turns = (line: string, begin: () => void) => () => void
+export type CallQueues = (queueName: string, begin: () => void) => () => void
 
 /**
  * Starts one call of each queue in each turn of the event loop. A peer that sends many calls thus delays only itself. A
  * call starts in a later turn than its request arrived, so it may reset streams. That would be unsafe while the peer's
  * input is being processed.
  */
-export function createTurns(): Turns {
+export function createCallQueues(): CallQueues {
   /** The call of each queue that starts in the next turn. `others` holds the calls behind it. */
   let first = new Map<string, () => void>()
   const others = new Map<string, Set<() => void>>()
@@ -17,27 +17,27 @@ export function createTurns(): Turns {
   const turn = (): void => {
     const now = first
     first = new Map()
-    for (const line of now.keys()) {
-      const waiting = others.get(line)
+    for (const queueName of now.keys()) {
+      const waiting = others.get(queueName)
       const [next] = waiting ?? []
-      if (next === undefined) others.delete(line)
+      if (next === undefined) others.delete(queueName)
       else {
         waiting?.delete(next)
-        first.set(line, next)
+        first.set(queueName, next)
       }
     }
     if (first.size > 0) setImmediate(turn)
     for (const begin of now.values()) begin()
   }
 
-  return (line, begin) => {
-    if (first.has(line)) others.set(line, (others.get(line) ?? new Set<() => void>()).add(begin))
+  return (queueName, begin) => {
+    if (first.has(queueName)) others.set(queueName, (others.get(queueName) ?? new Set<() => void>()).add(begin))
     else {
       if (first.size === 0) setImmediate(turn)
-      first.set(line, begin)
+      first.set(queueName, begin)
     }
     return () => {
-      others.get(line)?.delete(begin)
+      others.get(queueName)?.delete(begin)
     }
   }
 }
