@@ -1,7 +1,11 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { createConnectionSlots, MAX_UNKNOWN_PEERS, networkOf } from '../../packages/swarm/src/node/server/places.ts'
+import {
+  createConnectionSlots,
+  MAX_UNKNOWN_PEERS,
+  networkOf,
+} from '../../packages/swarm/src/node/server/connection-slots.ts'
 
 let port = 0
 

@@ -4,10 +4,15 @@ import { PassThrough } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Code } from '@connectrpc/connect'
 import { describe, expect, it } from 'vitest'
-import { Reservation, readRequestMessage, requestBody, requestMessages } from '../../packages/swarm/src/node/grpc/request-body.ts'
+import {
+  Reservation,
+  readRequestMessage,
+  requestBody,
+  requestMessages,
+} from '../../packages/swarm/src/node/grpc/request-body.ts'
 import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
+import { createCallQueues } from '../../packages/swarm/src/node/server/call-queues.ts'
 import type { PeerShare } from '../../packages/swarm/src/node/server/peer-share.ts'
-import { createCallQueues } from '../../packages/swarm/src/node/server/turns.ts'
 
 const message = (bytes: number): Buffer => {
   const framed = Buffer.alloc(5 + bytes, 7)

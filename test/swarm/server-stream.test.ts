@@ -3,7 +3,7 @@ import { SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { cutKey, returnsKey } from '../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../packages/swarm/src/manager/port.ts'
-import { ServerStream, OneStreamPerNode } from '../../packages/swarm/src/manager/server-stream.ts'
+import { OneStreamPerNode, ServerStream } from '../../packages/swarm/src/manager/server-stream.ts'
 
 /** A call whose server returns what it iterates, unless told otherwise. */
 function call({ returns = true } = {}) {
@@ -89,7 +89,7 @@ describe('a stream of the manager', () => {
       async () => await Promise.reject(replaced),
       () => ({
         values: letters('a')(new AbortController()),
-        say: () => {
+        encode: () => {
           throw replaced
         },
       }),

@@ -4,7 +4,7 @@ import { clientContextOptions, systemClock, systemRandom } from '@leastwise/iden
 import type { NodeCredentials } from '@leastwise/swarm'
 import { joinCluster } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
-import { MAX_CONNECTIONS_PER_NODE } from '../../packages/swarm/src/node/server/guests.ts'
+import { MAX_CONNECTIONS_PER_NODE } from '../../packages/swarm/src/node/server/connected-peers.ts'
 import { createPeerShares } from '../../packages/swarm/src/node/server/peer-share.ts'
 import { MAX_REQUEST_BYTES } from '../../packages/swarm/src/wire/limits.ts'
 import { field, openCall, rawCall, rawHttp2, rawTls } from '../support/swarm-raw.ts'

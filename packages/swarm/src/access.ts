@@ -127,7 +127,10 @@ function checkExpiry(caller: PeerIdentity | null, now: number): void {
 }
 
 /** Checks access again for each message. A caller could delay its message until it has lost its rights. */
-async function* checkEachMessage<T>(messages: AsyncIterable<T>, checkCaller: () => void): AsyncGenerator<T, void, void> {
+async function* checkEachMessage<T>(
+  messages: AsyncIterable<T>,
+  checkCaller: () => void,
+): AsyncGenerator<T, void, void> {
   for await (const message of messages) {
     checkCaller()
     yield message

@@ -6,7 +6,7 @@ import { ServedConnection } from '../../../packages/swarm/src/node/http2/connect
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
 import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
-import { createConnectedPeers } from '../../../packages/swarm/src/node/server/guests.ts'
+import { createConnectedPeers } from '../../../packages/swarm/src/node/server/connected-peers.ts'
 import { createPeerShares } from '../../../packages/swarm/src/node/server/peer-share.ts'
 import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { close, open } from './forms.ts'
@@ -141,7 +141,7 @@ it('calls that are reset while they wait for their turn do not delay the calls b
     member: null,
     address: '',
     reached: '',
-    line: '',
+    queueName: '',
     share: createPeerShares(64).enter(null),
   }
   guests.enter(connection, guest)

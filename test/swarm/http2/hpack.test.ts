@@ -5,8 +5,8 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   createHeaderReader,
-  HpackError,
   encodeHeaderBlock,
+  HpackError,
   MalformedHeaders,
 } from '../../../packages/swarm/src/node/http2/hpack.ts'
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
@@ -222,7 +222,12 @@ describe('with node:http2 on the other side', () => {
     const [far] = (await arrived) as [Socket]
     far.resume()
     far.write(Buffer.concat([frame(4, 0, 0), frame(4, 1, 0)]))
-    far.write(Buffer.concat([frame(1, 4, 1, encodeHeaderBlock(head)), frame(1, 5, 1, encodeHeaderBlock({ 'grpc-status': '0' }))]))
+    far.write(
+      Buffer.concat([
+        frame(1, 4, 1, encodeHeaderBlock(head)),
+        frame(1, 5, 1, encodeHeaderBlock({ 'grpc-status': '0' })),
+      ]),
+    )
     expect(await answer).toMatchObject({
       ':status': 200,
       'x-long': head['X-Long'],

@@ -19,7 +19,7 @@ import { decodeTaskStatuses } from '../wire/task-status.ts'
 import { withDialableAddresses } from './dialable.ts'
 import { createConnectedNodes } from './heartbeats.ts'
 import type { SwarmManager } from './port.ts'
-import { ServerStream, OneStreamPerNode } from './server-stream.ts'
+import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
 
 /**

@@ -24,7 +24,12 @@ const DIGEST = /^[0-9a-f]{64}$/
 /**
  * These refusals are sent at once. The caller is no longer authorized, and a delay would only keep its connection open.
  */
-const UNDELAYED_REFUSALS: ReadonlySet<string> = new Set(['NODE_EVICTED', 'PEER_EVICTED', 'PEER_UNKNOWN', 'PEER_WRONG_ROLE'])
+const UNDELAYED_REFUSALS: ReadonlySet<string> = new Set([
+  'NODE_EVICTED',
+  'PEER_EVICTED',
+  'PEER_UNKNOWN',
+  'PEER_WRONG_ROLE',
+])
 
 function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
   if (csr.length === 0) throw malformed('caller', 'certificate request')
@@ -75,7 +80,8 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     try {
       return (await manager.renew({ caller, csr: request.csr.slice() }, { signal: context.signal })).nodeId
     } catch (error) {
-      if (!UNDELAYED_REFUSALS.has(codeOf(error) ?? '')) await clock.sleep(RENEWAL_REFUSAL_DELAY_MS, { signal: context.signal })
+      if (!UNDELAYED_REFUSALS.has(codeOf(error) ?? ''))
+        await clock.sleep(RENEWAL_REFUSAL_DELAY_MS, { signal: context.signal })
       throw error
     }
   }

@@ -3,7 +3,7 @@ import { callerOf } from '../access.ts'
 import type { Evictions } from '../gen/leastwise/v1/evictions_pb.ts'
 import { safeNumber } from '../wire/fields.ts'
 import type { EvictionsPort } from './port.ts'
-import { ServerStream, OneStreamPerNode } from './server-stream.ts'
+import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
 // Table (eviction lists):
 // - stream | `Evictions/Follow` is a stream that stays open, one for each node. The node sends the number of its list.

@@ -118,7 +118,7 @@ export function createLogBroker({
       if (listener !== undefined) return listener
       await clock.sleep(POLL_MS, { signal })
     }
-    throw unreachable('the node of the task is not connected, or of a version that does not give what its tasks print')
+    throw unreachable('the node of the task is not connected, or its version does not send task output')
   }
 
   /** Registers a subscription. Returns the output that the node publishes for it, and functions that end it. */
@@ -143,7 +143,7 @@ export function createLogBroker({
   return {
     read: async function* ({ nodeId, taskId }, { follow = false, since: from = 0, signal }) {
       if ([...readings.values()].filter((reading) => reading.nodeId === nodeId).length >= MAX_LOG_READERS)
-        throw unreachable(`${MAX_LOG_READERS} read what this node's tasks print already; end one of them`)
+        throw unreachable(`the output of this node's tasks already has ${MAX_LOG_READERS} readers; end one of them`)
       let since = from
       for (let tries = 0; tries < MAX_TRIES; tries += 1) {
         const listener = await waitForListener(nodeId, signal)
@@ -158,7 +158,7 @@ export function createLogBroker({
             for (const output of outputs) {
               if (output.taskId !== taskId) throw malformed('caller', 'task of the output')
               if (output.missed === 'all')
-                throw new SwarmError('OUTPUT_FORGOTTEN', 'the node does not keep what this task has printed any more')
+                throw new SwarmError('OUTPUT_FORGOTTEN', 'the node no longer has the output of this task')
               since = output.at + TICK_MS
               tries = 0
               yield output
@@ -176,7 +176,7 @@ export function createLogBroker({
         }
         await clock.sleep(POLL_MS, { signal })
       }
-      throw unreachable('the node breaks off what it says of this task; look into its log')
+      throw unreachable('the node keeps interrupting the output of this task; look at its log')
     },
 
     subscriptions: (nodeId) => {

@@ -10,7 +10,7 @@ import type { LogSubscription, PublishedLogs, TaskOutput } from '../task-output.
 import { idField } from '../wire/fields.ts'
 import { decodePublished, decodeRange, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
 import type { LogBroker } from './log-broker.ts'
-import { ServerStream, OneStreamPerNode } from './server-stream.ts'
+import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
 // Table (output of tasks):
 // - subscription | In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one
@@ -26,7 +26,9 @@ async function* read(nodeId: string, messages: AsyncIterable<PublishLogsMessage>
   for await (const message of messages) yield decodePublished(nodeId, message)
 }
 
-const toSubscriptionMessages = (subscription: LogSubscription): readonly SubscriptionMessage[] => [encodeSubscription(subscription)]
+const toSubscriptionMessages = (subscription: LogSubscription): readonly SubscriptionMessage[] => [
+  encodeSubscription(subscription),
+]
 
 /** Sends log subscriptions to nodes, and receives the output of their tasks. */
 export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerService> {

@@ -3,7 +3,7 @@ import { callerOf } from '../access.ts'
 import type { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
 import { textField } from '../wire/fields.ts'
 import type { MetadataPort } from './port.ts'
-import { ServerStream, OneStreamPerNode } from './server-stream.ts'
+import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
 const encodePart = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
 

@@ -33,8 +33,8 @@ export interface SwarmRoutesOptions {
    */
   readonly authorize: Authorizer
   /**
-   * Authorizes the calls by which a node learns that it must renew, and renews (`allOf(inCluster(id),
-   * mayRenew(state))`). Without it a node whose role was changed cannot replace its certificate.
+   * Authorizes the calls by which a node learns that it must renew, and renews. Usually
+   * `allOf(inCluster(id), mayRenew(state))`. Without it a node whose role was changed cannot replace its certificate.
    */
   readonly authorizeRenewal?: Authorizer
   /** Reads the output of tasks. Without it, nodes are not asked for output. */

@@ -115,7 +115,7 @@ class Registration implements Session {
   constructor(
     given: Pick<
       Registration,
-      'doubtedUntil' | 'isReturn' | 'nodeId' | 'periodMs' | 'registeredAt' | 'replaced' | 'sessionId' | 'spread'
+      'rivalPossibleUntil' | 'isReturn' | 'nodeId' | 'periodMs' | 'registeredAt' | 'replaced' | 'sessionId' | 'spread'
     >,
   ) {
     this.nodeId = given.nodeId

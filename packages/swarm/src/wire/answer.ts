@@ -28,7 +28,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
     'the cluster has issued a newer certificate to this node; let it join again with a new token',
   RECOVERY_PROOF_INVALID: 'the manager does not accept the key of this node; let it join again with a new token',
   RECOVERY_CHALLENGE_EXPIRED: 'the challenge expired on the way; try again',
-  OUTPUT_FORGOTTEN: 'the node does not keep what this task has printed any more',
+  OUTPUT_FORGOTTEN: 'the node no longer has the output of this task',
   OUTPUT_UNREACHABLE: 'the node of the task does not answer the manager that it was connected to',
   REQUEST_MALFORMED: 'the manager does not understand the request; run the same release on both',
   REQUEST_TOO_LARGE: 'the request is too large for the manager',
@@ -81,7 +81,12 @@ function isOtherProtocol(error: ConnectError): boolean {
 export const isWrongTime = (error: unknown): boolean =>
   error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => WRONG_TIME.test(code))
 
-const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Canceled, Code.Aborted])
+const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([
+  Code.Unavailable,
+  Code.DeadlineExceeded,
+  Code.Canceled,
+  Code.Aborted,
+])
 
 /** Whether a failed call says that the manager does not know the method. */
 export const isUnimplemented = (error: unknown): boolean =>
@@ -94,7 +99,8 @@ export const isRefusedReport = (error: unknown): boolean => {
 }
 
 function errorFromStatus(error: ConnectError): SwarmError {
-  const createError = (code: SwarmErrorCode, message: string): SwarmError => new SwarmError(code, message, { cause: error })
+  const createError = (code: SwarmErrorCode, message: string): SwarmError =>
+    new SwarmError(code, message, { cause: error })
   if (error.code === Code.InvalidArgument) {
     return error.rawMessage.includes(DOCKER_TOKEN_TEXT)
       ? createError('JOIN_TOKEN_REJECTED', BAD_TOKEN)
@@ -127,7 +133,9 @@ export function toNodeError(error: unknown): Error {
   }
   const sentCode = error.metadata.get(CODE_TRAILER) ?? ''
   if (Object.hasOwn(REFUSALS, sentCode))
-    return new SwarmError(NODE_CODES[sentCode] ?? (sentCode as SwarmErrorCode), REFUSALS[sentCode] ?? '', { cause: error })
+    return new SwarmError(NODE_CODES[sentCode] ?? (sentCode as SwarmErrorCode), REFUSALS[sentCode] ?? '', {
+      cause: error,
+    })
   // The host's own `authorize` callback refused the manager. Keep its error.
   for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   for (const code of causeCodes(error.cause)) {

@@ -6,7 +6,7 @@ import {
 } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import type { SecretReport } from '../secret-report.ts'
 import { secretReportStates } from './codebook.ts'
-import { truncateText, idField, malformed, safeNumber } from './fields.ts'
+import { idField, malformed, safeNumber, truncateText } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 
 // Table (reports on secrets):

@@ -39,7 +39,10 @@ const isRefusedCaller = (error: unknown): boolean =>
  * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
 function withRetryOnNewerLink(link: ManagerLink, newer: () => Promise<ManagerLink | null>): ManagerLink {
-  const dispatcherForRetry = async (error: unknown, signal: AbortSignal | undefined): Promise<ManagerLink['dispatcher']> => {
+  const dispatcherForRetry = async (
+    error: unknown,
+    signal: AbortSignal | undefined,
+  ): Promise<ManagerLink['dispatcher']> => {
     const next = isRefusedCaller(error) ? await within(newer(), signal ?? new AbortController().signal) : null
     if (next === null) throw error
     return next.dispatcher
@@ -52,12 +55,16 @@ function withRetryOnNewerLink(link: ManagerLink, newer: () => Promise<ManagerLin
       heartbeat: async (request, options) =>
         await dispatcher
           .heartbeat(request, options)
-          .catch(async (error: unknown) => await (await dispatcherForRetry(error, options?.signal)).heartbeat(request, options)),
+          .catch(
+            async (error: unknown) =>
+              await (await dispatcherForRetry(error, options?.signal)).heartbeat(request, options),
+          ),
       updateTaskStatus: async (request, options) =>
         await dispatcher
           .updateTaskStatus(request, options)
           .catch(
-            async (error: unknown) => await (await dispatcherForRetry(error, options?.signal)).updateTaskStatus(request, options),
+            async (error: unknown) =>
+              await (await dispatcherForRetry(error, options?.signal)).updateTaskStatus(request, options),
           ),
       async *assignments(request, options) {
         let hasBegun = false

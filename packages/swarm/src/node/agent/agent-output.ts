@@ -51,7 +51,9 @@ async function listen(options: PublishOutputOptions): Promise<void> {
     using scope = linkSignals()
     open.set(subscription.id, scope)
     try {
-      await streams.logBroker.publishLogs(readSubscribedOutput(options, subscription, scope.signal), { signal: scope.signal })
+      await streams.logBroker.publishLogs(readSubscribedOutput(options, subscription, scope.signal), {
+        signal: scope.signal,
+      })
     } finally {
       open.delete(subscription.id)
       scope.abort(subscriptionEndedError())

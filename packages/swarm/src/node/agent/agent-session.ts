@@ -34,7 +34,7 @@ type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 const STALL_MS = 1000
 
 /**
- * Returns a check for whether much more than `meantMs` has passed since this call. The process was then stalled and has
+ * Returns a check for whether much more than `expectedMs` has passed since this call. The process was then stalled and has
  * not read its input yet, so a timeout is not the manager's fault.
  */
 function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
@@ -242,4 +242,5 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
   }
 }
 
-const sessionEndedError = (): SwarmError => new SwarmError('MANAGER_UNREACHABLE', 'manager ended the session, register again')
+const sessionEndedError = (): SwarmError =>
+  new SwarmError('MANAGER_UNREACHABLE', 'manager ended the session, register again')

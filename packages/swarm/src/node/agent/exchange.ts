@@ -22,7 +22,12 @@ export interface Exchange {
 }
 
 /** Node's error codes for a closed connection or stream. They do not indicate a protocol fault. */
-const CLOSED_CODES = new Set(['ECONNRESET', 'ERR_HTTP2_INVALID_STREAM', 'ERR_STREAM_DESTROYED', 'ERR_STREAM_WRITE_AFTER_END'])
+const CLOSED_CODES = new Set([
+  'ECONNRESET',
+  'ERR_HTTP2_INVALID_STREAM',
+  'ERR_STREAM_DESTROYED',
+  'ERR_STREAM_WRITE_AFTER_END',
+])
 
 function failureOf(reason: unknown): ConnectError {
   if (reason instanceof ConnectError) return reason

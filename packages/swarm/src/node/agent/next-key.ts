@@ -33,7 +33,11 @@ export interface NextKey {
 }
 
 /** These errors are final for a request: its result is unusable, and the same request would give the same result. */
-const FINAL_CODES: ReadonlySet<string> = new Set(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE', 'TRUST_BUNDLE_UNRELATED'])
+const FINAL_CODES: ReadonlySet<string> = new Set([
+  'CERTIFICATE_FAILED',
+  'CERTIFICATE_UNACCEPTABLE',
+  'TRUST_BUNDLE_UNRELATED',
+])
 
 export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
   let current = kept

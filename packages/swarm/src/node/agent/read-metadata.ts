@@ -38,7 +38,7 @@ export async function readMetadata(
     if (!isUnimplemented(error)) throw error
     throw new SwarmError(
       'MANAGER_REFUSED',
-      'manager has nothing that operators have signed; start it with --trust-public, or name another source',
+      'the manager has no operator-signed metadata; start it with --trust-public, or name another source',
       { cause: error },
     )
   }

@@ -75,7 +75,8 @@ interface ResponseMetadata {
 
 const headerOf = ({ header }: ResponseMetadata): OutgoingHttpHeaders =>
   header === null ? HEADER : { ':status': 200, ...Object.fromEntries(header) }
-const trailerOf = ({ trailer }: ResponseMetadata): OutgoingHttpHeaders => (trailer === null ? TRAILER : Object.fromEntries(trailer))
+const trailerOf = ({ trailer }: ResponseMetadata): OutgoingHttpHeaders =>
+  trailer === null ? TRAILER : Object.fromEntries(trailer)
 
 function fail(metadata: ResponseMetadata, thrown: unknown): void {
   metadata.trailer ??= new Headers(TRAILER)
@@ -152,7 +153,12 @@ function returnWith(stream: CallStream, messages: AsyncIterator<unknown>): void 
   })
 }
 
-function returnAfter(leftMs: number, stream: CallStream, messages: AsyncIterator<unknown>, metadata: ResponseMetadata): void {
+function returnAfter(
+  leftMs: number,
+  stream: CallStream,
+  messages: AsyncIterator<unknown>,
+  metadata: ResponseMetadata,
+): void {
   const late = setTimeout(() => {
     fail(metadata, timeoutError())
     messages.return?.().catch(() => undefined)

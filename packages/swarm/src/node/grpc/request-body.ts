@@ -10,12 +10,12 @@ const HEAD_BYTES = 5
 
 const tooLargeError = (): Error =>
   toConnectError(
-    new SwarmError('REQUEST_TOO_LARGE', 'requests of this peer take more than its share, send less at a time'),
+    new SwarmError('REQUEST_TOO_LARGE', 'the open requests of this peer exceed its memory limit, send less at a time'),
   )
 
 const timeoutError = (): Error => new ConnectError('request did not arrive in time', Code.DeadlineExceeded)
 
-const canceledError = (): Error => new ConnectError('the caller has gone', Code.Canceled)
+const canceledError = (): Error => new ConnectError('the caller has canceled the call', Code.Canceled)
 
 /** The only message of a request, with its prefix, in one buffer. */
 export interface RequestMessage {
@@ -133,7 +133,10 @@ export async function* requestBody(read: () => Promise<RequestMessage>): AsyncGe
  * Yields the messages of a streamed request, each in one buffer. While a message is processed, at most one HTTP/2
  * window is read ahead. The timeout applies to each message. The time between two messages is not limited.
  */
-export async function* requestMessages(call: CallStream, reservation: Reservation): AsyncGenerator<Uint8Array, void, void> {
+export async function* requestMessages(
+  call: CallStream,
+  reservation: Reservation,
+): AsyncGenerator<Uint8Array, void, void> {
   let message = new Message()
   let late: NodeJS.Timeout | undefined
   try {

@@ -54,7 +54,11 @@ export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Answe
   return !call.isOver
 }
 
-export async function writeAnswer(call: CallStream, { header, body, trailer }: Answer, cut: AnswerCutoff): Promise<void> {
+export async function writeAnswer(
+  call: CallStream,
+  { header, body, trailer }: Answer,
+  cut: AnswerCutoff,
+): Promise<void> {
   let hasBegun = false
   for await (const chunk of body ?? []) {
     if (call.isOver) return

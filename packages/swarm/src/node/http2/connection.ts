@@ -1,7 +1,17 @@
 import type { Duplex } from 'node:stream'
 import type { OnCall } from './call-stream.ts'
 import { FrameReader } from './frame-reader.ts'
-import { FLAG, FRAME, frameOf, MAX_NUMBER, REASON, type Reason, SETTING, settingsFrame, removePadding } from './frames.ts'
+import {
+  FLAG,
+  FRAME,
+  frameOf,
+  MAX_NUMBER,
+  REASON,
+  type Reason,
+  removePadding,
+  SETTING,
+  settingsFrame,
+} from './frames.ts'
 import { HeaderFrames, type HeaderList } from './header-frames.ts'
 import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack.ts'
 import { Sender } from './sender.ts'

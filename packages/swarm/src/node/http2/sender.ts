@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import { addHeaders, FRAME, type Frame, encodeFrames, MAX_FRAME_BYTES, MAX_NUMBER } from './frames.ts'
+import { addHeaders, encodeFrames, FRAME, type Frame, MAX_FRAME_BYTES, MAX_NUMBER } from './frames.ts'
 import { encodeHeaderBlock } from './hpack.ts'
 import { type ServedStream, WINDOW_BYTES } from './stream.ts'
 

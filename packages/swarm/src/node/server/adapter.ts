@@ -8,8 +8,14 @@ import {
 import { createMethodUrl, type UniversalHandler } from '@connectrpc/connect/protocol'
 import type { PeerIdentity } from '@leastwise/identity'
 import { callerKey, cutKey, reachedKey } from '../../access.ts'
-import { type DirectCall, type DirectMethod, createDirectMethod, headersOf } from '../grpc/direct-calls.ts'
-import { Reservation, type RequestMessage, readRequestMessage, requestBody, requestMessages } from '../grpc/request-body.ts'
+import { createDirectMethod, type DirectCall, type DirectMethod, headersOf } from '../grpc/direct-calls.ts'
+import {
+  type RequestMessage,
+  Reservation,
+  readRequestMessage,
+  requestBody,
+  requestMessages,
+} from '../grpc/request-body.ts'
 import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerShare } from './peer-share.ts'
@@ -128,7 +134,10 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     // A long-lived stream releases the memory of its request at once.
     if (answered !== null && directly.isStreaming) reservation.end()
     else stream.whenOver(reservation.end)
-    closeOnFault(stream, answered ?? answerWithConnect(handler, call, reservation, async () => await Promise.resolve(message)))
+    closeOnFault(
+      stream,
+      answered ?? answerWithConnect(handler, call, reservation, async () => await Promise.resolve(message)),
+    )
   }
 
   return (stream, headers, caller) => {

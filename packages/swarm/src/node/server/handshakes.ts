@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Server } from 'node:tls'
-import { endOf } from './places.ts'
+import { endOf } from './connection-slots.ts'
 
 /** The first message of a TLS client usually has a few hundred bytes, and may have a few thousand. */
 const MAX_GREETING_BYTES = 16_384

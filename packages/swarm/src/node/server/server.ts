@@ -14,7 +14,7 @@ import { ServedConnection } from '../http2/connection.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { acceptWithoutAlpn } from './alpn.ts'
-import { createConnectedPeers, type ConnectedPeer } from './guests.ts'
+import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakes, limitHandshakes } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 

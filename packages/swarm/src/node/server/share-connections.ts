@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { createConnectionSlots, type PlaceLimits } from './places.ts'
+import { createConnectionSlots, type PlaceLimits } from './connection-slots.ts'
 
 /** Options of {@link shareConnections}. */
 export interface ConnectionSharing extends PlaceLimits {

@@ -4,14 +4,14 @@ import type { Authorizer, PeerIdentity } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { formatManagerAddress } from '../../agent/address.ts'
 import { SwarmError } from '../../errors.ts'
-import { createLogRateLimit } from '../agent/now-and-then.ts'
+import { createLogRateLimit } from '../agent/log-rate-limit.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { ServerLimits } from '../limits.ts'
 import { createCallHandler } from './adapter.ts'
+import { createCallQueues } from './call-queues.ts'
+import { type ConnectionSlots, createConnectionSlots, networkOf } from './connection-slots.ts'
 import { createPeerShares, type PeerShare } from './peer-share.ts'
-import { createConnectionSlots, networkOf, type ConnectionSlots } from './places.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
-import { createCallQueues } from './turns.ts'
 
 /** A node needs two, and for some seconds four when it renews its certificate. */
 // Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
@@ -45,7 +45,12 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
   readonly enter: (connection: Connection, connected: ConnectedPeer) => void
   readonly leave: (connection: Connection, connected: ConnectedPeer) => void
   /** Queues a call, and answers it in its turn. */
-  readonly receive: (connection: Connection, connected: ConnectedPeer, call: CallStream, headers: IncomingHttpHeaders) => void
+  readonly receive: (
+    connection: Connection,
+    connected: ConnectedPeer,
+    call: CallStream,
+    headers: IncomingHttpHeaders,
+  ) => void
   readonly recheck: () => readonly PeerIdentity[]
   readonly sessions: () => readonly ServedSession[]
   readonly connections: () => Iterable<Connection>
@@ -65,14 +70,17 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
   const served = new Map<Connection, ConnectedPeer>()
   const shares = createPeerShares(limits.maxStreamsPerConnection)
   const shouldReport = createLogRateLimit(REPORT_PAUSE_MS, systemClock.now)
-  const slots = createConnectionSlots({ ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE }, (address, nodeId) => {
-    if (!shouldReport(nodeId ?? address)) return
-    const error = new SwarmError(
-      'CONNECTIONS_TOO_MANY',
-      'there is no place for this connection; see who has so many, or raise the limits of the server',
-    )
-    onRefused?.({ address, error, ...(nodeId === null ? {} : { nodeId }) })
-  })
+  const slots = createConnectionSlots(
+    { ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE },
+    (address, nodeId) => {
+      if (!shouldReport(nodeId ?? address)) return
+      const error = new SwarmError(
+        'CONNECTIONS_TOO_MANY',
+        'the server has too many connections; check which peer opens them, or raise the limits of the server',
+      )
+      onRefused?.({ address, error, ...(nodeId === null ? {} : { nodeId }) })
+    },
+  )
   const queueCall = createCallQueues()
   const handle = createCallHandler({ routes, maxCallMs: limits.maxCallMs })
 

@@ -76,7 +76,10 @@ function enter(shares: Shares, name: string, slot: Slot): Set<Slot> {
  * Each known peer has its own limit, even if many peers share one address. At that limit its oldest connection is
  * closed.
  */
-export function createConnectionSlots(limits: PlaceLimits, onLimitReached: OnLimitReached = () => undefined): ConnectionSlots {
+export function createConnectionSlots(
+  limits: PlaceLimits,
+  onLimitReached: OnLimitReached = () => undefined,
+): ConnectionSlots {
   const maxUnknownPeers = Math.max(MAX_UNKNOWN_PEERS, limits.maxConnectionsPerAddress)
   const slots = new Map<string, Slot>()
   const unknownPeers: Shares = new Map()

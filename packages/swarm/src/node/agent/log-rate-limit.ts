@@ -13,7 +13,8 @@ export function createLogRateLimit(pauseMs: number, now: () => number): (name: s
     const at = now()
     const before = loggedAt.get(name)
     if (before !== undefined && at >= before && at - before < pauseMs) return false
-    if (loggedAt.size >= MAX_NAMES) loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
+    if (loggedAt.size >= MAX_NAMES)
+      loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
     // With this many names at once, one more message adds no information.
     if (loggedAt.size >= MAX_NAMES) return false
     loggedAt.set(name, at)

@@ -1,5 +1,5 @@
 /**
- * Queues a call in the queue named `line`, and calls `begin` in its turn. The result removes the call from the queue,
+ * Queues a call under `queueName`, and calls `begin` in its turn. The result removes the call from the queue,
  * unless it is already first.
  */
 export type CallQueues = (queueName: string, begin: () => void) => () => void
