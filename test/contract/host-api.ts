@@ -1,9 +1,18 @@
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { AnyDecider, Manager, ManagerOptions, Node } from '@leastwise/cluster'
+import {
+  type AnyDecider,
+  createUnlockKey,
+  type Manager,
+  type ManagerEvent,
+  type ManagerOptions,
+  type Node,
+} from '@leastwise/cluster'
 import type { Testbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { until } from '../support/until.ts'
 import { ownStateContract } from './own-state.ts'
 
 /** An engine for the log of one cluster. */
@@ -66,6 +75,17 @@ const counter = (padding = 0) => ({
   },
 })
 
+/** Collects a manager's events about ended tasks and removed nodes. */
+function collectEnds(): { readonly ends: readonly ManagerEvent[]; readonly onEvent: (event: ManagerEvent) => void } {
+  const ends: ManagerEvent[] = []
+  return {
+    ends,
+    onEvent: (event) => {
+      if (event.event === 'task-ended' || event.event === 'node-removed') ends.push(event)
+    },
+  }
+}
+
 /** The contract of the host API, for every engine. */
 export function hostApiContract(name: string, create: CreateEngine): void {
   ownStateContract(`a manager ${name}`, async () => {
@@ -79,6 +99,56 @@ export function hostApiContract(name: string, create: CreateEngine): void {
   })
 
   describe(`a manager ${name} keeps the contract of the host API`, () => {
+    it('announces each end of a task and each removed node once, and none of them at its next start', async () => {
+      const { open, joinWorker } = await clusterOn(create)
+      const { ends, onEvent } = collectEnds()
+      const manager = await open('manager', { onEvent })
+      const node = await joinWorker(manager)
+      node.run(async (task, { signal }) => {
+        if (task.spec === 'fail') throw new Error('a message')
+        if (task.spec === 'wait') await once(signal, 'abort')
+        return { message: 'a result' }
+      })
+      const nodeId = node.id
+      const start = async (spec: string): Promise<string> =>
+        (await manager.tasks.create({ nodeId, spec, service: 'shop' })).id
+      const complete = (await manager.tasks.ended(await start('succeed'))).id
+      const failed = await manager.tasks.ended(await start('fail'))
+      const [removed, orphaned] = [await start('wait'), await start('wait')]
+      await manager.tasks.remove(complete)
+      await manager.tasks.remove(removed)
+      await manager.nodes.evict(nodeId)
+      await manager.tasks.remove(orphaned)
+      await manager.close()
+      await open('manager', { onEvent })
+      const ended = { event: 'task-ended', nodeId, service: 'shop' }
+      expect(ends.map(({ at: _, ...event }) => event)).toEqual([
+        { ...ended, taskId: complete, state: 'complete', exitCode: 0 },
+        { ...ended, taskId: failed.id, state: 'failed', exitCode: failed.exitCode },
+        { ...ended, taskId: removed, state: 'remove', exitCode: null },
+        { event: 'node-removed', nodeId, reason: 'removed by the operator' },
+        { ...ended, taskId: orphaned, state: 'orphaned', exitCode: null },
+      ])
+    })
+
+    it('keeps the host name and last-heard time of a node over a restart, also under a new lock', async () => {
+      const { open, joinWorker } = await clusterOn(create)
+      const manager = await open('manager')
+      const node = await joinWorker(manager)
+      const listed = ({ nodes }: Manager) => nodes.list().find(({ id }) => id === node.id)
+      await until('a ready node', () => listed(manager)?.state === 'ready')
+      await node.close()
+      const heardAt = await until('a disconnected node', () => listed(manager)?.heardAt ?? null)
+      const unlockKey = createUnlockKey()
+      await manager.autolock.on({ unlockKey })
+      await manager.close()
+      expect(listed(await open('manager', { unlockKey }))).toMatchObject({
+        state: 'unknown',
+        host: hostname(),
+        heardAt,
+      })
+    })
+
     it.each([
       [1500, 'small', 0],
       [20, 'large', 1_100_000],
@@ -217,6 +287,33 @@ export function severalManagersContract(
   create: (directory: string) => SharedEngine | Promise<SharedEngine>,
 ): void {
   describe(`managers ${name} keep the contract of the host API together`, () => {
+    it("announce each other's ended tasks and removed nodes, and remember each other's nodes", async () => {
+      const { open, joinWorker } = await clusterOn(create)
+      const first = await open('first')
+      const node = await joinWorker(first)
+      node.run(() => ({ message: 'done' }))
+      const runTask = async (): Promise<string> =>
+        (await first.tasks.ended((await first.tasks.create({ nodeId: node.id, spec: {} })).id)).id
+      await runTask()
+      const { ends, onEvent } = collectEnds()
+      const { token } = await first.tokens.create({ role: 'manager' })
+      let second = await open('second', { token, managers: [first.address], onEvent })
+      const listed = () => second.nodes.list().find(({ id }) => id === node.id)
+      const taskId = await runTask()
+      await until('the name of the node', () => listed()?.host ?? null)
+      await node.close()
+      const heardAt = await until('a disconnected node', () => listed()?.heardAt ?? null)
+      await second.close()
+      second = await open('second', { onEvent })
+      expect(listed()).toMatchObject({ host: hostname(), heardAt })
+      await first.nodes.evict(node.id)
+      await second.sync()
+      expect(ends).toMatchObject([
+        { event: 'task-ended', taskId, state: 'complete' },
+        { event: 'node-removed', nodeId: node.id },
+      ])
+    })
+
     it('number the concurrent commits of both without a gap or a repeat', async () => {
       const { open, joinManager } = await clusterOn(create)
       const first = await open('first', { state: { tickets: counter(10_000) } })

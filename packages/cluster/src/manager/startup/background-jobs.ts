@@ -39,6 +39,7 @@ export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (e
   }
   const usingKeys = supervise([
     parts.rotation.run(signal),
+    parts.sightings.run(signal),
     keepLivesShort({ nodeId, store, presence, renewSelf: renewal.request, now, announce }, signal),
     keepRenewed({ nodeId, keys, identity, announce, clock, wake: renewal.wake }, signal),
     parts.own?.run(signal) ?? Promise.resolve(),

@@ -83,6 +83,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
     tls.update(tlsOf(identity))
     services.adopt(identity)
     pushing.adopted()
+    void parts.sightings.save()
   }
   const identity = createOwnIdentity({
     nodeId,
@@ -92,7 +93,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
     now,
     next: async (key) => {
       const kept = key === 'new' ? null : pinnedKey(keys)
-      return await renewOwn({
+      const next = await renewOwn({
         nodeId,
         store,
         issueNow: issuing.issueNow,
@@ -100,6 +101,8 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
         ...(kept === null ? {} : { kept }),
         trustBundle: keys.identity().trustBundle,
       })
+      await parts.sightings.save(next)
+      return next
     },
   })
   // The driver must exist before the first connection, since it is told of each connection.

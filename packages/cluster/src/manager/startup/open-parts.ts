@@ -8,7 +8,9 @@ import type { Refusal } from '../ca/issuing/retry-queue.ts'
 import { caBehind } from '../ca/root/external-ca.ts'
 import { checkFitsLog } from '../ca/root/fits-log.ts'
 import { clientIdentityOf, validityOf } from '../keys/identity-views.ts'
+import { loadSightings } from '../nodes/keep-sightings.ts'
 import type { KeyOutside, RootSigner } from '../ports/root-signer.ts'
+import { announceEnds } from '../state/announce-ends.ts'
 import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
 import { createPresenceBoard } from '../state/presence-board.ts'
 import { managerClock } from './manager-clock.ts'
@@ -45,6 +47,7 @@ export async function openParts(opened: Opened, options: PartsOptions) {
       announce({ event: 'log-failed', code: codeOf(error) ?? 'INTERNAL' })
     },
   })
+  announceEnds(store, announce)
   let held = { by: keys.identity(), validity: validityOf(keys.identity()) }
   const certificate = () => {
     const by = keys.identity()
@@ -57,7 +60,7 @@ export async function openParts(opened: Opened, options: PartsOptions) {
     announce,
     ...(options.clock === undefined ? {} : { system: options.clock }),
   })
-  const { now } = clock
+  const { now, sleep } = clock
   // This manager may have run release 0.1 before, so it announces its event generation.
   const known = store.state().managers.get(nodeId)
   if (known !== undefined)
@@ -77,8 +80,10 @@ export async function openParts(opened: Opened, options: PartsOptions) {
   }
   const own = issueFrom === 'intermediate' ? createOwnIssuer({ nodeId, store, keys, now, announce }) : null
   const issuing = createIssuing({ store, now, outside, own, signal, onPutOff })
-  const presence = createPresenceBoard(now)
+  const presence = createPresenceBoard(now, (id) => nodeOf(store.state().membership, id) !== null)
   presence.named(nodeId, hostname())
+  const file = opened.sightingsFile
+  const sightings = await loadSightings({ nodeId, store, keys, presence, file, now, sleep, announce })
 
   return {
     nodeId,
@@ -88,11 +93,12 @@ export async function openParts(opened: Opened, options: PartsOptions) {
     store,
     clock,
     now,
-    sleep: clock.sleep,
+    sleep,
     announce,
     issuing,
     own,
     presence,
+    sightings,
     rootSigner: outside,
     isReadOnly: () => isReadOnly,
   }

@@ -1,0 +1,156 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { nodeOf, parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { ManagerAnnouncement } from '../../../../packages/cluster/src/contract/events.ts'
+import { loadSightings } from '../../../../packages/cluster/src/manager/nodes/keep-sightings.ts'
+import {
+  openSightings,
+  sealSightings,
+  sightingsFileAt,
+} from '../../../../packages/cluster/src/manager/nodes/sightings-file.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { nodeId } from '../../support/cluster-support.ts'
+
+const WORKER = parseNodeId(nodeId(1))
+const [KEY, NEXT_KEY] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)]
+const SIGHTINGS = [{ nodeId: WORKER, host: 'db-1', heardAt: 1_795_262_400_000 }]
+
+/** A manager with one worker, whose file is in memory. */
+async function setUp(stored: Uint8Array | null = null) {
+  const clock = manualClock()
+  const store = await openStore(memoryLog())
+  const { orders, identity, nodeId: self } = await newCluster(clock.now())
+  const admission = { nodeId: WORKER, role: 'worker', csr: 'csr', publicKeyHash: WORKER, now: clock.now() } as const
+  await store.commit(() => [...orders, { part: 'membership', command: { type: 'admit', ...admission } }])
+  const disk = { bytes: stored, writes: 0, isFull: false, privateKey: KEY }
+  const announced: ManagerAnnouncement[] = []
+  const presence = createPresenceBoard(clock.now, (id) => nodeOf(store.state().membership, id) !== null)
+  const keeper = await loadSightings({
+    ...{ nodeId: self, store, presence, now: clock.now, sleep: clock.sleep },
+    announce: (announcement) => announced.push(announcement),
+    keys: { identity: () => ({ ...identity, privateKey: disk.privateKey }) },
+    file: {
+      read: () => Promise.resolve(disk.bytes),
+      write: (bytes) => {
+        if (disk.isFull) return Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }))
+        Object.assign(disk, { bytes, writes: disk.writes + 1 })
+        return Promise.resolve()
+      },
+    },
+  })
+  const stop = new AbortController()
+  const running = keeper.run(stop.signal)
+  const close = async (): Promise<void> => {
+    stop.abort()
+    await running
+  }
+  onTestFinished(close)
+  const onDisk = (key = KEY) => openSightings(disk.bytes ?? new Uint8Array(0), key)
+  return { clock, store, presence, keeper, disk, announced, identity, onDisk, close }
+}
+
+describe('the sightings of a manager', () => {
+  it('are saved within a second of a change, once a minute while a node is connected, and at the end', async () => {
+    const { clock, presence, disk, onDisk, close } = await setUp()
+    await clock.advance(120_000)
+    expect(disk.writes).toBe(0)
+    presence.named(WORKER, 'db-1')
+    presence.set(WORKER, 'ready')
+    await clock.advance(1000)
+    expect(onDisk()).toMatchObject([{ nodeId: WORKER, host: 'db-1' }])
+    const { writes } = disk
+    await clock.advance(180_000)
+    expect(disk.writes).toBe(writes + 3)
+    expect(clock.now() - (onDisk()[0]?.heardAt ?? 0)).toBeLessThanOrEqual(60_000)
+    await close()
+    expect(onDisk()).toEqual([{ nodeId: WORKER, host: 'db-1', heardAt: clock.now() }])
+  })
+
+  it('cost at most two writes a second, however often a node changes its name', async () => {
+    const { clock, presence, disk } = await setUp()
+    for (let name = 0; name < 40; name += 1) {
+      presence.named(WORKER, `name-${name}`)
+      await clock.advance(50)
+    }
+    expect(disk.writes).toBeLessThanOrEqual(5)
+  })
+
+  it('come back at a start without a state, and only for members', async () => {
+    const stranger = { nodeId: nodeId(2), host: 'gone', heardAt: 5 }
+    const { clock, presence, disk, onDisk } = await setUp(sealSightings([...SIGHTINGS, stranger], [KEY]))
+    expect([{ nodeId: WORKER, ...presence.seen(WORKER) }]).toEqual(SIGHTINGS)
+    expect(presence.get(WORKER)).toBeUndefined()
+    expect(presence.seen(stranger.nodeId)).toEqual({ host: null, heardAt: null })
+    await clock.advance(120_000)
+    expect([onDisk(), disk.writes]).toEqual([SIGHTINGS, 1])
+  })
+
+  it('lose a removed node, also if another manager still reports it', async () => {
+    const { clock, store, presence, disk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
+    presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
+    await store.commit((state) => evictionOrders(state, WORKER, 'gone', clock.now()))
+    presence.forget(WORKER)
+    presence.elsewhere('other', null)
+    await clock.advance(1000)
+    expect([presence.seen(WORKER), disk.bytes]).toEqual([{ host: null, heardAt: null }, null])
+  })
+
+  it('open with both node keys while the key is replaced, and then only with the new one', async () => {
+    const { keeper, disk, identity, onDisk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
+    await keeper.save({ ...identity, privateKey: NEXT_KEY })
+    await keeper.save()
+    expect([onDisk(KEY), onDisk(NEXT_KEY)]).toEqual([SIGHTINGS, SIGHTINGS])
+    disk.privateKey = NEXT_KEY
+    await keeper.save()
+    expect([onDisk(KEY), onDisk(NEXT_KEY)]).toEqual([[], SIGHTINGS])
+  })
+
+  it('are saved again after a full disk, which is announced once', async () => {
+    const { clock, presence, disk, announced, onDisk } = await setUp()
+    disk.isFull = true
+    presence.named(WORKER, 'db-1')
+    await clock.advance(120_000)
+    expect(announced).toEqual([{ event: 'background-failed', code: 'ENOSPC' }])
+    disk.isFull = false
+    await clock.advance(60_000)
+    expect(onDisk()).toMatchObject([{ host: 'db-1' }])
+  })
+})
+
+describe('the file of sightings', () => {
+  it('shows no name, and gives nothing if it is cut or changed', () => {
+    const bytes = sealSightings(SIGHTINGS, [KEY])
+    expect(Buffer.from(bytes).toString()).not.toMatch(new RegExp(`db-1|${WORKER}`))
+    for (const [at, byte] of bytes.entries()) {
+      expect(openSightings(bytes.subarray(0, at), KEY)).toEqual([])
+      expect(openSightings(bytes.with(at, byte ^ (1 << (at % 8))), KEY)).toEqual([])
+    }
+  })
+
+  it('opens as release 0.3 wrote it', () => {
+    const bytes = readFileSync(join(import.meta.dirname, '../../../vectors/cluster/sightings-v1'))
+    expect(openSightings(bytes, KEY)).toEqual(SIGHTINGS)
+  })
+
+  it('is private, and replaces what a crash has left', async () => {
+    const directory = tempDir()
+    const path = join(directory, 'sightings')
+    const file = sightingsFileAt(path)
+    expect(await file.read()).toBeNull()
+    writeFileSync(`${path}.new`, 'unfinished')
+    await file.write(KEY)
+    expect([readdirSync(directory), statSync(path).mode & 0o777]).toEqual([['sightings'], 0o600])
+    expect(await file.read()).toEqual(Buffer.from(KEY))
+    await file.write(null)
+    expect(readdirSync(directory)).toEqual([])
+    mkdirSync(path)
+    expect(await file.read()).toHaveLength(0)
+  })
+})

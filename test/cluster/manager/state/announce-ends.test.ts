@@ -1,0 +1,95 @@
+import { parseNodeId } from '@leastwise/identity'
+import { memoryLog } from '@leastwise/raftlog'
+import { expect, it } from 'vitest'
+import { isPrinted } from '../../../../packages/cluster/src/cli/output/announce.ts'
+import type { ManagerAnnouncement } from '../../../../packages/cluster/src/contract/events.ts'
+import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { announceEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
+import { evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { nodeId } from '../../support/cluster-support.ts'
+
+const now = Date.now()
+const [ONE, TWO] = [nodeId(1), nodeId(2)]
+const ended = { event: 'task-ended', nodeId: ONE }
+
+const admit = (id: string): ClusterCommand => ({
+  part: 'membership',
+  command: { type: 'admit', nodeId: parseNodeId(id), role: 'worker', csr: 'csr', publicKeyHash: id, now },
+})
+const run = (id: string): ClusterCommand => ({
+  part: 'tasks',
+  command: { type: 'run', id, nodeId: ONE, command: ['true'], secrets: [], now },
+})
+const report = (id: string, state: 'failed' | 'rejected' | 'running' | 'shutdown'): ClusterCommand => ({
+  part: 'tasks',
+  command: { type: 'report', id, nodeId: ONE, state, exitCode: state === 'failed' ? 3 : null, message: 'heron', now },
+})
+
+async function storeWith(...commands: readonly ClusterCommand[]): Promise<Store> {
+  const store = await openStore(memoryLog())
+  const { orders } = await newCluster(now)
+  await store.commit(() => [...orders, admit(ONE), ...commands])
+  return store
+}
+
+function announcedBy(store: Pick<Store, 'onChange'>): readonly ManagerAnnouncement[] {
+  const announced: ManagerAnnouncement[] = []
+  announceEnds(store, (announcement) => announced.push(announcement))
+  return announced
+}
+
+const announcedAt = (change: Parameters<Parameters<Store['onChange']>[0]>[0]): readonly ManagerAnnouncement[] =>
+  announcedBy({
+    onChange: (listener) => {
+      listener(change)
+    },
+  })
+
+it('the end of a task is announced even if the same write removes or forgets the task', async () => {
+  const store = await storeWith({ part: 'tasks', command: { type: 'set-history', limit: 1 } }, run('a'), run('b'))
+  const announced = announcedBy(store)
+  await store.commit(() => [report('a', 'running')])
+  expect(announced).toEqual([])
+  await store.commit(() => [report('a', 'failed'), report('b', 'rejected')])
+  const removal = { part: 'tasks', command: { type: 'remove', id: 'c' } } as const
+  await Promise.all([run('c'), report('c', 'shutdown'), removal].map((command) => store.commit(() => [command])))
+  expect(announced).toEqual([
+    { ...ended, taskId: 'a', state: 'failed', exitCode: 3 },
+    { ...ended, taskId: 'b', state: 'rejected', exitCode: null },
+    { ...ended, taskId: 'c', state: 'shutdown', exitCode: null },
+  ])
+})
+
+it('a manager that catches up from a snapshot announces only what is new in it', async () => {
+  const store = await storeWith(run('old'), report('old', 'failed'), run('living'), admit(nodeId(3)))
+  const before = await store.commit((state) => evictionOrders(state, nodeId(3), 'earlier', now))
+  await store.commit(() => [run('new'), report('new', 'failed'), admit(TWO)])
+  const after = await store.commit((state) => evictionOrders(state, TWO, 'later', now))
+  expect(announcedAt({ before, after, events: null })).toEqual([
+    { event: 'node-removed', nodeId: TWO, reason: 'later' },
+    { ...ended, taskId: 'new', state: 'failed', exitCode: 3 },
+  ])
+})
+
+it('a task that a manager of release 0.2 removes with its node is announced as orphaned', async () => {
+  const before = (await storeWith(run('living'), run('old'), report('old', 'failed'))).state()
+  const eviction = { type: 'node-evicted', nodeId: parseNodeId(ONE), reason: 'gone', at: now, until: now + 1 } as const
+  const events = [
+    { part: 'membership', event: eviction },
+    { part: 'tasks', event: { type: 'node-forgotten', nodeId: ONE } },
+  ] as const
+  const after = events.reduce(evolve, before)
+  expect(announcedAt({ before, after, events })).toEqual([
+    { event: 'node-removed', nodeId: ONE, reason: 'gone' },
+    { ...ended, taskId: 'living', state: 'orphaned', exitCode: null },
+  ])
+})
+
+it("leastwise-orchestrator prints a worker's ended tasks, and not a manager's ended tasks or removed nodes", () => {
+  const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
+  expect(events.map((event) => isPrinted(event, 'leastwise-orchestrator'))).toEqual([true, false, false])
+  expect(events.map((event) => isPrinted(event, 'leastwise'))).toEqual([true, true, true])
+})
