@@ -1,44 +1,30 @@
-import { realpathSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { Clock } from '@leastwise/identity'
-import { filesOf, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
-import {
-  drawTaskUser,
-  type IsolationCapabilities,
-  type IsolationPlan,
-  planIsolation,
-  type RunningTask,
-  startTask,
-} from '@leastwise/secrets/node'
+import { filesOf, type SecretReader } from '@leastwise/secrets'
+import { type IsolationPlan, type RunningTask, startTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { ENV_LABEL, SIGNAL_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
+import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { openOutputPipes } from '../output/output-pipes.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
-import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
-import { buildEnvironment, withPathsTo } from '../secrets/task-environment.ts'
+import { buildEnvironment } from '../secrets/task-environment.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
-import { type ProgramPlace, runHandler } from './run-handler.ts'
+import { type PlanOptions, planTask } from './plan-task.ts'
+import { runHandler } from './run-handler.ts'
 import type { HandledExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
 /** What a worker needs to start tasks. */
-export interface LaunchOptions {
-  readonly mount: DeliveryMount
-  readonly capabilities: IsolationCapabilities
-  readonly dataDirectory: string
-  /** Directories that tasks may use when they do not run as separate users. */
-  readonly share: readonly string[]
+export interface LaunchOptions extends PlanOptions {
   /** Runs the tasks that have a spec instead of a command. */
   readonly handler?: Promise<TaskHandler>
-  readonly nodeId: string
   /** Receives a copy of the output of commands; null for no copy. */
   readonly echo: Writable | null
   readonly announce: AnnounceNode
@@ -68,26 +54,8 @@ export interface LaunchedTask {
   readonly renew: () => void
 }
 
-/** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
-const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
-
 const FILES_LOST =
   'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
-
-const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
-
-/** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
-function resolveDirectory(path: string): string {
-  try {
-    if (statSync(resolve(path)).isDirectory()) return resolve(path)
-  } catch {
-    // Node's error quotes the path in another form, and the path may hold a secret.
-  }
-  throw new ClusterError(
-    'TASK_INVALID',
-    'the `cwd` of the program is not a directory on this node; create it, or choose another one',
-  )
-}
 
 /**
  * Delivers the secrets of a task, and starts it.
@@ -95,11 +63,12 @@ function resolveDirectory(path: string): string {
  * @throws the error that refuses the task. No part of the task runs in that case.
  */
 export async function launchTask(
-  { id, container }: Task,
+  task: Task,
   options: LaunchOptions,
   { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
 ): Promise<LaunchedTask> {
-  const { mount, capabilities, announce, reporter, clock } = options
+  const { id, container } = task
+  const { mount, announce, reporter, clock } = options
   if (container.unsupported !== undefined)
     throw new ClusterError(
       'TASK_INVALID',
@@ -108,42 +77,7 @@ export async function launchTask(
   const spec = container.labels[SPEC_LABEL]
   const signalText = container.labels[SIGNAL_LABEL]
   const signalName = signalText === undefined ? null : parseSignal(signalText)
-  const number = drawTaskUser()
-  const user = capabilities.root ? { uid: number, gid: number } : null
-  const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
-    secretId,
-    target,
-    uid: ownerId(uid),
-    gid: ownerId(gid),
-    mode,
-  }))
-  const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
-  const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
-  const { references } = withTemplates({ references: secretFiles, reader }, templates)
-  // Only the task can enter the directory, regardless of who owns the files in it.
-  const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
-  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
-  const planProgram = (
-    command: string,
-    args: readonly string[],
-    { env = {}, cwd }: ProgramPlace = {},
-  ): IsolationPlan => {
-    const request = {
-      deliveryRoot: mount.root,
-      taskId: id,
-      exchangeable: true,
-      command,
-      args,
-      ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
-      env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
-      // The directory may have been renamed, so its current path is used.
-      hide: [realpathSync(options.dataDirectory)],
-      share: options.share,
-      ...(user === null ? {} : { user }),
-    }
-    const { secretsDirectory } = planIsolation(capabilities, request)
-    return planIsolation(capabilities, { ...request, env: withPathsTo(secretsDirectory, request.env) })
-  }
+  const { files, templates, variables, planProgram } = planTask(task, options, reader)
   if (spec !== undefined && options.handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
@@ -204,7 +138,11 @@ export async function launchTask(
       renewed()
     })
     const { running, exited, renewed } = runHandler(options.handler, {
-      ...{ id, spec: JSON.parse(spec) as unknown, secrets, tracked, printer },
+      id,
+      spec: JSON.parse(spec) as unknown,
+      secrets,
+      tracked,
+      printer,
       planProgram: async (program, args, where) => {
         await placeOnce()
         return planProgram(program, args, where)

@@ -1,9 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Hold } from '@leastwise/secrets'
-import type { Task, TaskState } from '@leastwise/swarm'
+import type { Task } from '@leastwise/swarm'
 import { MAX_STOP_GRACE_MS, stopGracefully } from '../../contract/stop-grace.ts'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
-import { publicFace } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import { deadlineOf } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
@@ -17,8 +16,9 @@ import type { Admission } from '../trust/admission.ts'
 import type { AssignmentCheck } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
 import type { StatusBoard } from './status-board.ts'
-import { fitsProtocol, type StopReason, taskEndOf } from './task-end.ts'
-import type { TaskEnd, TaskHistory } from './task-history.ts'
+import { type StopReason, taskEndOf } from './task-end.ts'
+import type { TaskHistory } from './task-history.ts'
+import { createTaskReports, type PostStatus } from './task-reports.ts'
 
 export interface RunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
@@ -47,7 +47,7 @@ export interface Waiting {
 export interface TaskRuns {
   /** Resolves when the files of the previous worker are wiped. */
   readonly ready: Promise<void>
-  readonly post: (taskId: string, state: TaskState, facts?: Partial<TaskEnd> & { readonly pid?: number }) => void
+  readonly post: PostStatus
   /** Settles when the task is running, or when it is certain that the task will not run. */
   readonly start: (turn: Waiting) => Promise<void>
   /** Whether the task was started, and its end is not reported yet. */
@@ -83,40 +83,22 @@ const LONGEST_END_MS = 10_000
 
 export const stoppingError = (): Error => new Error('this node is stopping its tasks')
 
-export function createTaskRuns(options: RunOptions, { hold, board, check, outputs, reporter }: WorkerParts): TaskRuns {
-  const { mount, history, announce, clock } = options
-  const files = createFileRemover(mount, announce, clock)
-  const fileWatch = createFileWatch(mount, announce, clock)
-  const started = new Map<string, Started>()
-  const killing = new AbortController()
-  const ready = files.removeAll()
-  let isStopping = false
-
-  const post: TaskRuns['post'] = (taskId, state, facts = {}) => {
-    const { exitCode = null, error = '', pid = 0, message = state } = facts
-    // The history of an earlier release may hold a larger code.
-    const code = fitsProtocol(exitCode) ? exitCode : null
-    board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
-  }
-
-  const wipeTask = async (taskId: string): Promise<void> => {
-    fileWatch.remove(taskId)
-    await files.remove(taskId, () => {
-      reporter.wiped(taskId)
-    })
-    hold.release(taskId)
-  }
-
-  /** The wipe receipts of the previous worker may not have reached the manager, or may never have been created. */
-  const wipeEarlierRun = (taskId: string): void => {
-    void files.remove(taskId, () => {
-      reporter.wipedAll(taskId)
-    })
-  }
-  // Some interrupted tasks may have been removed since, so no assignment would trigger this wipe.
-  for (const taskId of history.interrupted ?? []) wipeEarlierRun(taskId)
-
-  const launch = async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
+/** Returns the function that admits a task, records its start in the history, and launches it. */
+function createLauncher(
+  options: RunOptions,
+  { hold, check, outputs, reporter }: WorkerParts,
+  {
+    files,
+    fileWatch,
+    post,
+  }: {
+    readonly files: ReturnType<typeof createFileRemover>
+    readonly fileWatch: ReturnType<typeof createFileWatch>
+    readonly post: PostStatus
+  },
+) {
+  const { history } = options
+  return async ({ task, setNumber }: Waiting, signal: AbortSignal): Promise<LaunchedTask> => {
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
     await files.remove(id)
@@ -152,37 +134,38 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
       },
     )
   }
+}
 
-  /** An end is stored before it is reported, so that a manager never knows of an end that this node could lose. */
-  const store = async (taskId: string, end: TaskEnd): Promise<void> => {
-    await history.end(taskId, end).catch((error: unknown) => {
-      announce({
-        event: 'task-history-failed',
-        taskId,
-        ...publicFace(describeSystemError(error, options.dataDirectory)),
-      })
+export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRuns {
+  const { hold, board, reporter } = parts
+  const { mount, history, announce, clock } = options
+  const files = createFileRemover(mount, announce, clock)
+  const fileWatch = createFileWatch(mount, announce, clock)
+  const started = new Map<string, Started>()
+  const killing = new AbortController()
+  const ready = files.removeAll()
+  let isStopping = false
+
+  const { post, store, report, reject } = createTaskReports({ ...options, board, isStopping: () => isStopping })
+
+  const wipeTask = async (taskId: string): Promise<void> => {
+    fileWatch.remove(taskId)
+    await files.remove(taskId, () => {
+      reporter.wiped(taskId)
+    })
+    hold.release(taskId)
+  }
+
+  /** The wipe receipts of the previous worker may not have reached the manager, or may never have been created. */
+  const wipeEarlierRun = (taskId: string): void => {
+    void files.remove(taskId, () => {
+      reporter.wipedAll(taskId)
     })
   }
-  const report = (taskId: string, end: TaskEnd): void => {
-    post(taskId, end.state, isStopping && end.error !== '' ? { ...end, message: WORKER_STOPS } : end)
-  }
+  // Some interrupted tasks may have been removed since, so no assignment would trigger this wipe.
+  for (const taskId of history.interrupted ?? []) wipeEarlierRun(taskId)
 
-  const reject = async (taskId: string, error: unknown, { stopReason }: Started): Promise<void> => {
-    await wipeTask(taskId)
-    // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
-    if (stopReason !== null && history.endOf(taskId) === null) {
-      if (stopReason === 'unwanted') post(taskId, 'shutdown')
-      return
-    }
-    const { code, message } = publicFace(error)
-    const end: TaskEnd =
-      stopReason === null
-        ? { state: 'rejected', exitCode: null, error: `${code}: ${message}` }
-        : { state: stopReason === 'worker' ? 'failed' : 'shutdown', exitCode: null, error: 'stopped before it began' }
-    await store(taskId, end)
-    report(taskId, end)
-    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message })
-  }
+  const launch = createLauncher(options, parts, { files, fileWatch, post })
 
   const terminate = ({ graceMs }: Started, { running, exited }: LaunchedTask): void => {
     stopGracefully({ ...running, exited }, killing.signal.aborted ? 0 : graceMs, clock)
@@ -214,14 +197,22 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
     const cancelled = new AbortController()
     const launching = launch(turn, cancelled.signal)
     const run: Started = {
-      ...{ id, graceMs: container.stopGraceMs, cancelled, stopReason: null, hasNewSecrets: false, launched: null },
+      id,
+      graceMs: container.stopGraceMs,
+      cancelled,
+      stopReason: null,
+      hasNewSecrets: false,
+      launched: null,
       ended: launching
         .then(
           async (launched) => {
             await follow(run, launched)
           },
           async (error: unknown) => {
-            await reject(id, error, run)
+            // A stop that arrives during the wipe does not change how the task has ended.
+            const { stopReason } = run
+            await wipeTask(id)
+            await reject(id, error, stopReason)
           },
         )
         .finally(() => started.delete(id)),
@@ -246,7 +237,10 @@ export function createTaskRuns(options: RunOptions, { hold, board, check, output
   }
 
   return {
-    ...{ ready, post, start, wipeEarlierRun },
+    ready,
+    post,
+    start,
+    wipeEarlierRun,
     has: (taskId) => started.has(taskId),
     renew: (taskId) => {
       const run = started.get(taskId)

@@ -1,0 +1,80 @@
+import { realpathSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
+import { drawTaskUser, type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
+import type { Task } from '@leastwise/swarm'
+import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
+import { ClusterError } from '../../errors.ts'
+import type { DeliveryMount } from '../secrets/delivery-place.ts'
+import { withPathsTo } from '../secrets/task-environment.ts'
+import type { ProgramPlace } from './handler-programs.ts'
+
+/** What a worker needs to plan tasks. */
+export interface PlanOptions {
+  readonly mount: DeliveryMount
+  readonly capabilities: IsolationCapabilities
+  readonly dataDirectory: string
+  /** Directories that tasks may use when they do not run as separate users. */
+  readonly share: readonly string[]
+  readonly nodeId: string
+}
+
+/** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
+const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
+
+/** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
+function resolveDirectory(path: string): string {
+  try {
+    if (statSync(resolve(path)).isDirectory()) return resolve(path)
+  } catch {
+    // Node's error quotes the path in another form, and the path may hold a secret.
+  }
+  throw new ClusterError(
+    'TASK_INVALID',
+    'the `cwd` of the program is not a directory on this node; create it, or choose another one',
+  )
+}
+
+/** Chooses a task's user, and plans its secret files and the isolation of its programs. */
+export function planTask({ id, container }: Task, options: PlanOptions, reader: SecretReader) {
+  const { mount, capabilities } = options
+  const number = drawTaskUser()
+  const user = capabilities.root ? { uid: number, gid: number } : null
+  const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
+    secretId,
+    target,
+    uid: ownerId(uid),
+    gid: ownerId(gid),
+    mode,
+  }))
+  const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
+  const variables = readTemplates(container.labels[ENV_LABEL] ?? '{}')
+  const { references } = withTemplates({ references: secretFiles, reader }, templates)
+  // Only the task can enter the directory, regardless of who owns the files in it.
+  const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
+  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
+  const planProgram = (
+    command: string,
+    args: readonly string[],
+    { env = {}, cwd }: ProgramPlace = {},
+  ): IsolationPlan => {
+    const request = {
+      deliveryRoot: mount.root,
+      taskId: id,
+      exchangeable: true,
+      command,
+      args,
+      ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
+      env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
+      // The directory may have been renamed, so its current path is used.
+      hide: [realpathSync(options.dataDirectory)],
+      share: options.share,
+      ...(user === null ? {} : { user }),
+    }
+    const { secretsDirectory } = planIsolation(capabilities, request)
+    return planIsolation(capabilities, { ...request, env: withPathsTo(secretsDirectory, request.env) })
+  }
+  return { files, templates, variables, planProgram }
+}

@@ -1,0 +1,65 @@
+import type { TaskState } from '@leastwise/swarm'
+import { WORKER_STOPS } from '../../contract/task-message.ts'
+import { publicFace } from '../../errors.ts'
+import { describeSystemError } from '../../system/data-directory.ts'
+import type { LaunchOptions } from './launch-task.ts'
+import type { StatusBoard } from './status-board.ts'
+import { fitsProtocol, type StopReason } from './task-end.ts'
+import type { TaskEnd, TaskHistory } from './task-history.ts'
+
+/** Reports the state of a task to the manager. */
+export type PostStatus = (
+  taskId: string,
+  state: TaskState,
+  facts?: Partial<TaskEnd> & { readonly pid?: number },
+) => void
+
+interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'dataDirectory'> {
+  readonly history: TaskHistory
+  readonly board: StatusBoard
+  /** Whether the worker is stopping all its tasks. */
+  readonly isStopping: () => boolean
+}
+
+/** Reports the states of tasks, and stores their ends in the history. */
+export function createTaskReports({ history, board, isStopping, dataDirectory, announce, clock }: ReportOptions) {
+  const post: PostStatus = (taskId, state, facts = {}) => {
+    const { exitCode = null, error = '', pid = 0, message = state } = facts
+    // The history of an earlier release may hold a larger code.
+    const code = fitsProtocol(exitCode) ? exitCode : null
+    board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
+  }
+
+  /** An end is stored before it is reported, so that a manager never knows of an end that this node could lose. */
+  const store = async (taskId: string, end: TaskEnd): Promise<void> => {
+    await history.end(taskId, end).catch((error: unknown) => {
+      announce({
+        event: 'task-history-failed',
+        taskId,
+        ...publicFace(describeSystemError(error, dataDirectory)),
+      })
+    })
+  }
+  const report = (taskId: string, end: TaskEnd): void => {
+    post(taskId, end.state, isStopping() && end.error !== '' ? { ...end, message: WORKER_STOPS } : end)
+  }
+
+  /** Stores and reports the end of a task that did not start. */
+  const reject = async (taskId: string, error: unknown, stopReason: StopReason | null): Promise<void> => {
+    // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
+    if (stopReason !== null && history.endOf(taskId) === null) {
+      if (stopReason === 'unwanted') post(taskId, 'shutdown')
+      return
+    }
+    const { code, message } = publicFace(error)
+    const end: TaskEnd =
+      stopReason === null
+        ? { state: 'rejected', exitCode: null, error: `${code}: ${message}` }
+        : { state: stopReason === 'worker' ? 'failed' : 'shutdown', exitCode: null, error: 'stopped before it began' }
+    await store(taskId, end)
+    report(taskId, end)
+    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message })
+  }
+
+  return { post, store, report, reject }
+}
