@@ -105,7 +105,7 @@ describe('services between nodes over HTTP/2', () => {
     const code = grpc.status.UNAVAILABLE
     const zone = expect.stringContaining('not in the zone billing') as string
     await expect(ask(clientOf(web, target, { zone: 'billing' }))).rejects.toMatchObject({ code, details: zone })
-    const role = expect.stringContaining('no manager') as string
+    const role = expect.stringContaining('not a manager') as string
     await expect(ask(clientOf(web, target, { role: 'manager' }))).rejects.toMatchObject({ code, details: role })
     expect(callers).toEqual([])
   })
