@@ -50,8 +50,8 @@ const callersOf = async (running: RunningManager) => ({
   anonymous: await rawHttp2(running.port, { ALPNProtocols: ['h2'] }),
 })
 
-describe('who may call what', () => {
-  it('is decided for every method and every caller as in the table', async () => {
+describe('access to the methods of a manager', () => {
+  it('follows the access table for every method and every caller', async () => {
     const running = await startManager()
     const { worker, manager, anonymous } = await callersOf(running)
     const evictedNode = await running.member()
@@ -69,7 +69,7 @@ describe('who may call what', () => {
     }
   })
 
-  it('is nobody whose certificate has ended since he connected', async () => {
+  it('is refused to a caller whose certificate has expired since it connected', async () => {
     let ahead = 0
     const clock = { now: () => Date.now() + ahead, sleep: systemClock.sleep }
     const running = await startManager({ clock })
@@ -80,7 +80,7 @@ describe('who may call what', () => {
       expect(await statusOf(worker, method)).toMatchObject({ status: PERMISSION_DENIED, code: 'PEER_EXPIRED' })
   })
 
-  it('says what Docker says', async () => {
+  it('is refused with the same messages as in Docker', async () => {
     const running = await startManager()
     const { worker, manager, anonymous } = await callersOf(running)
     expect(await rawCall(anonymous, 'CA/GetUnlockKey')).toMatchObject({
@@ -109,7 +109,7 @@ describe('who may call what', () => {
     })
   })
 
-  it('lets nobody call what stands in no row', () => {
+  it('is refused to all callers for a method that is not in the table', () => {
     const peer = { role: 'manager' } as Parameters<typeof checkAccess>[1]
     for (const method of ['docker.swarmkit.v1.Control/ListNodes', 'toString', '__proto__', ''])
       expect(() => {
@@ -117,7 +117,7 @@ describe('who may call what', () => {
       }).toThrowCode('CALLER_ROLE')
   })
 
-  it('asks the milder rule for the calls of a renewal, and for no other', () => {
+  it('uses authorizeRenewal for the renewal methods only', () => {
     const peer = { role: 'worker' } as Parameters<typeof checkAccess>[1]
     const stale = new IdentityError('PEER_ROLE_STALE', 'it must renew')
     const rules = {
@@ -153,7 +153,7 @@ describe('who may call what', () => {
     })
   })
 
-  it('takes the certificate, not a token beside it, for who is asking', async () => {
+  it('identifies a caller by its certificate, not by a token in the request', async () => {
     const running = await startManager()
     const { manager, workerToken } = running
     const session = await rawHttp2(running.port, tlsOf(await running.member()))
@@ -164,10 +164,10 @@ describe('who may call what', () => {
 })
 
 describe('a connection', () => {
-  it('with a certificate of another cluster under its own root is cut', async () => {
+  it('with a certificate from the root of another cluster is closed', async () => {
     const running = await startManager()
     const foreign = await testCluster()
-    // He trusts our root, so that it is the server who has to refuse.
+    // The client trusts our root, so the refusal must come from the server.
     const trustBundle = running.manager.trustBundle()
     const stranger = { ...credentialsOf(await foreign.issue(), foreign), trustBundle }
     const session = await rawHttp2(running.port, tlsOf(stranger))
@@ -178,7 +178,7 @@ describe('a connection', () => {
     expect(running.refused).toMatchObject([{ address: '127.0.0.1', error: { code: 'PEER_UNTRUSTED' } }])
   })
 
-  it('with an expired certificate is cut, even for the open methods', async () => {
+  it('with an expired certificate is closed, even for anonymous methods', async () => {
     const running = await startManager()
     const hour = 3_600_000
     const node = await running.cluster.issue({ now: Date.now() - 1000, lifetimeMs: 500, backdateMs: 0 })
@@ -188,7 +188,7 @@ describe('a connection', () => {
     expect(running.refused).toMatchObject([{ error: { code: 'PEER_EXPIRED' } }])
   })
 
-  it('is cut within a second of the eviction, streams and all; others stay', async () => {
+  it('and its streams are closed within a second of an eviction, while other connections stay open', async () => {
     const running = await startManager()
     const leaving = await running.member()
     const staying = await running.member()
@@ -206,7 +206,7 @@ describe('a connection', () => {
     expect(liveStream.stream.closed).toBe(false)
   })
 
-  it('beyond the limit of its address takes the place of another one without a certificate', async () => {
+  it('over the limit of its address replaces another anonymous connection', async () => {
     const running = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const open = async () => await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const [first, second] = [await open(), await open()]
@@ -218,14 +218,14 @@ describe('a connection', () => {
     expect(running.server.sessions()).toHaveLength(2)
   })
 
-  it('that makes no call is closed after its time', async () => {
+  it('that makes no call is closed after the first-call timeout', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 50 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     await new Promise((resolve) => session.once('close', resolve))
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('that sends pings and makes no call is closed after its time', async () => {
+  it('that sends only pings is closed after the first-call timeout', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 300 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const pings = setInterval(() => session.ping(() => undefined), 50)
@@ -234,7 +234,7 @@ describe('a connection', () => {
     expect(running.server.sessions()).toEqual([])
   })
 
-  it('without TLS gets nowhere', async () => {
+  it('without TLS is not served', async () => {
     const running = await startManager()
     const session = connect(`http://127.0.0.1:${running.port}`)
     await new Promise((resolve) => {

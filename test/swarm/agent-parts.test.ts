@@ -12,7 +12,7 @@ import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 describe('backoff', () => {
-  it('grows as with stock engines and stops at 8 s', () => {
+  it('grows as in stock Docker engines, up to 8 s', () => {
     const bounds = [0, 0, 0, 0, 0, 0, 0, 0].reduce<number[]>(
       (list) => [...list, nextSessionBackoff(list.at(-1) ?? 0)],
       [],
@@ -24,7 +24,7 @@ describe('backoff', () => {
     expect([1, 2, 3, 5, 6, 100].map(statusPollBackoff)).toEqual([2000, 3000, 5000, 17_000, 30_000, 30_000])
   })
 
-  it('draws from [0, 1)', () => {
+  it('uses random numbers in [0, 1)', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const unit = unitOf(seededRandom(seed))
@@ -35,8 +35,8 @@ describe('backoff', () => {
   })
 })
 
-describe('sessions in succession', () => {
-  /** Sessions that begin, or fail to, in the order of `begins`; the last one fails when nobody follows it. */
+describe('consecutive sessions', () => {
+  /** Runs sessions that start or fail to start, as `begins` says. The last one fails if no session follows it. */
   async function run(begins: readonly boolean[]) {
     const seen: string[] = []
     let count = 0
@@ -68,27 +68,27 @@ describe('sessions in succession', () => {
     return { seen, error }
   }
 
-  it('go on until the next one has begun', async () => {
+  it('keep the current session until the next one has started', async () => {
     expect(await run([true, true])).toEqual({
       seen: ['0 opens', '0 begins', '1 opens', '0 ends', '1 begins', '1 ends'],
       error: new Error('1 is over'),
     })
   })
 
-  it('go on when the next one is refused, which is tried again', async () => {
+  it('keep the current session when the next one is refused, and retry', async () => {
     expect((await run([true, false, true])).seen).toEqual([
       ...['0 opens', '0 begins', '1 opens', '1 was refused'],
       ...['2 opens', '0 ends', '2 begins', '2 ends'],
     ])
   })
 
-  it('end with what ended one that had no successor', async () => {
+  it('throw the error of a session that has no successor', async () => {
     expect(await run([false])).toEqual({ seen: ['0 opens'], error: new Error('0 was refused') })
   })
 })
 
 describe('the manager pool', () => {
-  it('moves away from a manager that fails and comes back to it when the others fail more', () => {
+  it('avoids a failing manager, and returns to it when the others fail more often', () => {
     const pool = createManagerPool(['a:1', 'b:1'])
     pool.observe('a:1', 'bad')
     expect([0, 0.99].map(pool.pick)).toEqual(['b:1', 'b:1'])
@@ -97,18 +97,18 @@ describe('the manager pool', () => {
     expect(pool.pick(0.5)).toBe('a:1')
   })
 
-  it('spreads over equals', () => {
+  it('chooses evenly among managers with equal scores', () => {
     const pool = createManagerPool(['a:1', 'b:1', 'c:1'])
     expect([0, 0.4, 0.9].map(pool.pick)).toEqual(['a:1', 'b:1', 'c:1'])
   })
 
-  it('keeps what it knows when told of nobody', () => {
+  it('ignores an empty list of managers', () => {
     const pool = createManagerPool(['a:1'])
     expect(pool.replace([])).toBe(false)
     expect(pool.pick(0)).toBe('a:1')
   })
 
-  it('says whether a list is news', () => {
+  it('reports whether a list has changed', () => {
     const pool = createManagerPool(['a:1'])
     expect(pool.replace([{ nodeId: 'x', address: 'a:1', weight: 1 }])).toBe(false)
     expect(pool.replace([{ nodeId: 'y', address: 'b:1', weight: 1 }])).toBe(true)
@@ -116,7 +116,7 @@ describe('the manager pool', () => {
     expect(pool.replace([{ nodeId: 'y', address: 'b:1', weight: 1 }])).toBe(false)
   })
 
-  it('comes back to the address that it was given when those that managers name do not answer', () => {
+  it('returns to its initial address when the advertised addresses do not answer', () => {
     const pool = createManagerPool(['nat:1'])
     pool.observe('nat:1', 'good')
     pool.replace([{ nodeId: 'y', address: 'inside:1', weight: 1 }])
@@ -126,7 +126,7 @@ describe('the manager pool', () => {
     expect(pool.pick(0)).toBe('nat:1')
   })
 
-  it('tries an address that it hears of later when the others do not answer, and keeps it', () => {
+  it('tries an added address when the others do not answer, and keeps it', () => {
     const pool = createManagerPool(['old:1'])
     pool.observe('old:1', 'bad')
     pool.add(['old:1', 'new:1'])
@@ -139,7 +139,7 @@ describe('the manager pool', () => {
 })
 
 describe('addresses', () => {
-  it('are read and written alike', () => {
+  it('are unchanged after parsing and formatting', () => {
     for (const text of ['192.0.2.1:2377', 'manager-1.example:1', '[2001:db8::1]:65535', 'm:2377'])
       expect(formatManagerAddress(parseManagerAddress(text))).toBe(text)
   })
@@ -152,11 +152,11 @@ describe('addresses', () => {
     ['_manager._tcp.example:2377', '_manager._tcp.example'],
     ['[fe80::1%eth0]:2377', 'fe80::1%eth0'],
     ['[fe80::1%br-4f1c_2.10]:2377', 'fe80::1%br-4f1c_2.10'],
-  ])('name machines as their networks do: %s', (text, host) => {
+  ])('accept host names that real networks use: %s', (text, host) => {
     expect(parseManagerAddress(text)).toEqual({ host, port: 2377 })
   })
 
-  it('are read or refused, whatever the text', () => {
+  it('are parsed or refused with a code, for any string', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.webAuthority(), fc.ipV6()), (text) => {
         let read: string | null = null
@@ -172,7 +172,7 @@ describe('addresses', () => {
 })
 
 describe('waiting', () => {
-  it('for the first of several jobs stops the others and tells how it ended', async () => {
+  it('for the first of several jobs aborts the others and throws its error', async () => {
     const stopped: string[] = []
     const patient = (name: string) => async (signal: AbortSignal) => {
       await new Promise<void>((resolve) => {
@@ -189,7 +189,7 @@ describe('waiting', () => {
     expect(stopped).toEqual(['a', 'b'])
   })
 
-  it('ends with the signal even when the source does not listen', async () => {
+  it('ends on abort even when the source ignores the signal', async () => {
     const controller = new AbortController()
     const source: AsyncIterable<number> = {
       [Symbol.asyncIterator]: () => ({ next: async () => await new Promise(() => undefined) }),
@@ -202,7 +202,7 @@ describe('waiting', () => {
     await expect(held).rejects.toBe(reason)
   })
 
-  it('keeps nothing of what has passed through, and no listener, however long the stream lasts', async () => {
+  it('on a long stream retains no past values and no listeners', async () => {
     async function* source() {
       for (;;) yield await Promise.resolve({ value: new Uint8Array(8) })
     }
@@ -216,7 +216,7 @@ describe('waiting', () => {
     await reading.return()
   })
 
-  it('on a linked signal ends with any parent, and leaves none of them a listener', () => {
+  it('on a linked signal ends when any parent aborts, and not after it is disposed', () => {
     const [a, b] = [new AbortController(), new AbortController()]
     const linked = linkSignals(a.signal, b.signal)
     b.abort('b')
@@ -227,7 +227,7 @@ describe('waiting', () => {
     expect(other.signal.aborted).toBe(false)
   })
 
-  it('on the queue gives everything that was pushed, then the end', async () => {
+  it('on the event queue yields all pushed events, then the failure', async () => {
     const queue = createEventQueue<number>()
     queue.push(1)
     const seen: number[] = []

@@ -88,7 +88,7 @@ describe('an agent', () => {
     expect(agent.applied).toEqual([COMPLETE, REMOVAL])
   })
 
-  it('opens a fresh stream after a gap and after a worker that failed', async () => {
+  it('opens a new assignment stream after a gap, and after the worker has failed', async () => {
     const { address, member, manager } = await startManager()
     manager.work.set([COMPLETE, { ...REMOVAL, appliesTo: '7' }])
     const agent = probeAgent({
@@ -107,7 +107,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('ends each stream that it takes no more of', async () => {
+  it('cancels each stream that it stops reading', async () => {
     const { address, member, manager } = await startManager({ clock: hurriedClock(5) })
     const warnings: string[] = []
     const onWarning = ({ name }: Error): void => void warnings.push(name)
@@ -147,7 +147,7 @@ describe('an agent', () => {
     expect(manager.statuses).toEqual([{ ...done, nodeId: credentials.nodeId }])
   })
 
-  it('lets a report that is on its way arrive when it is renewed again', async () => {
+  it('delivers a report that is in flight during a second renewal', async () => {
     const { address, member, manager, sessions } = await startManager({ periodMs: 500 })
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -194,7 +194,7 @@ describe('an agent', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('keeps the list of managers', async () => {
+  it('saves the list of managers', async () => {
     const { address, member, manager } = await startManager()
     const agent = probeAgent({ credentials: await member(), managers: [address] })
     await agent.next('session')
@@ -206,7 +206,7 @@ describe('an agent', () => {
     expect(agent.savedManagers).toEqual([[address, '127.0.0.1:1']])
   })
 
-  it('keeps it as soon as it can be kept, in the same session', async () => {
+  it('retries a failed save of the list of managers within the same session', async () => {
     const { address, member, manager } = await startManager()
     let full = true
     const agent = probeAgent({
@@ -231,7 +231,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('does not wait for a manager that takes its registration and says nothing', async () => {
+  it('times out on a manager that accepts its registration and never answers', async () => {
     const { member, cluster } = await startManager()
     const silent = createSecureServer({
       ...serverContextOptions(identityOf(await cluster.issue({ role: 'manager' }))),
@@ -271,7 +271,7 @@ describe('an agent', () => {
     expect(manager.presences.map(({ presence }) => presence)).toEqual(['ready', 'disconnected', 'ready'])
   })
 
-  it('rejects with the reason of its signal and says good-bye', async () => {
+  it('rejects with the reason of its signal, and disconnects', async () => {
     const { address, member, manager } = await startManager()
     const agent = probeAgent({ credentials: await member(), managers: [address] })
     await agent.next('session')
@@ -303,7 +303,7 @@ describe('renewal', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('happens by itself when it is due', async () => {
+  it('starts automatically when it is due', async () => {
     const { address, member, manager } = await startManager()
     const now = Date.now()
     // Six of seven parts of its life are over, so that every draw between 50 and 80 % lies in the past.
@@ -318,7 +318,7 @@ describe('renewal', () => {
     expect(scheduled.at).toBeGreaterThan(now + 3_600_000)
   })
 
-  it('is asked for again while it waits for its turn, and happens once', async () => {
+  it('runs once when it is requested again while it waits', async () => {
     const hurried = hurriedClock(100)
     // It lets a node wait to which it refuses a renewal.
     const { address, member, manager } = await startManager({ periodMs: 10_000, clock: hurried })
@@ -378,13 +378,13 @@ describe('renewal', () => {
   })
 })
 
-describe('an identity that was granted and could not be saved, while the one before counts no more', () => {
+describe('a granted identity that could not be saved, after the previous one was invalidated', () => {
   const scene = async () => {
     const nobodies = new Set<string>()
     const running = await startManager({ isNobody: (serial) => nobodies.has(serial) })
     const credentials = await running.member()
     const kept: PendingKey[] = []
-    /** From the moment of its first save the node is nobody with what it has. */
+    /** From the first save on, the manager treats the node's old certificate as anonymous. */
     const fails = async (): Promise<void> => {
       nobodies.add(parseCertificateChain(credentials.certificateChain)[0]!.serial)
       throw Object.assign(new Error('no space'), { code: 'KEY_FILE_WRITE_FAILED' })
@@ -400,7 +400,7 @@ describe('an identity that was granted and could not be saved, while the one bef
     return { ...running, credentials, kept, fails, options }
   }
 
-  it('is fetched, with the same key', async () => {
+  it('is fetched again with the same key', async () => {
     const { manager, credentials, kept, fails, options } = await scene()
     let saves = 0
     const agent = probeAgent({
@@ -419,7 +419,7 @@ describe('an identity that was granted and could not be saved, while the one bef
     expect(manager.nodes.get(credentials.nodeId)!.issuedSerials).toHaveLength(1)
   })
 
-  it('is fetched after a restart, at once, with the key that was kept', async () => {
+  it('is fetched at once after a restart, with the saved key', async () => {
     const { manager, credentials, kept, fails, options } = await scene()
     const first = probeAgent({ ...options, saveCredentials: fails })
     await first.next('session')
@@ -437,7 +437,7 @@ describe('an identity that was granted and could not be saved, while the one bef
 })
 
 it.each(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE'] as const)(
-  'a request that ended in %s is not made again: the next one is for another key',
+  'a request that failed with %s is not repeated, and the next one uses a new key',
   async (code) => {
     const { address, member, manager, cluster } = await startManager()
     const credentials = await member()
@@ -465,8 +465,8 @@ it.each(['CERTIFICATE_FAILED', 'CERTIFICATE_UNACCEPTABLE'] as const)(
   },
 )
 
-describe('trust', () => {
-  it('takes a pushed bundle that still vouches for the node', async () => {
+describe('the trust of an agent', () => {
+  it('accepts a pushed bundle that still verifies the node', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -480,7 +480,7 @@ describe('trust', () => {
     expect(next.certificateChain).toBe(credentials.certificateChain)
   })
 
-  it('takes a bundle that could not be saved once it can be, in the same session', async () => {
+  it('retries a failed save of a bundle within the same session', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     let full = true
@@ -509,7 +509,7 @@ describe('trust', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('goes back to no bundle that a manager has taken back before it could be saved', async () => {
+  it('drops an unsaved bundle that the manager has withdrawn', async () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     let tries = 0
@@ -547,7 +547,7 @@ describe('trust', () => {
     expect(agent.saved).toEqual([])
   })
 
-  it('talks to no manager of another cluster, even under the same root', async () => {
+  it('refuses a manager of another cluster, even under the same root', async () => {
     const { address, member, cluster } = await startManager()
     const credentials = await member()
     const agent = probeAgent({
@@ -559,7 +559,7 @@ describe('trust', () => {
 })
 
 describe('eviction', () => {
-  it('cuts the streams within a second and ends the agent with one event', async () => {
+  it('closes the streams within a second and ends the agent with one event', async () => {
     const { address, member, manager, server } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })

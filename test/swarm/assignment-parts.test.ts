@@ -45,7 +45,7 @@ describe('a set of assignments in parts', () => {
   )
   const changes = fc.array(item, { maxLength: 12 }).map((items) => items.map((make, at) => make(`i${at}`)))
 
-  it('is messages of little more than a mebibyte, numbered without a gap', () => {
+  it('is sent as messages of little more than 1 MiB, numbered without a gap', () => {
     fc.assert(
       fc.property(fc.constantFrom('complete' as const, 'incremental' as const), changes, (kind, all) => {
         const set = setOf(kind, all)
@@ -62,7 +62,7 @@ describe('a set of assignments in parts', () => {
     )
   })
 
-  it('is one set again for the node, when it is complete', () => {
+  it('is reassembled by the node when its last part arrives', () => {
     const large = setOf('complete', [
       ...['a', 'b', 'c', 'd', 'e'].map((id) => secret(id, 400_000)),
       task('t', ['true']),
@@ -75,19 +75,19 @@ describe('a set of assignments in parts', () => {
     expect(join(next)).toBe(next)
   })
 
-  it('is whole for a stock engine when it is complete: that ends every task which a complete set does not name', () => {
+  it('is not split for a stock engine if it is complete, because the engine stops unlisted tasks', () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
     expect([...partsOf(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
     expect([...partsOf(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
   })
 
-  it('that a node could not take is spoken of by a code alone, whatever the node sends', () => {
+  it('is reported as failed only by a valid error code, whatever header the node sends', () => {
     expect(failureIn('MOUNT_FULL')).toBe('MOUNT_FULL')
     for (const header of [null, '', 'none', 'mount full', 'MOUNT_FULL\u001b[2J', 'X'.repeat(65)])
       expect(failureIn(header)).toBe(null)
   })
 
-  it('reaches a node that has more than 64 MiB of secrets, who is then ready for more', async () => {
+  it('reaches a node with more than 64 MiB of secrets, which then accepts the next set', async () => {
     const { address, member, manager } = await startManager()
     const value = new Uint8Array(511_999)
     const all = Array.from({ length: 134 }, (_, at) => secret(`s${at}`, 1)).map((change) =>
@@ -105,7 +105,7 @@ describe('a set of assignments in parts', () => {
     ])
   })
 
-  it('that a node cannot take is heard of at the manager, by its code', async () => {
+  it('that a node cannot apply is reported to the manager with its code', async () => {
     const { address, member, manager } = await startManager()
     const heard: (readonly string[])[] = []
     Object.assign(manager, { assignmentsFailed: (...failure: readonly string[]) => heard.push(failure) })

@@ -114,7 +114,7 @@ describe.each(samples)('a damaged %s', (_name, _schema, bytes, read) => {
 })
 
 describe('a server', () => {
-  it('answers every damaged request body and lives on', async () => {
+  it('answers every damaged request body and keeps running', async () => {
     const { port, member, manager, workerToken } = await startManager()
     const session = await rawHttp2(port, tlsOf(await member()))
     const request = toBinary(
@@ -148,7 +148,7 @@ describe('a server', () => {
     expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
   })
 
-  it('answers broken framing and lives on', async () => {
+  it('answers broken framing and keeps running', async () => {
     const { port } = await startManager()
     const frames = [
       [],
@@ -168,7 +168,7 @@ describe('a server', () => {
     expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
   })
 
-  it('refuses requests, tokens and bodies that are too large before anybody looks at them', async () => {
+  it('refuses oversized requests, tokens and bodies before the host sees them', async () => {
     const { port, manager } = await startManager()
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
     expect(await rawCall(session, 'NodeCA/IssueNodeCertificate', field(2, 'x'.repeat(65_537)))).toMatchObject({
@@ -189,7 +189,7 @@ describe('a server', () => {
     expect(manager.calls.enroll).toBe(0)
   })
 
-  it('never lets a host’s words out', async () => {
+  it('never sends the error message of the host', async () => {
     const { port, manager } = await startManager()
     manager.trustBundle = () => {
       throw new Error(`cannot open ${MARK}`)

@@ -97,7 +97,7 @@ const outcomesWith = async (transport: Transport): Promise<readonly unknown[]> =
   return [await outcomeOf(async () => await client.heartbeat({}, { timeoutMs: 500 })), await outcomeOf(all)]
 }
 
-it.each(Object.entries(ANSWERS))('a node takes %s as Connect does', async (_what, answer) => {
+it.each(Object.entries(ANSWERS))('a node handles %s as Connect does', async (_what, answer) => {
   const server = createServer()
   server.on('stream', (stream) => {
     stream.on('error', () => undefined).resume()

@@ -23,7 +23,7 @@ async function register(port: number, credentials: NodeCredentials) {
 }
 
 describe('nodes behind one address', () => {
-  it('all have sessions, more of them than the address may have strangers', async () => {
+  it('all get sessions, even beyond the limit for unknown peers of one address', async () => {
     const { port, member, refused } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const nodes = []
     for (let count = 0; count < 12; count += 1) nodes.push(await register(port, await member()))
@@ -31,7 +31,7 @@ describe('nodes behind one address', () => {
     expect(refused).toEqual([])
   })
 
-  it('are served as far as there is place, and whoever is refused is named', async () => {
+  it('are served up to the connection limit, and a refused address is reported', async () => {
     const { port, member, refused } = await startManager({ limits: { maxConnections: 3 } })
     const nodes = []
     for (let count = 0; count < 3; count += 1) nodes.push(await register(port, await member()))
@@ -41,7 +41,7 @@ describe('nodes behind one address', () => {
   })
 })
 
-it('a node with too many connections is named', async () => {
+it('a node with too many connections is reported', async () => {
   const { port, member, refused } = await startManager()
   const credentials = await member()
   for (let count = 0; count < 17; count += 1) await rawHttp2(port, tlsOf(credentials))
@@ -50,7 +50,7 @@ it('a node with too many connections is named', async () => {
     .toMatchObject([{ nodeId: credentials.nodeId, error: { code: 'CONNECTIONS_TOO_MANY' } }])
 })
 
-it('a heartbeat is answered while more secrets are on their way than a connection may hold back', async () => {
+it('a heartbeat is answered while more secrets are being sent than a connection may buffer', async () => {
   // To prepare so many takes a busy machine seconds.
   const { port, member, manager } = await startManager({ periodMs: 60_000 })
   const value = new Uint8Array(511_999)
@@ -59,7 +59,7 @@ it('a heartbeat is answered while more secrets are on their way than a connectio
   })
   manager.work.set([{ kind: 'complete', appliesTo: '', resultsIn: '1', changes }])
   const { session, sessionId, beat } = await register(port, await member())
-  // Nobody reads it: a slow line.
+  // The answer is never read, as on a slow connection.
   const set = session.request({
     ...{ ':method': 'POST', ':path': '/docker.swarmkit.v1.Dispatcher/Assignments' },
     ...{ 'content-type': 'application/grpc', te: 'trailers' },
@@ -72,8 +72,8 @@ it('a heartbeat is answered while more secrets are on their way than a connectio
   set.close()
 })
 
-describe('what is said of somebody', () => {
-  it('is said again after a pause, also when the clock was set back', () => {
+describe('the rate limit for log messages', () => {
+  it('allows a name again after the pause, or after the clock was set back', () => {
     let now = 0
     const isTold = createLogRateLimit(1000, () => now)
     expect([isTold('a'), isTold('a'), isTold('b')]).toEqual([true, false, true])
@@ -85,7 +85,7 @@ describe('what is said of somebody', () => {
     expect(isTold('a')).toBe(true)
   })
 
-  it('is not said of thousands at once', () => {
+  it('allows at most 1,024 names at once', () => {
     let now = 0
     const isTold = createLogRateLimit(1000, () => now)
     const names = Array.from({ length: 5000 }, (_, at) => `10.0.${at}`)

@@ -7,7 +7,7 @@ const peer = (address: string) => ({ nodeId: 'm', address, weight: 1 })
 
 describe('an address of a manager', () => {
   it.each(['0.0.0.0:2377', '[::]:2377', '[::0]:2377', '[::ffff:0.0.0.0]:2377', '192.0.2.1:0', 'manager:0', '', 'x'])(
-    'that nobody can dial is known as such: "%s"',
+    'is recognized as not dialable: "%s"',
     (address) => {
       expect(isUndialable(address)).toBe(true)
     },
@@ -17,7 +17,7 @@ describe('an address of a manager', () => {
     expect(withDialableAddresses([peer(address)], '192.0.2.9:4242')).toEqual([peer(address)])
   })
 
-  it('that nobody can dial gives way to the one by which the node came, once', () => {
+  it('that cannot be dialed is replaced by the address that the node used, without duplicates', () => {
     expect(withDialableAddresses([peer('0.0.0.0:1'), peer('[::]:1'), peer('a:1')], '192.0.2.9:4242')).toEqual([
       peer('192.0.2.9:4242'),
       peer('a:1'),
@@ -26,7 +26,7 @@ describe('an address of a manager', () => {
 })
 
 it.each([['0.0.0.0:2377'], ['[::]:0']])(
-  'a node of a manager that calls itself %s is told where it has found it',
+  'a node of a manager that advertises %s receives the address that it connected to',
   async (advertised) => {
     const running = await startManager({ advertised })
     const agent = probeAgent({ credentials: await running.member(), managers: [`localhost:${running.port}`] })

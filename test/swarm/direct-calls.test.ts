@@ -64,7 +64,7 @@ const manager: SwarmManager = {
 }
 
 const member = { nodeId: 'member', role: 'worker', notAfter: Number.MAX_SAFE_INTEGER } as PeerIdentity
-/** Whoever else calls is a member of that name. */
+/** Any other caller name stands for a member with that name. */
 const CALLERS: Readonly<Record<string, PeerIdentity | null>> = {
   /** Has a session. */
   here: { ...member, nodeId: 'here' } as PeerIdentity,
@@ -218,7 +218,7 @@ const CASES: Readonly<Record<string, readonly [IncomingHttpHeaders, Uint8Array]>
   ),
 }
 
-describe('a call that is answered directly is answered as by Connect, to the byte:', () => {
+describe('the fast path answers exactly as Connect does:', () => {
   let directly: Awaited<ReturnType<typeof serve>>
   let connects: Awaited<ReturnType<typeof serve>>
   beforeAll(async () => {
@@ -244,7 +244,7 @@ describe('a call that is answered directly is answered as by Connect, to the byt
     expect(answer).toEqual(await answerTo(connects.session, headers, body))
     expect(answer.heard.length + answer.reset).toBeGreaterThan(0)
   })
-  it('and the good ones without it', async () => {
+  it('and it answers valid requests without Connect', async () => {
     const alone = await serve(withoutConnect)
     onTestFinished(alone.close)
     for (const name of ['a bundle', 'a status', 'a status for a node that may wait', 'a certificate', 'a session']) {

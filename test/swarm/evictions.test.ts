@@ -103,7 +103,7 @@ async function endOf(stream: AsyncIterable<unknown>): Promise<string | null> {
 }
 
 describe('an agent', () => {
-  it('takes what a manager pushes, and hears of an eviction at once', async () => {
+  it('accepts pushed eviction lists, and learns of an eviction at once', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holding(manager)
@@ -124,7 +124,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('leaves a manager at once that a list names, and obeys it no more', async () => {
+  it('disconnects at once from an evicted manager, and refuses it afterwards', async () => {
     const manager = await pushing()
     const other = await startManager({ cluster: manager.cluster })
     const evictions = holding(manager)
@@ -143,7 +143,7 @@ describe('an agent', () => {
     expect(other.server.sessions()).toEqual([])
   })
 
-  it('asks for what it lacks alone when it comes back', async () => {
+  it('requests only the missing evictions when it reconnects', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     manager.evict(OTHER)
@@ -159,7 +159,7 @@ describe('an agent', () => {
     expect(again.view.set).toBe(evictions.view.set)
   })
 
-  it('with a manager that does not know the service goes on as before, and says so once', async () => {
+  it('keeps its session with a manager that has no eviction service, and reports that once', async () => {
     const manager = await startManager()
     const agent = probeAgent({
       credentials: await manager.member(),
@@ -176,7 +176,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected' || type === 'evictions-refused')).toBe(false)
   })
 
-  it('that was given nothing to hold them asks for none', async () => {
+  it('without the evictions option requests no lists', async () => {
     const manager = await pushing()
     const agent = probeAgent({ credentials: await manager.member(), managers: [manager.address] })
     await agent.next('assignments')
@@ -191,7 +191,7 @@ describe('an agent', () => {
     ['is of another cluster', 'EVICTION_LIST_WRONG_CLUSTER'],
     ['has ended', 'EVICTION_LIST_EXPIRED'],
     ['is empty', 'EVICTION_LIST_MALFORMED'],
-  ])('does not take a list that %s, keeps its session, and takes the next good one', async (kind, code) => {
+  ])('refuses a list that %s, keeps its session, and accepts the next valid list', async (kind, code) => {
     const manager = await pushing()
     const made = async (signer: ListSigner, clusterId = manager.cluster.clusterId, now = Date.now()) => {
       const stop = new AbortController()
@@ -240,7 +240,7 @@ describe('an agent', () => {
     expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
   })
 
-  it('does not go back to an older list, nor skip one', async () => {
+  it('refuses an older list, and skips no list', async () => {
     const manager = await pushing()
     const old = await firstOf(manager)
     manager.evict(VICTIM)
@@ -260,7 +260,7 @@ describe('an agent', () => {
     expect(again.view.sequence).toBe(2)
   })
 
-  it('says when no list comes in time, and lets everybody be judged anew, whether it has a session or not', async () => {
+  it('reports a stale list and has all peers checked again, with or without a session', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holding(manager)
@@ -287,7 +287,7 @@ describe('an agent', () => {
     expect(rechecked).toBe(1)
   })
 
-  it('tells of a disk that does not keep a list, and refuses whom it names all the same', async () => {
+  it('reports a failed save of a list, and still refuses the evicted nodes', async () => {
     const manager = await pushing()
     manager.evict(VICTIM)
     const evictions = holdEvictions({
@@ -317,7 +317,7 @@ async function firstOf(manager: Pushing): Promise<Uint8Array> {
 }
 
 describe('the eviction service', () => {
-  it('is for nodes in good standing', async () => {
+  it('refuses anonymous callers and evicted nodes', async () => {
     const manager = await pushing()
     const { cluster } = manager
     const nobody = linked(manager, { kind: 'bundle', trustBundle: new TextEncoder().encode(cluster.root.pem) })
@@ -328,7 +328,7 @@ describe('the eviction service', () => {
     expect(await endOf(evicted.evictions.follow({ known: 0n }))).toBe('PEER_EVICTED')
   })
 
-  it('has one stream for each node, which the latest takes over', async () => {
+  it('allows one stream for each node, and the newest replaces the older one', async () => {
     const manager = await pushing()
     const credentials = await manager.member()
     const link = linked(manager, { kind: 'identity', credentials })
@@ -341,7 +341,7 @@ describe('the eviction service', () => {
     expect((await second.next()).done).toBe(false)
   })
 
-  it('does not take a number that nobody can have', async () => {
+  it('refuses a list number that is out of range', async () => {
     const manager = await pushing()
     const link = linked(manager, { kind: 'identity', credentials: await manager.member() })
     expect(await endOf(link.evictions.follow({ known: 2n ** 63n }))).toBe('REQUEST_MALFORMED')

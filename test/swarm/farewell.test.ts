@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { ClientSession } from '@leastwise/base/node/connect'
 import { expect, it, onTestFinished } from 'vitest'
 
-it('a node outlives a manager that says farewell to a connection that is not in use', async () => {
+it('a node survives a GOAWAY from its manager on an idle connection', async () => {
   const server = createServer((_request, response) => {
     response.end()
   })
@@ -37,7 +37,7 @@ it('a node outlives a manager that says farewell to a connection that is not in 
   expect(session.destroyed).toBe(true)
   expect(second.session).not.toBe(session)
   await closed
-  // Nobody listening, Node would have ended this process.
+  // Without a listener, Node would have ended this process.
   expect(session.listenerCount('error')).toBeGreaterThan(0)
   await once(second, 'close')
 })

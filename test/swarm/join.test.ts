@@ -71,7 +71,7 @@ describe('joining', () => {
     expect((await joinCluster({ addresses: [address], token: managerToken, ...world })).role).toBe('manager')
   })
 
-  it('says both times when the clock of the machine and the certificate of the manager do not agree', async () => {
+  it('reports both times when the certificate of the manager is not valid by the local clock', async () => {
     const cluster = await testCluster({ now: Date.now() - 3 * 86_400_000 })
     const { address, workerToken } = await startManager({ cluster })
     const refusal = await joinCluster({ addresses: [address], token: workerToken, ...world }).catch(String)
@@ -79,12 +79,12 @@ describe('joining', () => {
     expect(refusal).toContain(`valid from ${new Date(cluster.root.notBefore).toISOString()}`)
   })
 
-  it('asks a manager that the node itself refuses once, and says why', async () => {
+  it('does not retry a manager that its own authorizer refuses, and throws that error', async () => {
     const { address, workerToken } = await startManager()
     let asked = 0
     const authorize = (): void => {
       asked += 1
-      throw new SwarmError('MANAGER_UNSIGNED', 'nobody has signed for this manager')
+      throw new SwarmError('the operators have not signed for this manager', 'nobody has signed for this manager')
     }
     const openLink: typeof openManagerLink = (at, trust) =>
       openManagerLink(at, trust.kind === 'unverified' ? trust : { ...trust, authorize })
@@ -119,7 +119,7 @@ describe('joining', () => {
     )
   })
 
-  it('gives up after its tries when nobody answers', async () => {
+  it('gives up after its attempts when no manager answers', async () => {
     const { workerToken } = await startManager()
     await expect(joinCluster({ addresses: ['127.0.0.1:1'], token: workerToken, ...world })).rejects.toThrowCode(
       'MANAGER_UNREACHABLE',
@@ -139,7 +139,7 @@ describe('joining', () => {
 })
 
 describe('a join that must not succeed', () => {
-  it('refuses a wrong token once and for all, without repeating it', async () => {
+  it('fails on a wrong token without a retry, and keeps the token out of the error', async () => {
     const { address, manager } = await startManager()
     const wrong = tokenFor(manager.trustBundle())
     const failure = await joinCluster({ addresses: [address], token: wrong, ...world }).catch((error: unknown) => error)
@@ -149,7 +149,7 @@ describe('a join that must not succeed', () => {
     expect(manager.calls.enroll).toBe(1)
   })
 
-  it('refuses a token for nodes in FIPS mode where Node is not in it, before it talks to anybody', async () => {
+  it('refuses a FIPS token outside FIPS mode, before it connects', async () => {
     const { address, workerToken, manager } = await startManager()
     const token = workerToken.replace('SWMTKN-1-', 'SWMTKN-2-1-')
     manager.tokens.set(token, 'worker')
@@ -172,13 +172,13 @@ describe('a join that must not succeed', () => {
     ).rejects.toThrowCode('CERTIFICATE_UNACCEPTABLE')
   })
 
-  it('refuses a token that is none before it talks to anybody', async () => {
+  it('refuses a malformed token before it connects', async () => {
     await expect(joinCluster({ addresses: ['127.0.0.1:1'], token: 'SWMTKN-1-x', ...world })).rejects.toThrowCode(
       'TOKEN_MALFORMED',
     )
   })
 
-  it('does not take a certificate beside somebody else’s request', async () => {
+  it('refuses a certificate that comes with a different request', async () => {
     const { address, workerToken, manager } = await startManager()
     manager.settings.foreignCsr = new TextEncoder().encode('another request')
     await expect(joinCluster({ addresses: [address], token: workerToken, ...world })).rejects.toThrowCode(
@@ -204,7 +204,7 @@ describe('a join that must not succeed', () => {
 })
 
 describe('a man in the middle', () => {
-  it('with another CA hears the one question and nothing else', async () => {
+  it('with another CA receives only the request for the trust bundle', async () => {
     const own = await startManager()
     const { workerToken } = await startManager()
     const relay = await startRelay(own.cluster, own.port)
@@ -218,7 +218,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it('who relays the right bundle is found out by his own certificate', async () => {
+  it('who relays the right bundle is detected by its own certificate', async () => {
     const { workerToken, port, manager } = await startManager()
     const relay = await startRelay(await testCluster(), port)
     await expect(joinCluster({ addresses: [relay.address], token: workerToken, ...world })).rejects.toThrowCode(
@@ -229,7 +229,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it('cannot pass a root of his own beside the right one', async () => {
+  it('cannot add its own root to the right bundle', async () => {
     const { address, workerToken, manager } = await startManager()
     const foreign = await testCluster()
     manager.bundle.set(Buffer.concat([manager.trustBundle(), Buffer.from(foreign.root.pem)]))

@@ -19,7 +19,7 @@ function timersAt(port: number): readonly string[] {
 
 // What the system does about a silent connection can be seen on Linux alone.
 describe.runIf(existsSync(CONNECTIONS))('a connection of a node', () => {
-  it('is asked for by the system at both ends when it is silent, before and after a renewal', async () => {
+  it('has TCP keep-alive at both ends, before and after a renewal', async () => {
     const { address, port, member, manager } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })

@@ -31,7 +31,7 @@ const CLIENT = `
 `
 
 it.each(['farewell', 'cut'] as const)(
-  'a node whose manager goes away by %s while it asks for more gives up its other calls, and goes on',
+  'a node survives when its manager disconnects by %s during further calls',
   { timeout: 30_000 },
   async (by) => {
     const cluster = await testCluster()

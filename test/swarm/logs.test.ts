@@ -57,8 +57,8 @@ async function take(
 const tlsOf = ({ privateKey, certificateChain, trustBundle }: NodeCredentials) =>
   clientContextOptions({ privateKey, certificateChain, trustBundle: Buffer.from(trustBundle).toString() })
 
-describe('what a task prints', () => {
-  it('comes to the manager as it was printed, with its stream, its time, and what is not kept any more', async () => {
+describe('the output of a task', () => {
+  it('reaches the manager unchanged, with its stream, its time and marks for missing output', async () => {
     const printed = [
       { ...line(0), missed: 'some' as const },
       { ...line(1), data: Uint8Array.from([0, 255, 10]) },
@@ -82,7 +82,7 @@ describe('what a task prints', () => {
     ])
   })
 
-  it('is produced no faster than it is read, and no longer', async () => {
+  it('is produced no faster than it is read, and stops when the reader stops', async () => {
     let produced = 0
     let isOver = false
     const { logs, task } = await scene(async function* () {
@@ -124,7 +124,7 @@ describe('what a task prints', () => {
     expect(agent.events.filter(({ type }) => type === 'session')).toHaveLength(2)
   })
 
-  it('is read by another manager through the one that has the node, and by no worker', async () => {
+  it('can be read by another manager through the connected one, but not by a worker', async () => {
     const { logs, task, address, member } = await scene((taskId) => (taskId === 'task' ? all() : null))
     async function* all(): AsyncGenerator<readonly TaskOutput[]> {
       yield await Promise.resolve([line(0), line(1)])
@@ -141,13 +141,13 @@ describe('what a task prints', () => {
     await expect(through('worker', 'task')).rejects.toThrowCode('CALLER_ROLE')
   })
 
-  it('that the node has forgotten is not taken for none', async () => {
+  it('that the node has forgotten gives an error, unlike empty output', async () => {
     const { logs, task } = await scene((taskId) => (taskId === 'task' ? null : silence()))
     await expect(take(logs, task)).rejects.toThrowCode('OUTPUT_FORGOTTEN')
     expect(await take(logs, { ...task, taskId: 'quiet' })).toEqual([])
   })
 
-  it('of a node that is not there, or has enough readers, is refused', async () => {
+  it('cannot be read from a node that is not connected or has too many readers', async () => {
     const { logs, task } = await scene(async function* (_taskId, { signal }) {
       yield [line(0)]
       await systemClock.sleep(60_000, { signal })
@@ -187,7 +187,7 @@ describe('a node that publishes', () => {
     return { running, node, other, session, reading, id: id.subarray(2, 2 + (id[1] ?? 0)).toString() }
   }
 
-  it('for a subscription of another node, or none, is refused, and the reader hears nothing of it', async () => {
+  it('for an unknown subscription or that of another node is refused, and the reader receives nothing', async () => {
     const { running, node, other, reading, id } = await listening()
     const stranger = await rawHttp2(running.port, tlsOf(other))
     for (const [subscription, from] of [

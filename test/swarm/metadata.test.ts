@@ -17,15 +17,15 @@ async function reading(metadata?: MetadataPort, maxBytes = 100): Promise<Uint8Ar
   return await readMetadata(link, { name: 'timestamp.json', maxBytes, signal: AbortSignal.timeout(20_000) })
 }
 
-describe('what operators have signed, from a manager who is not trusted', () => {
-  it('comes whole, or not at all', async () => {
+describe('signed metadata from an untrusted manager', () => {
+  it('is joined from its parts, and is null if there is no file', async () => {
     expect(await reading(partsOf(Uint8Array.of(1, 2), Uint8Array.of(), Uint8Array.of(3)))).toEqual(
       Uint8Array.of(1, 2, 3),
     )
     expect(await reading(partsOf())).toBeNull()
   })
 
-  it('is cut off behind the byte that is too many, also when it has no end', async () => {
+  it('is truncated one byte after the limit, even if the stream is endless', async () => {
     let isOver = false
     const endless: MetadataPort = {
       read: async function* () {
@@ -40,20 +40,20 @@ describe('what operators have signed, from a manager who is not trusted', () => 
     await expect.poll(() => isOver).toBe(true)
   })
 
-  it('is refused in parts that are too large for a node to hold', async () => {
+  it('is refused if a part is too large', async () => {
     await expect(reading(partsOf(new Uint8Array(1_000_000)), 2_000_000)).rejects.toMatchObject({
       code: 'MANAGER_REFUSED',
     })
   })
 
-  it('is missed in words at a manager that knows no such call', async () => {
+  it('gives an error that names --trust-public if the manager has no such service', async () => {
     await expect(reading()).rejects.toMatchObject({
       code: 'MANAGER_REFUSED',
       message: expect.stringContaining('--trust-public') as string,
     })
   })
 
-  it('is for nodes only', async () => {
+  it('is refused to anonymous callers', async () => {
     const { address, cluster } = await startManager({ metadata: partsOf(Uint8Array.of(1)) })
     const trustBundle = new TextEncoder().encode(cluster.root.pem)
     using link = openManagerLink(address, { kind: 'bundle', trustBundle })

@@ -38,7 +38,7 @@ describe('a stock engine can rely on', () => {
     stream.close()
   })
 
-  it('nobody being served who offers another protocol', async () => {
+  it('a client that offers another protocol being refused', async () => {
     const { port, server } = await startManager()
     await expect(rawTls(port, { ALPNProtocols: ['http/1.1'] })).rejects.toThrow()
     expect(server.sessions()).toEqual([])
@@ -91,7 +91,7 @@ describe('a stock engine can rely on', () => {
     })
   })
 
-  it('a refused renewal that comes slowly, not at once', async () => {
+  it('the refusal of a renewal being delayed', async () => {
     const { clock, slept } = recordingClock()
     const { port, member, manager } = await startManager({ clock })
     const session = await rawHttp2(port, tlsOf(await member()))
@@ -109,7 +109,7 @@ describe('a stock engine can rely on', () => {
     expect(slept.filter((ms) => ms === 4000)).toHaveLength(1)
   })
 
-  it('its request being echoed byte for byte, whatever its line ends', async () => {
+  it('its request being echoed byte for byte, with any line endings', async () => {
     const { port, cluster, manager, workerToken } = await startManager()
     const csr = (await cluster.issue()).csr.pem
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
@@ -124,7 +124,7 @@ describe('a stock engine can rely on', () => {
     expect(Buffer.from(status.messages[0]!).includes(Buffer.from(csr))).toBe(true)
   })
 
-  it('a certificate status that is held back while there is none', async () => {
+  it('a status call that waits until the certificate is issued', async () => {
     const { port, cluster, manager, workerToken } = await startManager()
     manager.settings.holdIssuance = true
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })

@@ -38,7 +38,7 @@ describe('a set of assignments', () => {
     return message
   }
 
-  it('loses a task without a container, and nothing else', () => {
+  it('drops only the task that has no container', () => {
     const { changes, unreadable } = decodeAssignmentSet(withPlugin())
     expect(
       changes.flatMap(({ action, item }) => (action === 'update' && item.kind === 'task' ? [item.task.id] : [])),
@@ -46,7 +46,7 @@ describe('a set of assignments', () => {
     expect(unreadable).toMatchObject([{ kind: 'task', id: 'plugin' }])
   })
 
-  it('takes from a node what it can read no longer', () => {
+  it('turns an unreadable update into a removal', () => {
     const message = create(AssignmentsMessageSchema, { ...withPlugin(), type: 1, appliesTo: '1', resultsIn: '2' })
     expect(decodeAssignmentSet(message).changes).toContainEqual({
       action: 'remove',
@@ -67,7 +67,7 @@ describe('a task', () => {
     data: Uint8Array.of(data.length, ...data),
   })
 
-  it('names the restrictions that are not passed on, so that a host can refuse it', () => {
+  it('lists its unsupported fields, so that a host can refuse it', () => {
     const unsupported = reread(({ spec }) => {
       const readOnly = { no: 19, wireType: WireType.Varint, data: Uint8Array.of(1) }
       spec!.runtime.value!.$unknown = [readOnly, bytes(28, 65, 76, 76), bytes(28, 66), bytes(99, 1)]
@@ -77,7 +77,7 @@ describe('a task', () => {
     expect(unsupported).toEqual(['read_only', 'capability_drop', 'field 99', 'resources'])
   })
 
-  it('names nothing where Docker’s manager writes what says nothing', () => {
+  it('does not list the empty fields that Docker’s manager writes', () => {
     const unsupported = reread(({ spec }) => {
       spec!.runtime.value!.$unknown = [bytes(15), bytes(23), bytes(10, 1)]
       spec!.$unknown = [bytes(2, 0x0a, 0, 0x12, 0), bytes(4, 0x08, 2), bytes(5, 1)]
@@ -86,7 +86,7 @@ describe('a task', () => {
   })
 })
 
-it('a secret that is a template is not taken for its text', () => {
+it('a secret that is a template is refused', () => {
   const value = new TextEncoder().encode('host={{.Node.Hostname}}')
   const wire = encodeSecret({ id: 's', name: 'n', labels: {}, value })
   expect(decodeSecret(wire).value).toEqual(value)
@@ -104,7 +104,7 @@ describe('a report', () => {
     )
   }
 
-  it('may have an error of any length, of which the beginning is kept', () => {
+  it('may have an error of any length, which is truncated', () => {
     const [short, long, split] = reread(
       encodeTaskStatus(ended('a', 'x'.repeat(4096))),
       encodeTaskStatus(ended('b', 'x'.repeat(4097))),
@@ -121,7 +121,7 @@ describe('a report', () => {
     expect(reread(wire)[0]?.error).toBe('f\ufffd\ufffd\0g')
   })
 
-  it('that cannot be read costs no other one', () => {
+  it('that cannot be read does not affect the other reports', () => {
     const odd = encodeTaskStatus(ended('odd', ''))
     odd.status!.state = 5 as never
     expect(
@@ -129,7 +129,7 @@ describe('a report', () => {
     ).toEqual(['a', 'b'])
   })
 
-  it('goes in as many calls as its texts need', () => {
+  it('is split into as many calls as its strings need', () => {
     const batches = [...statusBatches(Array.from({ length: 2500 }, (_, at) => ended(`t${at}`, '€'.repeat(5000))))]
     expect(batches.flat()).toHaveLength(2500)
     for (const batch of batches) {
@@ -139,7 +139,7 @@ describe('a report', () => {
   })
 })
 
-it('a node goes on with its session, whatever a task says or is', async () => {
+it('a node keeps its session after an unreadable task and an oversized report', async () => {
   const { address, member, manager } = await startManager()
   const bad = taskOf('bad')
   const agent = probeAgent({ credentials: await member(), managers: [address] })

@@ -37,7 +37,7 @@ const several = (count: number, address?: string): Connection[] =>
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
 describe('peers that are not known yet', () => {
-  it('have so many places at an address, and one in the middle makes room', () => {
+  it('are limited for each address, and the connection of median age is closed', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
     const own = several(6)
@@ -46,7 +46,7 @@ describe('peers that are not known yet', () => {
     expect(openOf(others)).toBe(4)
   })
 
-  it('make room at the address that has most of them, when there is none left', () => {
+  it('lose connections at the address that has the most, when the total limit is reached', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
     const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')
@@ -57,7 +57,7 @@ describe('peers that are not known yet', () => {
     expect(openOf(crowd.slice(0, 1000)) + openOf(crowd.slice(-1000))).toBe(2000)
   })
 
-  it('count by network when their addresses are of IPv6', () => {
+  it('are counted by network for IPv6 addresses', () => {
     expect(networkOf('fe80::1')).toBe(networkOf('fe80::ffff:2'))
     expect(networkOf('2001:db8:1:2:3:4:5:6')).toBe(networkOf('2001:db8:1:2::'))
     expect(networkOf('2001:db8:1:2::1')).not.toBe(networkOf('2001:db8:1:3::1'))
@@ -79,7 +79,7 @@ describe('nodes', () => {
     expect([...places.sockets()]).toHaveLength(50)
   })
 
-  it('give up their oldest connection for a new one, and nobody else’s', () => {
+  it('lose their own oldest connection at their limit, and other nodes lose none', () => {
     const places = createConnectionSlots(LIMITS)
     const other = new Connection()
     places.take(other.socket)
@@ -94,7 +94,7 @@ describe('nodes', () => {
     expect(other.isOpen).toBe(true)
   })
 
-  it('keep their places when strangers want them all', () => {
+  it('keep their connections when unknown peers fill the server', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnections: 3 })
     const nodes = several(3)
     for (const connection of nodes.slice(0, 2)) {
@@ -109,7 +109,7 @@ describe('nodes', () => {
     expect(openOf(nodes)).toBe(3)
   })
 
-  it('leave nothing behind', () => {
+  it('free their slots when their connections close', () => {
     const places = createConnectionSlots(LIMITS)
     const connections = several(4)
     for (const { socket } of connections) places.take(socket)

@@ -71,7 +71,7 @@ describe('an agent whose certificate has expired', () => {
     expect(await agent.next('clock-skew')).toMatchObject({ skewed: false })
   })
 
-  it('asks with the same key until an answer gets through: a granted recovery is not lost', async () => {
+  it('retries with the same key until an answer arrives, so a granted recovery is not lost', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.loseAnswers = 2
@@ -83,7 +83,7 @@ describe('an agent whose certificate has expired', () => {
     )
   })
 
-  it('that died before it could save what it was given goes on with the key that it had kept', async () => {
+  it('and that crashed before saving the new one continues with the saved key', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     const kept: PendingKey[] = []
@@ -115,7 +115,7 @@ describe('an agent whose certificate has expired', () => {
     expect(manager.fake.calls.renew).toBe(1)
   })
 
-  it('beyond the grace waits for an operator, says so, and comes in when it is approved', async () => {
+  it('beyond the grace period reports that it waits, and recovers after an operator approves', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(8 * DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -129,7 +129,7 @@ describe('an agent whose certificate has expired', () => {
     expect(listRecoveryClaims(manager.recoveries())).toEqual([])
   })
 
-  it('that was removed meanwhile ends, and is told to wipe what it holds', async () => {
+  it('and that was removed meanwhile ends with the event evicted', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))
     manager.order({ type: 'evict', nodeId: testNodeId(77), reason: 'gone', now: Date.now() })
@@ -142,7 +142,7 @@ describe('an agent whose certificate has expired', () => {
   it.each([
     ['an older key than the last', 'RECOVERY_KEY_SUPERSEDED'],
     ['the key of another node', 'RECOVERY_KEY_SUPERSEDED'],
-  ] as const)('with %s does not get in: %s', async (which, code) => {
+  ] as const)('with %s is refused: %s', async (which, code) => {
     const manager = await recoveringManager()
     const old = await manager.member(expiredSince(DAY_MS))
     const other = await manager.member({ ...expiredSince(DAY_MS), nodeId: testNodeId(78) })
@@ -168,7 +168,7 @@ describe('an agent whose certificate has expired', () => {
   })
 
   it.each(['a worker that plays the manager', 'another cluster', 'another cluster under the same root'] as const)(
-    'tells nothing to %s',
+    'sends no request to %s',
     async (who) => {
       const home = await recoveringManager()
       const credentials = await home.member(expiredSince(DAY_MS))
@@ -183,7 +183,7 @@ describe('an agent whose certificate has expired', () => {
     },
   )
 
-  it('at a manager without recoveries goes on asking, and keeps what it holds', async () => {
+  it('keeps retrying at a manager without recovery, and keeps its credentials', async () => {
     const manager = await recoveringManager({ recovers: false })
     const credentials = await manager.member(expiredSince(DAY_MS))
     const agent = probeAgent({ credentials, managers: [manager.address], clock: hurried })
@@ -202,7 +202,7 @@ describe('the recovery service', () => {
     signature: new Uint8Array(64),
   })
 
-  it('refuses what is not usable before anybody looks at it', async () => {
+  it('refuses malformed requests before the host sees them', async () => {
     const manager = await recoveringManager()
     const client = inMemory(manager)
     const good = request(manager)
@@ -225,7 +225,7 @@ describe('the recovery service', () => {
       expect(await trailerOf(client.recover({ ...good, ...large }))).toBe('REQUEST_TOO_LARGE')
   })
 
-  it('says by its code why it refuses, in fixed words', async () => {
+  it('reports the reason for a refusal by its code', async () => {
     const manager = await recoveringManager()
     await manager.member(expiredSince(DAY_MS))
     const client = inMemory(manager)
@@ -236,7 +236,7 @@ describe('the recovery service', () => {
     expect(await trailerOf(client.recover({ ...good, challenge }))).toBe('CSR_MALFORMED')
   })
 
-  it('is not there when the host serves none', async () => {
+  it('is unimplemented when the host has no recovery port', async () => {
     const manager = await recoveringManager({ recovers: false })
     const answer = await inMemory(manager)
       .challenge({})

@@ -6,7 +6,7 @@ import { createRegistrationPace } from '../../packages/swarm/src/agent/registrat
 
 const START = Date.UTC(2026, 10, 22)
 
-describe('a node that keeps to its pace', () => {
+describe('a node that paces its registrations', () => {
   it('is never refused by the limit of a manager, however often it has something to report', () => {
     const wishes = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 2 * REGISTRATION_WINDOW_MS })), {
       maxLength: 60,
@@ -31,7 +31,7 @@ describe('a node that keeps to its pace', () => {
     )
   })
 
-  it('waits for nothing before the limit is reached', () => {
+  it('does not wait before the limit is reached', () => {
     const pace = createRegistrationPace()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) {
       expect(pace.pauseMs(START)).toBe(0)
@@ -41,7 +41,7 @@ describe('a node that keeps to its pace', () => {
     expect(pace.pauseMs(START + REGISTRATION_WINDOW_MS)).toBe(0)
   })
 
-  it('waits no longer than that when its clock was set back', () => {
+  it('waits at most one window when its clock was set back', () => {
     const pace = createRegistrationPace()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) pace.note(START)
     expect(pace.pauseMs(START - 3_600_000)).toBe(REGISTRATION_WINDOW_MS)

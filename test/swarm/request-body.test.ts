@@ -49,26 +49,26 @@ async function read(parts: readonly Uint8Array[], { most = 100, ends = true, req
   return { pieces, held, error }
 }
 
-it('a request is one piece of its own size, in whatever parts it comes', async () => {
+it('a request is assembled into one buffer of its own size, however it is split', async () => {
   const whole = message(60)
   const single = Array.from(whole, (byte) => Uint8Array.of(byte))
   for (const parts of [[whole], single, [whole.subarray(0, 3), whole.subarray(3)]])
     expect(await read(parts)).toEqual({ pieces: [new Uint8Array(whole)], held: [60], error: null })
 })
 
-it('a request that is more than its sender has left is refused by its head, without waiting for the rest', async () => {
+it('a request over the share of its sender is refused by its prefix, without waiting for the rest', async () => {
   const { pieces, error } = await read([message(101).subarray(0, 9)], { ends: false })
   expect(pieces.map(({ length }) => length)).toEqual([5])
   expect(error).toMatchObject({ code: Code.InvalidArgument, rawMessage: 'request is too large' })
 })
 
-it('a second message is refused, and an unfinished one is left to the reader of the first', async () => {
+it('a second message is refused, and an incomplete first message is passed on', async () => {
   expect((await read([message(3), message(3)])).error).toMatchObject({ code: Code.InvalidArgument })
   expect(await read([message(9).subarray(0, 8)])).toMatchObject({ pieces: [{ length: 8 }], error: null })
   expect(await read([])).toEqual({ pieces: [], held: [], error: null })
 })
 
-it('a request that was over before anybody listened is not waited for', async () => {
+it('a request that ended before reading started is not waited for', async () => {
   const stream = new PassThrough({ autoDestroy: false })
   await once(stream.resume().end(), 'end')
   const { call, held } = callBy(stream, { hold: () => true, requestMs: 60_000 })
@@ -79,7 +79,7 @@ it('a request that was over before anybody listened is not waited for', async ()
   expect(stream.destroyed).toBe(false)
 })
 
-it('a request that does not arrive in time is given up', async () => {
+it('a request that does not arrive in time fails', async () => {
   const { error } = await read([message(9).subarray(0, 8)], { ends: false, requestMs: 20 })
   expect(error).toMatchObject({ code: Code.DeadlineExceeded })
 })
@@ -100,7 +100,7 @@ describe('a request of any number of messages', () => {
     return { messages, held: () => held }
   }
 
-  it('gives each as one piece of its own size, in whatever parts they come, and holds one at a time', async () => {
+  it('yields each message in one buffer however it is split, and reserves memory for one at a time', async () => {
     const all = [message(60), message(0), message(99)]
     const whole = Buffer.concat(all)
     const single = Array.from(whole, (byte) => Uint8Array.of(byte))
@@ -119,7 +119,7 @@ describe('a request of any number of messages', () => {
     }
   })
 
-  it('is refused by the head of one that is too large, and given up when one does not arrive in time', async () => {
+  it('fails on the prefix of an oversized message, and on a message that times out', async () => {
     const large = new PassThrough()
     large.write(message(101).subarray(0, 9))
     await expect(read(large).messages.next()).rejects.toMatchObject({ code: Code.InvalidArgument })
@@ -128,7 +128,7 @@ describe('a request of any number of messages', () => {
     await expect(read(slow, { requestMs: 20 }).messages.next()).rejects.toMatchObject({ code: Code.DeadlineExceeded })
   })
 
-  it('may be quiet between two messages for longer than one may take, and can be answered before its end', async () => {
+  it('may be idle between two messages beyond the timeout, and can be answered before its end', async () => {
     const stream = new PassThrough()
     stream.write(message(3))
     const { messages } = read(stream, { requestMs: 20 })
@@ -142,7 +142,7 @@ describe('a request of any number of messages', () => {
   })
 })
 
-it('calls begin in turns: who has many waits for himself', async () => {
+it('calls start in turns, so a peer with many calls delays only itself', async () => {
   const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {

@@ -40,7 +40,7 @@ async function turnToDockersShape({ cluster, listener }: RunningManager): Promis
 }
 
 describe('while the root rotates', () => {
-  it('a node that joins says which root its token is for, and gets that one of several', async () => {
+  it('a joining node sends the digest from its token, and gets the matching bundle', async () => {
     const running = await startManager()
     const { manager, cluster } = running
     const other = await testCluster({ commonName: 'swarm-ca-2' })
@@ -54,10 +54,10 @@ describe('while the root rotates', () => {
     expect(joined.trustBundle).toEqual(utf8(cluster.root.pem))
     expect(wanted).toEqual([hex(trustDigestOf(utf8(cluster.root.pem), systemDigest))])
     expect(TRUST_DIGEST_HEADER).toBe('leastwise-trust-digest')
-    await expect(join(running, tokenFor(utf8('a bundle of nobody')))).rejects.toThrowCode('CA_DIGEST_MISMATCH')
+    await expect(join(running, tokenFor(utf8('an unknown bundle')))).rejects.toThrowCode('CA_DIGEST_MISMATCH')
   })
 
-  it('an agent whose trust has changed registers anew, to say so', async () => {
+  it('an agent whose trust has changed registers again to report it', async () => {
     const { address, member, manager, cluster } = await startManager()
     const credentials = await member()
     const agent = probeAgent({ credentials, managers: [address] })
@@ -74,7 +74,7 @@ describe('while the root rotates', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('an agent finds its way to a manager whose chain TLS cannot walk, once it has proven the cross-signed root', async () => {
+  it('an agent reaches a manager with a Docker-style chain after it has verified the cross-signed root', async () => {
     const running = await startManager()
     const credentials = await running.member()
     await turnToDockersShape(running)
@@ -83,13 +83,13 @@ describe('while the root rotates', () => {
     expect(await agent.next('session')).toMatchObject({ address: running.address })
   })
 
-  it('a node joins such a manager', async () => {
+  it('a node joins a manager with a Docker-style chain', async () => {
     const running = await startManager()
     await turnToDockersShape(running)
     expect(await join(running, running.workerToken)).toMatchObject({ role: 'worker' })
   })
 
-  it('nobody finds his way to a manager of a stranger’s root', async () => {
+  it('nodes refuse a manager whose root is cross-signed by an unrelated root', async () => {
     const running = await startManager()
     const stranger = await testCluster()
     const next = await testCluster()

@@ -26,8 +26,8 @@ function noting(fail: () => boolean = () => false) {
   return { taken, secretReports }
 }
 
-describe('what a node says of its secrets', () => {
-  it('arrives whole and in its order, also what the manager could not take at first', async () => {
+describe('the secret reports of a node', () => {
+  it('arrive complete and in order, including those that failed at first', async () => {
     let failures = 2
     const { taken, secretReports } = noting(() => (failures -= 1) >= 0)
     const { address, member } = await startManager({ secretReports })
@@ -43,7 +43,7 @@ describe('what a node says of its secrets', () => {
     expect(agent.events.map(({ type }) => type)).not.toContain('disconnected')
   })
 
-  it('waits in silence at a manager that does not know the call, for one that does', async () => {
+  it('are kept for the next manager if the current one does not implement the call', async () => {
     const { taken, secretReports } = noting()
     const old = await startManager()
     const queue = createSecretReportQueue()
@@ -61,14 +61,14 @@ describe('what a node says of its secrets', () => {
     await expect.poll(() => taken.map(({ version }) => version), PATIENT).toEqual([1])
   })
 
-  it('keeps the newest when no manager takes it for long', async () => {
+  it('drop the oldest when the queue is full', async () => {
     const queue = createSecretReportQueue()
     for (const report of many(10_001)) queue.add([report])
     const batch = await queue.take({ signal: AbortSignal.timeout(1000) })
     expect([batch.length, batch[0]?.version]).toEqual([1000, 2])
   })
 
-  it('is for nodes only', async () => {
+  it('are refused from anonymous callers', async () => {
     const { taken, secretReports } = noting()
     const { address, cluster } = await startManager({ secretReports })
     using link = openManagerLink(address, { kind: 'bundle', trustBundle: new TextEncoder().encode(cluster.root.pem) })
@@ -78,8 +78,8 @@ describe('what a node says of its secrets', () => {
   })
 })
 
-describe('a report that cannot be read', () => {
-  it('costs only itself', () => {
+describe('decoding secret reports', () => {
+  it('skips only the unreadable reports', () => {
     const good = reportOf(7, 'taken')
     const wires = [good, good, good, good, good].map(encodeSecretReport)
     Object.assign(wires[0]!, { state: 99 })
@@ -89,7 +89,7 @@ describe('a report that cannot be read', () => {
     expect(decodeSecretReports(create(ReportRequestSchema, { reports: wires }))).toEqual([good])
   })
 
-  it('is one of too many', () => {
+  it('refuses more than 1,000 reports', () => {
     const request = create(ReportRequestSchema, { reports: many(1001).map(encodeSecretReport) })
     expect(() => decodeSecretReports(request)).toThrow(expect.objectContaining({ code: 'REQUEST_MALFORMED' }) as Error)
   })

@@ -28,14 +28,14 @@ async function isTaken(port: number, localAddress: string): Promise<boolean> {
   })
 }
 
-describe('a manager that strangers connect to', () => {
-  it('keeps no more connections than it has room for, from however many addresses', async () => {
+describe('a manager with anonymous callers', () => {
+  it('keeps no more connections than its limit, from any number of addresses', async () => {
     const { port, server } = await startManager({ limits: { maxConnections: 3, maxConnectionsPerAddress: 2 } })
     for (let host = 1; host <= 5; host += 1) expect(await isTaken(port, `127.0.0.${host}`)).toBe(true)
     await expect.poll(() => server.sessions().length).toBe(3)
   })
 
-  it('closes a connection without a certificate that has asked once and is silent since', async () => {
+  it('closes an anonymous connection that is idle after its first call', async () => {
     const { port, server } = await startManager({ limits: { anonymousIdleMs: 100, firstCallTimeoutMs: HOUR_MS } })
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })
     const closed = once(session, 'close')
@@ -46,7 +46,7 @@ describe('a manager that strangers connect to', () => {
 })
 
 describe('a node that joins', () => {
-  it('reads no more than a trust bundle from a manager that has proven nothing, though its token vouches for it', async () => {
+  it('refuses an oversized bundle from an unverified manager, even if it matches the token', async () => {
     const { address, manager } = await startManager()
     const { signal } = new AbortController()
     const fetched = async (bytes: Uint8Array): Promise<unknown> => {
@@ -61,7 +61,7 @@ describe('a node that joins', () => {
 })
 
 describe('the registry of sessions', () => {
-  it('locks nobody out whose manager had its clock set back', () => {
+  it('accepts a registration after the clock of the manager was set back', () => {
     const sessions = createSessionRegistry({ random: systemRandom })
     const now = Date.now()
     const register = (at: number) => () => sessions.register('node', at)

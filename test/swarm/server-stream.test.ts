@@ -39,7 +39,7 @@ const deaf: AsyncIterable<string> = {
 const replaced = new SwarmError('SESSION_REPLACED', 'listen there')
 
 describe('a stream of the manager', () => {
-  it('says each value in its messages, and follows no signal of a call that ends it', async () => {
+  it('yields the messages of each value, and uses no signal if the server calls return', async () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),
@@ -54,7 +54,7 @@ describe('a stream of the manager', () => {
     expect(seen).toEqual({ cut: 0, signals: 0 })
   })
 
-  it('ends with the signal of a call whose server does no more than that', async () => {
+  it('ends with the signal of the call if the server does not call return', async () => {
     const { context, seen, over } = call({ returns: false })
     const stream = new ServerStream(context, () => ({ values: deaf, encode: String }))
     const waiting = stream.next()
@@ -63,7 +63,7 @@ describe('a stream of the manager', () => {
     expect(seen.signals).toBe(1)
   })
 
-  it('that is ended tells its caller why, whether he waits or reads nothing', async () => {
+  it('that is ended passes the reason to its caller, whether or not the caller is waiting', async () => {
     for (const isWaiting of [true, false]) {
       const { context, seen } = call()
       let over: unknown = null
@@ -81,7 +81,7 @@ describe('a stream of the manager', () => {
     }
   })
 
-  it('fails with what the host throws, at its beginning or later', async () => {
+  it('fails with the error that the host throws, at the start or later', async () => {
     const failing = [
       () => {
         throw replaced
@@ -101,7 +101,7 @@ describe('a stream of the manager', () => {
     }
   })
 
-  it('gives way to the next one of its node, and says when the node has none any more', async () => {
+  it('is replaced by the next stream of its node, and reports when the node has none left', async () => {
     const gone: string[] = []
     const kind = new OneStreamPerNode('its letters', (nodeId) => gone.push(nodeId))
     const open = (nodeId: string) =>

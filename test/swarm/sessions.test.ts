@@ -24,7 +24,7 @@ describe('the session registry', () => {
     expect(sessions.register('a', 9000).nodeId).toBe('a')
   })
 
-  it('does not let a refused registration end the session that lives', () => {
+  it('keeps the live session when a registration is refused', () => {
     const sessions = registry()
     const live = [sessions.register('a', 0), sessions.register('a', 0), sessions.register('a', 0)][2]!
     expect(() => sessions.register('a', 1)).toThrowCode('REGISTRATION_LIMIT')
@@ -32,7 +32,7 @@ describe('the session registry', () => {
     expect(live.signal.aborted).toBe(false)
   })
 
-  it('ends the older session of a node with the newer', () => {
+  it('ends the older session of a node when a newer one registers', () => {
     const sessions = registry()
     const first = sessions.register('a', 0)
     const second = sessions.register('a', 1)
@@ -44,7 +44,7 @@ describe('the session registry', () => {
     expect(sessions.list()).toEqual([])
   })
 
-  it('knows a session only under its own node', () => {
+  it('finds a session only under its own node', () => {
     const sessions = registry()
     const { sessionId } = sessions.register('a', 0)
     sessions.register('b', 0)
@@ -53,7 +53,7 @@ describe('the session registry', () => {
     expect(() => sessions.beat('c', sessionId, 1)).toThrowCode('SESSION_UNKNOWN')
   })
 
-  it('asks for heartbeats within half a second of five, and allows three of them', () => {
+  it('asks for heartbeats every 4.5 to 5.5 s, and expires a session after three periods', () => {
     fc.assert(
       fc.property(fc.integer(), fc.nat(1e9), (seed, now) => {
         const sessions = createSessionRegistry({ random: seededRandom(seed) })
@@ -91,7 +91,7 @@ describe('a session on the wire', () => {
     return { clock, running, credentials, session, register }
   }
 
-  it('goes down, streams and all, when heartbeats stop; not before', async () => {
+  it('ends with its streams when heartbeats stop, and not before', async () => {
     const { clock, running, session, register } = await start()
     const { stream, answer, sessionId } = await register()
     const assignments = openCall(session, 'Dispatcher/Assignments', field(1, sessionId))
@@ -110,7 +110,7 @@ describe('a session on the wire', () => {
     })
   })
 
-  it('gives way to a newer one of the same node', async () => {
+  it('is replaced by a newer session of the same node', async () => {
     const { session, register, running } = await start()
     const first = await register()
     const second = await register()
@@ -120,7 +120,7 @@ describe('a session on the wire', () => {
     expect(running.manager.presences.map(({ presence }) => presence)).toEqual(['ready', 'ready'])
   })
 
-  it('is resumed by its id, as often as a node likes, and lives on', async () => {
+  it('can be resumed by its id any number of times', async () => {
     const { session, register, running } = await start()
     const first = await register()
     const assignments = openCall(session, 'Dispatcher/Assignments', field(1, first.sessionId))
@@ -132,7 +132,7 @@ describe('a session on the wire', () => {
     expect(running.manager.presences.map(({ presence }) => presence)).not.toContain('disconnected')
   })
 
-  it('that is over, or of nobody, is not resumed: the node gets a new one', async () => {
+  it('that has ended or is unknown is not resumed, and the node gets a new one', async () => {
     const { register } = await start()
     const { sessionId } = await register('unknown')
     expect(sessionId).not.toBe('unknown')
@@ -146,7 +146,7 @@ describe('a session on the wire', () => {
     expect(await rawCall(session, 'Dispatcher/Session')).toMatchObject({ grpcStatus: 14, code: 'REGISTRATION_LIMIT' })
   })
 
-  it('of another node opens nothing', async () => {
+  it('cannot be used by another node', async () => {
     const { running, register } = await start()
     const { sessionId } = await register()
     const other = await running.member()
@@ -160,7 +160,7 @@ describe('a session on the wire', () => {
     })
   })
 
-  it('leaves no sleeper behind when the node goes', async () => {
+  it('leaves no timer behind when the node disconnects', async () => {
     const { clock, register, running } = await start()
     const { stream } = await register()
     expect(clock.sleepers()).toBe(1)
@@ -172,7 +172,7 @@ describe('a session on the wire', () => {
   })
 })
 
-it('session ids are fresh', () => {
+it('each session gets a new id', () => {
   const sessions = createSessionRegistry({ random: systemRandom })
   expect(sessions.register('a', 0).sessionId).not.toBe(sessions.register('a', 1).sessionId)
 })

@@ -23,7 +23,7 @@ function unfinished(bytes: number): Uint8Array {
 }
 
 describe('the share of a peer', () => {
-  it('is small for each connection of a stranger', () => {
+  it('is small and separate for each anonymous connection', () => {
     const shares = createPeerShares(64)
     const [one, other] = [shares.enter(null), shares.enter(null)]
     expect(one.hold(16_384)).toBe(true)
@@ -36,7 +36,7 @@ describe('the share of a peer', () => {
     expect(one.begin()).toBe(true)
   })
 
-  it('is one for all connections of a node, for as long as it has any', () => {
+  it('is shared by all connections of a node, until the last one closes', () => {
     const shares = createPeerShares(2)
     const [one, other, neighbour] = [shares.enter('a'), shares.enter('a'), shares.enter('b')]
     expect([one.hold(MAX_REQUEST_BYTES), other.hold(MAX_REQUEST_BYTES), one.hold(1)]).toEqual([true, true, false])
@@ -62,8 +62,8 @@ function ask(session: ClientHttp2Session, body: Uint8Array): ClientHttp2Stream {
   return stream
 }
 
-describe('a server in front of strangers', () => {
-  it('hears four calls of a connection at a time, and as many requests as come one after the other', async () => {
+describe('a server with anonymous callers', () => {
+  it('allows four open calls on a connection, and any number of consecutive calls', async () => {
     const { port } = await startManager()
     const session = await rawHttp2(port, STRANGER)
     const open = Array.from({ length: 4 }, () => ask(session, unfinished(100)))
@@ -81,7 +81,7 @@ describe('a server in front of strangers', () => {
     }
   })
 
-  it('refuses requests that are larger than theirs while they are still on the way, and lets a node join', async () => {
+  it('refuses oversized requests before they have fully arrived, and still lets a node join', async () => {
     const { address, port, workerToken, manager } = await startManager()
     const session = await rawHttp2(port, STRANGER)
     const calls = Array.from({ length: 60 }, () => {
@@ -96,8 +96,8 @@ describe('a server in front of strangers', () => {
   })
 })
 
-describe('a server in front of nodes', () => {
-  it('takes more of them from one address than strangers', async () => {
+describe('a server with connected nodes', () => {
+  it('accepts more nodes than anonymous callers from one address', async () => {
     const { port, member, server } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     for (let node = 0; node < 5; node += 1) {
       const session = await rawHttp2(port, tlsOf(await member()))
@@ -106,7 +106,7 @@ describe('a server in front of nodes', () => {
     expect(server.sessions()).toHaveLength(5)
   })
 
-  it('gives one node so many connections and no more, and the others theirs', async () => {
+  it('limits the connections of one node without affecting other nodes', async () => {
     const { port, member, server } = await startManager({ limits: { maxConnections: MAX_CONNECTIONS_PER_NODE + 2 } })
     const greedy = tlsOf(await member())
     const first = await rawTls(port, greedy)
@@ -118,7 +118,7 @@ describe('a server in front of nodes', () => {
     expect(server.sessions()).toHaveLength(MAX_CONNECTIONS_PER_NODE + 1)
   })
 
-  it('sends the assignments of a node once, to the stream that was opened last, also when nobody reads the one before', async () => {
+  it('sends assignments only to the newest stream of a node, even if the older one is not read', async () => {
     const { port, member, manager } = await startManager()
     const tls = tlsOf(await member())
     const session = await rawHttp2(port, tls)

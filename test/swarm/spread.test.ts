@@ -39,22 +39,22 @@ function load(pauses: (seed: number) => (periodMs: number) => number): readonly 
 /** A unit of three quarters. */
 const fixed: RandomSource = { bytes: (length) => new Uint8Array(length).fill(0xc0, 0, 1) }
 
-describe('ten thousand nodes that come back in the same moment', () => {
+describe('ten thousand nodes that reconnect at the same moment', () => {
   const even = (NODES * SLOT_MS) / HEARTBEAT_PERIOD_MS
 
-  it('beat evenly from then on', () => {
+  it('spread their heartbeats evenly', () => {
     const spread = load((seed) => createHeartbeatPauses(seededRandom(seed)))
     expect(Math.max(...spread)).toBeLessThan(1.4 * even)
     expect(Math.min(...spread)).toBeGreaterThan(0.6 * even)
   })
 
-  it('would beat in step without that, whatever the manager draws', () => {
+  it('would stay synchronized without the random first pause, despite the jitter of the manager', () => {
     expect(Math.max(...load(() => (periodMs) => periodMs))).toBeGreaterThan(4 * even)
   })
 })
 
 describe('an agent', () => {
-  it('beats at once, then after a share of the period, then as the manager says', async () => {
+  it('sends a heartbeat at once, then after a part of the period, then once in each period', async () => {
     const sleeps: number[] = []
     const { now, sleep } = hurriedClock(5)
     const clock: Clock = {
@@ -73,7 +73,7 @@ describe('an agent', () => {
     expect(sleeps.indexOf(within(950 / 4, 1050 / 4)[0]!)).toBeLessThan(sleeps.indexOf(within(950, 1050)[0]!))
   })
 
-  it('never waits longer than the manager says, and a new session begins with a beat of its own', () => {
+  it('never waits longer than the period, and shortens only the first pause of a session', () => {
     const pause = createHeartbeatPauses(fixed)
     expect([pause(1000), pause(1000), pause(1200)]).toEqual([250, 1000, 1200])
     for (let seed = 0; seed < 100; seed += 1) {
@@ -82,7 +82,7 @@ describe('an agent', () => {
     }
   })
 
-  it('of which all hear of a new bundle registers anew after a pause of its own, in the old session until then', async () => {
+  it('registers again after a random pause when the bundle changes, and keeps its session until then', async () => {
     let goOn = (): void => undefined
     const gate = new Promise<void>((resolve) => {
       goOn = resolve
@@ -117,13 +117,13 @@ describe('an agent', () => {
     expect(agent.events.filter(({ type }) => type === 'disconnected')).toEqual([])
   })
 
-  it('that has registered as often as a manager allows stays in its session until it may again', async () => {
+  it('at the registration limit keeps its session until it may register again', async () => {
     const pauses: number[] = []
     const clock: Clock = {
       now: systemClock.now,
       sleep: async (ms, options) => {
         if (ms > HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS && ms <= REGISTRATION_WINDOW_MS) pauses.push(ms)
-        // The share of two seconds within which all register anew.
+        // This is the agent's random part of the two seconds in which all nodes register again.
         await systemClock.sleep(ms === 500 ? 0 : ms, options)
       },
     }

@@ -7,7 +7,7 @@ import { toConnectError } from '../../packages/swarm/src/wire/status.ts'
 
 const MARK = 'marked-secret-5d1e'
 
-describe('an error on its way out', () => {
+describe('an error that a manager sends', () => {
   it.each([
     'TOKEN_UNKNOWN',
     'TOKEN_EXPIRED',
@@ -15,7 +15,7 @@ describe('an error on its way out', () => {
     'TOKEN_REVOKED',
     'TOKEN_MALFORMED',
     'JOIN_TOKEN_REJECTED',
-  ])('shows one face for %s', (code) => {
+  ])('hides the reason for a refused token: %s', (code) => {
     expect(wireStatusOf(Object.assign(new Error(MARK), { code }))).toEqual({
       status: Code.InvalidArgument,
       code: 'JOIN_TOKEN_REJECTED',
@@ -24,7 +24,7 @@ describe('an error on its way out', () => {
   })
 
   it.each([...SWARM_ERROR_CODES, 'PEER_EVICTED', 'CSR_MALFORMED', 'ENOENT', 'NO_SUCH_CODE'])(
-    'never carries the host’s words, with %s',
+    'never contains the message of the host, with %s',
     (code) => {
       const sent = toConnectError(Object.assign(new Error(MARK), { code }))
       expect(sent.message + sent.metadata.get(CODE_TRAILER)!).not.toContain(MARK)
@@ -39,12 +39,12 @@ describe('an error on its way out', () => {
     new Error(MARK),
     { code: 7 },
     Object.assign(new Error(MARK), { code: 'ENOSPC' }),
-  ])('is internal when nobody knows it', (error) => {
+  ])('is INTERNAL when its code is unknown', (error) => {
     expect(wireStatusOf(error)).toMatchObject({ status: Code.Internal, code: 'INTERNAL' })
     expect(inspect(wireStatusOf(error))).not.toContain(MARK)
   })
 
-  it('of the gRPC layer passes as it is', () => {
+  it('is unchanged if it comes from the gRPC layer', () => {
     const own = new ConnectError('too big', Code.ResourceExhausted)
     expect(toConnectError(own)).toBe(own)
   })
@@ -52,7 +52,7 @@ describe('an error on its way out', () => {
 
 const broken = (code: string): Error => Object.assign(new Error('x'), { code })
 
-describe('an error on its way in', () => {
+describe('an error that a node receives', () => {
   const sent = (status: Code, code?: string, message = 'x'): unknown =>
     toNodeError(new ConnectError(message, status, code === undefined ? {} : { [CODE_TRAILER]: code }))
 
@@ -77,7 +77,7 @@ describe('an error on its way in', () => {
     ],
     ['a web server', new ConnectError('unsupported content type text/html', Code.Unknown)],
     ['a web server without the page', new ConnectError('HTTP 404', Code.Unimplemented)],
-  ])('from %s says that no manager is there', (_what, error) => {
+  ])('from %s says that the server is not a manager', (_what, error) => {
     expect(toNodeError(error)).toMatchObject({
       code: 'MANAGER_REFUSED',
       message: 'the server at this address is not a manager; check address and port',
@@ -95,7 +95,7 @@ describe('an error on its way in', () => {
     expect(sent(Code.DeadlineExceeded)).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 
-  it('does not believe a code that it does not know', () => {
+  it('ignores an unknown code', () => {
     expect(sent(Code.PermissionDenied, 'WIPE_EVERYTHING')).toMatchObject({ code: 'MANAGER_REFUSED' })
   })
 
@@ -105,14 +105,14 @@ describe('an error on its way in', () => {
     'ERR_TLS_CERT_ALTNAME_INVALID',
     'CERT_HAS_EXPIRED',
     'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-  ])('says untrusted for %s', (code) => {
+  ])('becomes MANAGER_UNTRUSTED for %s', (code) => {
     const cause = Object.assign(new Error('tls'), { code })
     expect(toNodeError(new ConnectError('x', Code.Unavailable, undefined, undefined, cause))).toMatchObject({
       code: 'MANAGER_UNTRUSTED',
     })
   })
 
-  it('passes a coded error, and wraps the rest', () => {
+  it('is unchanged if it has one of our codes, and is wrapped otherwise', () => {
     const own = new SwarmError('MESSAGE_MALFORMED', 'x')
     expect(toNodeError(own)).toBe(own)
     expect(toNodeError(Object.assign(new Error('x'), { code: 'ECONNRESET' }))).toMatchObject({

@@ -60,8 +60,8 @@ function turns() {
   }
 }
 
-describe('a manager to which many come at once', () => {
-  it('begins with the newest of them, one in each turn, and hands over what was said', () => {
+describe('a manager with many new connections at once', () => {
+  it('starts one handshake in each turn, the newest first, and passes on the received bytes', () => {
     const { come, turn, begun } = turns()
     come('a')
     const newest = come('b')
@@ -75,7 +75,7 @@ describe('a manager to which many come at once', () => {
     expect(begun).toEqual(['b', 'a'])
   })
 
-  it('begins none while more arrive, because the oldest of those may have gone; but one for each 64', () => {
+  it('starts only one handshake for each 64 connections while more are arriving', () => {
     const { come, turn, begun } = turns()
     const arrivals = Array.from({ length: 70 }, (_, at) => `${at}`)
     for (const name of arrivals) {
@@ -87,7 +87,7 @@ describe('a manager to which many come at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it('spends no turn on who has gone, or says nothing', () => {
+  it('spends no turn on a closed or silent connection', () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()
@@ -166,13 +166,13 @@ describe('after a restart of the manager', () => {
   it.each([
     ['nodes of ours', createPatience],
     ['stock engines', () => ({ take: (): number => 5000 })],
-  ])('all %s are back in a time that grows with their number', (_, patienceOf) => {
+  ])('all %s reconnect in a time proportional to their number', (_, patienceOf) => {
     const [few = 0, many = 0] = [500, 5000].map((nodes) => storm(nodes, patienceOf) / nodes)
     expect(many / few).toBeLessThan(1.3)
   })
 })
 
-it('a node keeps its session when a heartbeat fails because its own process was held up', async () => {
+it('a node keeps its session when a heartbeat fails because its own process was stalled', async () => {
   const { sessions, address, member } = await startManager({ periodMs: 100 })
   const { beat } = sessions
   let beats = 0
@@ -193,7 +193,7 @@ it('a node keeps its session when a heartbeat fails because its own process was 
   expect(agent.events.some(({ type }) => type === 'disconnected')).toBe(false)
 })
 
-it('a node waits longer for a manager at each try, and as before once it has had a session', () => {
+it('a node doubles its timeout with each attempt, and resets it after a session has started', () => {
   const { take, rewarded } = createPatience()
   expect([take(), take(), take(), take(), take(), take()]).toEqual([5000, 10_000, 20_000, 40_000, 60_000, 60_000])
   rewarded()

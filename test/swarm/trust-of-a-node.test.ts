@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS
 
 describe('a trust bundle that a manager pushes', () => {
-  it('is refused whole when one of its roots is unfit, though another one vouches for the node', async () => {
+  it('is refused if one of its roots is invalid, even though another root verifies the node', async () => {
     const cluster = await testCluster()
     const [fit, expired] = [await testCluster(), await testCluster({ now: Date.now() - 40 * YEAR_MS })]
     const credentials = credentialsOf(await cluster.issue(), cluster)
@@ -21,7 +21,7 @@ describe('a trust bundle that a manager pushes', () => {
       })
     expect(Buffer.from((await pushed(fit.root.pem)).trustBundle).toString()).toBe(cluster.root.pem + fit.root.pem)
     await expect(pushed(expired.root.pem)).rejects.toThrowCode('TRUST_BUNDLE_UNRELATED')
-    // Whoever has no key of this root has changed it.
+    // The root was changed without its key.
     const changed = Buffer.from(fit.root.der)
     changed[changed.length - 1]! ^= 1
     const forged = `-----BEGIN CERTIFICATE-----\n${changed.toString('base64').replaceAll(/.{64}/g, '$&\n')}\n-----END CERTIFICATE-----\n`
@@ -30,7 +30,7 @@ describe('a trust bundle that a manager pushes', () => {
 })
 
 describe('the key of a node’s next identity', () => {
-  it('is shown to nobody before it is durable, nor when it could not be kept', async () => {
+  it('is not returned before it is durable, or if saving it fails', async () => {
     const cluster = await testCluster()
     const credentials = credentialsOf(await cluster.issue(), cluster)
     const saves: { readonly key: PendingKey; readonly done: (error?: Error) => void }[] = []

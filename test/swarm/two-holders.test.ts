@@ -18,8 +18,8 @@ function registry() {
   return { open, beat, rival }
 }
 
-describe('one holder of an identity is taken for one', () => {
-  it('when he comes back after a cut line, or moves to his next certificate', () => {
+describe('a single holder of an identity is not mistaken for two', () => {
+  it('when it reconnects after a lost connection, or moves to its next certificate', () => {
     const { open, beat, rival } = registry()
     let last = open(null)
     for (let time = 0; time < 20; time += 1) {
@@ -29,7 +29,7 @@ describe('one holder of an identity is taken for one', () => {
     }
   })
 
-  it('when the answer to his registration is lost, again and again', () => {
+  it('when the answer to its registration is lost repeatedly', () => {
     const { open, beat, rival } = registry()
     const last = open(null)
     beat(last)
@@ -39,7 +39,7 @@ describe('one holder of an identity is taken for one', () => {
     expect(rival(heard)).toBeNull()
   })
 
-  it('when a registration that he gave up arrives after the next one', () => {
+  it('when an abandoned registration arrives after the next one', () => {
     const { open, beat, rival } = registry()
     const first = open(null)
     beat(first)
@@ -51,7 +51,7 @@ describe('one holder of an identity is taken for one', () => {
     expect(rival(third)).toBeNull()
   })
 
-  it('when his process is started again before the end of the last one is noticed; he waits for seconds', () => {
+  it('when it restarts before its old session has expired, but it waits some seconds', () => {
     const { open, beat, rival } = registry()
     beat(open(null))
     const restarted = open(null)
@@ -61,7 +61,7 @@ describe('one holder of an identity is taken for one', () => {
 })
 
 describe('two holders of an identity', () => {
-  it('are noticed when the first one comes back from the session that the second one has ended', () => {
+  it('are detected when the first reconnects after the second has replaced its session', () => {
     const { open, beat, rival } = registry()
     const first = open(null)
     beat(first)
@@ -73,7 +73,7 @@ describe('two holders of an identity', () => {
     expect(rival(back)).toBe('certain')
   })
 
-  it('are reported by name, and the second one is given nothing before', async () => {
+  it('are reported with the node id, before the second receives any assignment', async () => {
     const { manager, address, member } = await startManager()
     const told = new Promise<string>((resolve) => {
       const rival = async (nodeId: string): Promise<void> => {

@@ -79,7 +79,7 @@ const change: fc.Arbitrary<AssignmentChange> = fc.oneof(
     .map((item) => ({ action: 'remove', item }) as const),
 )
 
-describe('what is written is read back', () => {
+describe('encoding and decoding preserve the value', () => {
   it('for assignment sets, in the order to apply them', () => {
     const key = (one: AssignmentChange): string =>
       one.action === 'remove' ? one.item.id : one.item.kind === 'task' ? one.item.task.id : one.item.secret.id
@@ -115,7 +115,7 @@ describe('what is written is read back', () => {
     )
   })
 
-  it('for two changes of one secret as the later one', () => {
+  it('for two changes of one secret, of which only the later one is kept', () => {
     const kept = {
       action: 'update',
       item: { kind: 'secret', secret: { id: 's', name: 'n', labels: {}, value: new Uint8Array([1]) } },

@@ -56,7 +56,7 @@ async function settle(peer: RawPeer): Promise<void> {
 }
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it('is answered alike in whatever frames the request comes', async () => {
+  it('gets the same answer however the request is split into frames', async () => {
     const { peer } = await scene(caller)
     for (const [at, [form, framesOf]] of Object.entries(FORMS).entries()) {
       const id = 2 * at + 1
@@ -72,7 +72,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('is answered alike wherever the bytes are cut', async () => {
+  it('gets the same answer however the bytes are split into chunks', async () => {
     const manager = await openManager(caller)
     const forms = Object.values(FORMS)
     for (let seed = 0; seed < forms.length; seed += 1) {
@@ -85,7 +85,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('is told what is not there, or not for him', async () => {
+  it('gets an error for an unknown or forbidden method', async () => {
     const { peer } = await scene(caller)
     peer.send(callOf(1, '/nothing'), callOf(3, '/docker.swarmkit.v1.CA/GetUnlockKey'))
     expect(await answerOn(peer, 1)).toMatchObject({ headers: [{ ':status': '404' }], end: 'END_STREAM' })
@@ -96,7 +96,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     })
   })
 
-  it('has several calls at a time, each as slow as he likes', async () => {
+  it('can have several calls at once, each at its own pace', async () => {
     const { manager, peer } = await scene(caller)
     const texts = ['one', 'another', 'a third'].map((text) => messageOf(field(1, text)))
     for (const at of texts.keys()) peer.send(open(2 * at + 1))
@@ -113,7 +113,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect((await answerOn(peer, 11)).body).toEqual(Buffer.concat(all))
   })
 
-  it('is answered before his request has ended, and then told to send no more of it', async () => {
+  it('can be answered before the request has ended, and is then told to stop sending', async () => {
     const { peer } = await scene(caller)
     peer.send(open(1, BUNDLE), frame(DATA, 0, 1, Buffer.concat([HELLO, HELLO])))
     const { headers } = await answerOn(peer, 1)
@@ -125,7 +125,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect(await answerOn(peer, 3)).toMatchObject({ end: 'END_STREAM' })
   })
 
-  it('ends the work on a call when he resets it, or leaves', async () => {
+  it('stops the work on a call by resetting it or disconnecting', async () => {
     const { manager, peer } = await scene(caller)
     const over: string[] = []
     manager.parts = async function* (name, signal) {
@@ -149,22 +149,25 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     await until('the connection is gone', () => manager.server.sessions().length === 0)
   })
 
-  it.each(['the server', 'the caller'])('ends his calls when %s says goodbye, and then the connection', async (who) => {
-    const { manager, peer } = await scene(caller)
-    peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
-    await settle(peer)
-    const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
-    if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
-    else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
-    await settle(peer)
-    expect(peer.isClosed()).toBe(false)
-    peer.send(close(1, HELLO.subarray(7)))
-    expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
-    await peer.until(() => false)
-    await closing
-  })
+  it.each(['finishes open calls after %s sends GOAWAY, and is then disconnected', 'the caller'])(
+    'ends his calls when %s says goodbye, and then the connection',
+    async (who) => {
+      const { manager, peer } = await scene(caller)
+      peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
+      await settle(peer)
+      const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
+      if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
+      else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
+      await settle(peer)
+      expect(peer.isClosed()).toBe(false)
+      peer.send(close(1, HELLO.subarray(7)))
+      expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
+      await peer.until(() => false)
+      await closing
+    },
+  )
 
-  it('is sent no more than he has room for', async () => {
+  it('receives no more data than the flow-control window allows', async () => {
     const { manager, peer } = await scene(caller, setting(INITIAL_WINDOW_SIZE, 1))
     const part = Buffer.alloc(1000, 'abcdefg')
     manager.parts = () => [part]
@@ -189,7 +192,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     expect(await answerOn(peer, 1)).toMatchObject({ body, end: 'END_STREAM' })
   })
 
-  it('reads a large answer slowly, and has his other calls meanwhile', async () => {
+  it('can read a large answer slowly while other calls are answered', async () => {
     const { manager, peer } = await scene(caller)
     const part = Buffer.alloc(65_536, 'abcdefg')
     manager.parts = () => Array.from({ length: 48 }, () => part)

@@ -73,7 +73,7 @@ it('a wider window is acknowledged before it is used, and only its last value co
   expect(written).toEqual([SETTINGS, SETTINGS, DATA])
 })
 
-it('a request that filled the window before the client knew its size gets more room', async () => {
+it('a request that filled the window before the client knew its size gets a window update', async () => {
   const { calls, written, send } = await connectInMemory()
   await send(open(1), frame(DATA, 0, 1, Buffer.alloc(16_384)))
   calls[0]!.take()
@@ -81,7 +81,7 @@ it('a request that filled the window before the client knew its size gets more r
   expect(written).toEqual([WINDOW_UPDATE])
 })
 
-it('the end of a large answer is sent to a client that has said goodbye', async () => {
+it('the end of a large answer is sent to a client that has sent GOAWAY', async () => {
   const { socket, calls, written, send } = await connectInMemory(0)
   await send(open(1), close(1), frame(GOAWAY, 0, 0, numbers(0, 0)))
   calls[0]!.end(() => ({ 'grpc-status': '0' }), Buffer.alloc(60_000))
@@ -90,7 +90,7 @@ it('the end of a large answer is sent to a client that has said goodbye', async 
   expect(socket.writableFinished).toBe(true)
 })
 
-it('a client that reads nothing is cut when more than 1,024 replies wait', async () => {
+it('a client that reads nothing is disconnected when more than 1,024 replies wait', async () => {
   const { socket, client, send } = await connectInMemory()
   client.isDeaf = true
   await send(times(512, frame(PING, 0, 0, Buffer.alloc(8))), times(512, frame(SETTINGS, 0, 0)))

@@ -25,7 +25,7 @@ import {
 
 const MAX_WINDOW = 2 ** 31 - 1
 const PIECE_BYTES = 65_536
-/** Pieces of a flood, and of an answer that nobody reads. The system keeps some 60 of these on their way. */
+/** The number of pieces in a flood, and in an unread answer. The operating system buffers about 60 pieces. */
 const FLOOD_PIECES = 6
 const UNREAD_PIECES = 250
 /** What all such peers may cost together. It was less than 10 MB. */
@@ -62,7 +62,7 @@ async function heldBytes(): Promise<number> {
 }
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it('who reads nothing and sends without end costs little, and others are served', async () => {
+  it('who sends endlessly and reads nothing uses little memory, and others are still served', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const part = Buffer.alloc(PIECE_BYTES)

@@ -88,7 +88,7 @@ const FAULTS: Readonly<Record<string, readonly [frames: readonly Buffer[], expec
     'GOAWAY FLOW_CONTROL_ERROR',
     UNNAMED,
   ],
-  'a setting that nobody knows': [[frame(SETTINGS, 0, 0, setting(77, 2 ** 31))], 'nothing'],
+  'an unknown setting': [[frame(SETTINGS, 0, 0, setting(77, 2 ** 31))], 'nothing'],
   'no more window for the connection': [[frame(WINDOW_UPDATE, 0, 0, numbers(0))], 'GOAWAY PROTOCOL_ERROR', UNNAMED],
   'no more window for a stream': [
     [open(1), frame(WINDOW_UPDATE, 0, 1, numbers(0))],
@@ -237,7 +237,7 @@ const isFatal = (caller: Caller): boolean =>
   caller === 'a member at node:http2' && process.versions.node.startsWith('22.')
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it.skipIf(isFatal(caller))('who sends wrong frames is told so, and others notice nothing', async () => {
+  it.skipIf(isFatal(caller))('who sends invalid frames gets an error, and other callers are not affected', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
@@ -255,7 +255,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('who sends wrong bytes harms nobody else', async () => {
+  it('who sends corrupt bytes does not affect other callers', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const forms = Object.values(FORMS)
@@ -276,7 +276,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('has so many calls at a time and no more', async () => {
+  it('cannot exceed the limit of open calls', async () => {
     const manager = await openManager(caller)
     // Those of a member count together, on whatever connections they are.
     const [calls, places] = caller === 'a stranger' ? [6, 8] : [40, 64]

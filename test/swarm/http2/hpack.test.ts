@@ -246,7 +246,7 @@ it('reads trailers, which have no pseudo headers', () => {
   expect(() => reader.read(blockOf([':path: /']), true)).toThrow(MalformedHeaders)
 })
 
-describe('a block that asks for too much', () => {
+describe('an invalid or oversized header block', () => {
   it.each([
     ['a table that is larger than allowed', '3fe2 1f'],
     ['another size of the table after a field', '8220'],
@@ -263,7 +263,7 @@ describe('a block that asks for too much', () => {
     expect(() => createHeaderReader({ maxBytes: 4096 }).read(hex(block))).toThrow(HpackError)
   })
 
-  it('gives null for a list over the limit, and reads on', () => {
+  it('returns null for a list over the limit, and reads the next block', () => {
     const reader = createHeaderReader({ maxBytes: 4096 })
     const [large, request] = [
       blockOf([`x-a: ${'a'.repeat(3000)}`]),

@@ -18,11 +18,11 @@ export const FETCH = '/leastwise.v1.Metadata/Fetch'
 /** Asks as long as it likes, is answered once; the message `wait` is worked on until the call is over. */
 export const PUBLISH = '/docker.swarmkit.v1.LogBroker/PublishLogs'
 
-/** A manager that anybody may make calls of each kind to. */
+/** A manager that accepts calls of each kind from any caller. */
 export interface OpenManager extends RunningManager {
   /** With what the caller connects. */
   readonly options: ConnectionOptions
-  /** Connects somebody like him who asks each time when called, and gives how the answer ends. */
+  /** Connects a second caller of the same kind. The result makes a call, and returns how its answer ends. */
   readonly witness: () => Promise<() => Promise<string | null>>
   /** What a fetch of that name is answered with; the name itself unless set. */
   parts: (name: string, signal: AbortSignal) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>

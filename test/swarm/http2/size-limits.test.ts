@@ -41,7 +41,7 @@ const announce = (id: number, bytes: number): Buffer =>
   Buffer.concat([open(id), frame(DATA, 0, id, Buffer.concat([Buffer.of(0), numbers(bytes)]))])
 
 describe.each(['a member', 'a stranger'] as const)('%s', (caller) => {
-  it('may send a header list of 16 KiB, and a byte more costs only that call', async () => {
+  it('may send a header list of 16 KiB, and one more byte fails only that call', async () => {
     const manager = await openManager(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     const used = [...headOf(FETCH), ['x', '']].reduce((sum, [name, value]) => sum + name.length + value.length + 32, 0)
@@ -117,7 +117,7 @@ it('a node may send a message of 4 MiB, and a call with a larger one fails', asy
   expect(await rawCall(session, 'CA/GetRootCACertificate', messageOf(4 * MIB + 1))).toMatchObject({ grpcStatus: 8 })
 })
 
-it('strangers hold 1,024 connections from one address, and 2,048 from all', async () => {
+it('unknown peers may hold 1,024 connections from one address, and 2,048 in total', async () => {
   const { port, listener, refused } = await startManager({ limits: { handshakeTimeoutMs: 3_600_000 } })
   const served: Socket[] = []
   listener.on('connection', (socket: Socket) => served.push(socket))

@@ -78,7 +78,7 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
   })
 })
 
-describe.each(['a member', 'a stranger'] as const)('the time of %s', (caller) => {
+describe.each(['the timeout of %s', 'a stranger'] as const)('the time of %s', (caller) => {
   it('until the first call is 10 s, whatever else arrives', async () => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)
@@ -90,7 +90,7 @@ describe.each(['a member', 'a stranger'] as const)('the time of %s', (caller) =>
   })
 
   const requestMs = caller === 'a stranger' ? 10_000 : 60_000
-  it.each([FETCH, PUBLISH])(`for a message of %s is ${requestMs} ms, however it trickles`, async (path) => {
+  it.each([FETCH, PUBLISH])(`for a message of %s is ${requestMs} ms, however slowly its bytes arrive`, async (path) => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)
     peer.send(open(1, path), frame(DATA, 0, 1, HELLO.subarray(0, 6)))
@@ -107,7 +107,7 @@ describe.each(['a member', 'a stranger'] as const)('the time of %s', (caller) =>
   })
 })
 
-describe('the quiet time of a stranger', () => {
+describe('the idle timeout of an anonymous caller', () => {
   it('is a minute since its last call, and pings, settings and empty frames do not extend it', async () => {
     const manager = await managerWithTimers('a stranger')
     const peer = await greetedPeer(manager.port, manager.options)
