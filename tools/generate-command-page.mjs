@@ -36,7 +36,9 @@ ${table(
     ['new join tokens', 'for one node, within an hour', 'for any number of nodes, without an end'],
     ['`status`', 'the whole cluster', 'one line about the manager'],
     ['times', 'local, to the minute', 'in UTC, exact'],
-    ['`node ls`', 'fits a terminal', 'has serial numbers, too'],
+    ['`node ls`', 'fits 100 columns', 'has serial numbers, too, and cuts no name'],
+    ['`task ls`', 'has host, service and reason, too', "has the node's full id"],
+    ["a manager's events", 'all', 'without `task-ended` and `node-removed`'],
     ['an empty list, and `root status`', 'in words', 'as the first release had them'],
   ],
 )}`
