@@ -84,7 +84,7 @@ describe('joining', () => {
     let asked = 0
     const authorize = (): void => {
       asked += 1
-      throw new SwarmError('the operators have not signed for this manager', 'nobody has signed for this manager')
+      throw new SwarmError('MANAGER_UNSIGNED', 'the operators have not signed for this manager')
     }
     const openLink: typeof openManagerLink = (at, trust) =>
       openManagerLink(at, trust.kind === 'unverified' ? trust : { ...trust, authorize })

@@ -149,23 +149,20 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     await until('the connection is gone', () => manager.server.sessions().length === 0)
   })
 
-  it.each(['finishes open calls after %s sends GOAWAY, and is then disconnected', 'the caller'])(
-    'ends his calls when %s says goodbye, and then the connection',
-    async (who) => {
-      const { manager, peer } = await scene(caller)
-      peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
-      await settle(peer)
-      const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
-      if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
-      else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
-      await settle(peer)
-      expect(peer.isClosed()).toBe(false)
-      peer.send(close(1, HELLO.subarray(7)))
-      expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
-      await peer.until(() => false)
-      await closing
-    },
-  )
+  it.each(['the server', 'the caller'])('finishes open calls after %s sends GOAWAY, then disconnects', async (who) => {
+    const { manager, peer } = await scene(caller)
+    peer.send(open(1), frame(DATA, 0, 1, HELLO.subarray(0, 7)))
+    await settle(peer)
+    const closing = who === 'the server' ? manager.server.close({ graceMs: 60_000 }) : Promise.resolve()
+    if (who === 'the server') await peer.until(() => farewellOf(peer) === 'NO_ERROR')
+    else peer.send(frame(GOAWAY, 0, 0, numbers(0, 0)))
+    await settle(peer)
+    expect(peer.isClosed()).toBe(false)
+    peer.send(close(1, HELLO.subarray(7)))
+    expect(await answerOn(peer, 1)).toMatchObject({ body: HELLO, end: 'END_STREAM' })
+    await peer.until(() => false)
+    await closing
+  })
 
   it('receives no more data than the flow-control window allows', async () => {
     const { manager, peer } = await scene(caller, setting(INITIAL_WINDOW_SIZE, 1))

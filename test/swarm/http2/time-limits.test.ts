@@ -78,7 +78,7 @@ describe.each(['a member', 'a member at node:http2'] as const)('the TLS handshak
   })
 })
 
-describe.each(['the timeout of %s', 'a stranger'] as const)('the time of %s', (caller) => {
+describe.each(['a member', 'a stranger'] as const)('the timeout of %s', (caller) => {
   it('until the first call is 10 s, whatever else arrives', async () => {
     const manager = await managerWithTimers(caller)
     const peer = await greetedPeer(manager.port, manager.options)
