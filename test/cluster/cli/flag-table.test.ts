@@ -1,0 +1,42 @@
+import { describe, expect, it } from 'vitest'
+import { optionsFrom, parserOptionsOf } from '../../../packages/cluster/src/cli/flags/flag-table.ts'
+import { managerFlags, workerFlags } from '../../../packages/cluster/src/cli/flags/process-flags.ts'
+
+const managerOptionsFrom = (options: Record<string, string | boolean>): unknown =>
+  optionsFrom(managerFlags, { options, positionals: [], rest: [] })
+
+describe('the table of flags', () => {
+  it('turns switches, numbers and strings into the options of openManager', () => {
+    expect(
+      managerOptionsFrom({
+        advertise: 'a:1',
+        'operator-listen': 'b:2',
+        'trust-public': 'trust/public',
+        'network-keys': true,
+        'max-connections': '20',
+        'max-connections-per-address': '3',
+        json: true,
+      }),
+    ).toStrictEqual({
+      advertise: 'a:1',
+      operatorListen: 'b:2',
+      trustPublic: 'trust/public',
+      networkKeys: true,
+      maxConnections: 20,
+      maxConnectionsPerAddress: 3,
+    })
+  })
+
+  it('sets no option for a flag that is not given', () => {
+    expect(managerOptionsFrom({})).toStrictEqual({})
+  })
+
+  it('refuses a number below 1, and names the flag', () => {
+    expect(() => managerOptionsFrom({ 'max-connections': '0' })).toThrow('--max-connections takes a whole number')
+  })
+
+  it('lets only --secret-source and --share be repeated', () => {
+    const options = Object.entries({ ...parserOptionsOf(managerFlags), ...parserOptionsOf(workerFlags) })
+    expect(options.filter(([, { multiple }]) => multiple).map(([name]) => name)).toEqual(['secret-source', 'share'])
+  })
+})
