@@ -112,7 +112,10 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
   }
 
   const changeKey = keyChange({
-    ...{ log, segments, loop, checkWritable },
+    log,
+    segments,
+    loop,
+    checkWritable,
     snapshot: {
       kept: () => kept,
       cover: (index) => {

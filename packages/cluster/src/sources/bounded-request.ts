@@ -30,7 +30,9 @@ export function boundedRequest(serverRoots: string | undefined): BoundedRequest 
   const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
   const plain = new PlainAgent(pool)
   const secure = new Agent({
-    ...{ ...pool, ...patientConnect, minVersion: 'TLSv1.2' },
+    ...pool,
+    ...patientConnect,
+    minVersion: 'TLSv1.2',
     // Overrides `NODE_TLS_REJECT_UNAUTHORIZED`.
     rejectUnauthorized: true,
     ...(serverRoots === undefined ? {} : { ca: serverRoots }),

@@ -70,7 +70,11 @@ export async function openNodeMemory(
   const isNew = memory.credentials === null
   const joined = async (by: SignedPolicy | null): Promise<NodeCredentials> => {
     memory.credentials ??= await joinCluster({
-      ...{ addresses, token: token(), clock, random: systemRandom, signal },
+      addresses,
+      token: token(),
+      clock,
+      random: systemRandom,
+      signal,
       onFailed: (failure) => {
         announce({ event: 'join-failed', ...failure })
       },
@@ -98,7 +102,12 @@ export async function openNodeMemory(
     await Promise.resolve()
   }
   return {
-    ...{ path: '/', credentials, place, policy, managers: addresses, recoveryKey: null },
+    path: '/',
+    credentials,
+    place,
+    policy,
+    managers: addresses,
+    recoveryKey: null,
     history: historyIn(memory.tasks),
     evictions: holdEvictions({
       clusterId: parseClusterId(clusterId),

@@ -133,7 +133,11 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     undo = leave
     const { nodeId } = credentials
     const place = await openDeliveryPlace({
-      ...{ nodeId, chosen: early, dataDirectory: home.path, announce, signal },
+      nodeId,
+      chosen: early,
+      dataDirectory: home.path,
+      announce,
+      signal,
       writeToDisk: settings.writeSecretsToDisk === true,
     })
     const recoveryPath = join(home.path, 'recovery.key')
@@ -149,7 +153,13 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     })
     let ownKey = credentials.privateKey
     return {
-      ...{ path: home.path, credentials, evictions, history, place, policy, recoveryKey },
+      path: home.path,
+      credentials,
+      evictions,
+      history,
+      place,
+      policy,
+      recoveryKey,
       managers: managersNow(),
       saveRecoveryKey: async (key) => {
         await saveRecoveryKey(recoveryFile, key)

@@ -39,7 +39,10 @@ export function createNodeTls(credentials: NodeCredentials, { evictions, announc
   let trust = trustOf(credentials)
   let formerRootsDrain = false
   const gate = createPeerGate({
-    ...{ roots: () => trust.roots, evictions, now: Date.now, whenStale: 'refuse' },
+    roots: () => trust.roots,
+    evictions,
+    now: Date.now,
+    whenStale: 'refuse',
     ...(policy === null ? {} : { authorize: signedManagers(policy) }),
   })
   const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }

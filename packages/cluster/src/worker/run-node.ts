@@ -92,14 +92,13 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       const reportToken = token.isUsed
         ? null
         : await checkUnusedToken({
-            ...{
-              announce,
-              clock,
-              signal: life,
-              clusterId: credentials.clusterId,
-              trustBundle: credentials.trustBundle,
-            },
-            ...{ token: () => settings.token('optional'), addresses: settings.managers.map(formatAddress) },
+            announce,
+            clock,
+            signal: life,
+            clusterId: credentials.clusterId,
+            trustBundle: credentials.trustBundle,
+            token: () => settings.token('optional'),
+            addresses: settings.managers.map(formatAddress),
             ...(openLink === undefined ? {} : { openLink }),
             refuse: (error) => {
               refused.abort(error)

@@ -135,7 +135,9 @@ export const provenBy = (
   { serial, notBefore, notAfter, der }: Certificate,
   digest: Digest | undefined,
 ): Validity & { readonly serial: string; readonly fingerprint?: string } => ({
-  ...{ serial, notBefore, notAfter },
+  serial,
+  notBefore,
+  notAfter,
   ...(digest === undefined ? {} : { fingerprint: formatHex(digest.sha256(der)) }),
 })
 

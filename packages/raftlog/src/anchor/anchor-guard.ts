@@ -106,8 +106,15 @@ export async function openAnchorGuard({
     const { sequence, offset, index, term } = at
     lastCount += 1n
     const head: AnchorHead = {
-      ...{ clusterId, logId, epoch: anchored === null || hasAccepted ? epoch + 1 : epoch },
-      ...{ sequence, offset, index, term, tag: new Uint8Array(at.tag), rings: [...next] },
+      clusterId,
+      logId,
+      epoch: anchored === null || hasAccepted ? epoch + 1 : epoch,
+      sequence,
+      offset,
+      index,
+      term,
+      tag: new Uint8Array(at.tag),
+      rings: [...next],
       count: lastCount,
     }
     const stands = confirmed !== null && isSameHead({ ...head, count: confirmed.count }, confirmed)

@@ -12,7 +12,14 @@ export function anchoredSegments(segments: Segments, guard: AnchorGuard): Segmen
   const { list, firstIndex, last, place, terms, read, state, close } = segments
   return {
     // One by one: whatever else writes must say here what it does with the anchor.
-    ...{ list, firstIndex, last, place, terms, read, state, close },
+    list,
+    firstIndex,
+    last,
+    place,
+    terms,
+    read,
+    state,
+    close,
     commit: async (commit) => {
       await segments.commit(commit)
       await guard.moved(segments.place)

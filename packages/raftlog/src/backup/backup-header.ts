@@ -124,7 +124,12 @@ export function decodeBackupHeader(bytes: Uint8Array, suite: CipherSuite): Backu
   const isNowhere = from.index === 0n && from.term === 0n
   const header: BackupHeader = {
     version: BACKUP_VERSION,
-    ...{ backupId, madeAt, last, snapshot: isNowhere ? null : from, ...ids, wrappedKey },
+    backupId,
+    madeAt,
+    last,
+    snapshot: isNowhere ? null : from,
+    ...ids,
+    wrappedKey,
   }
   if (!isProper(header)) throw malformed('holds a value that it may not hold')
   return header

@@ -167,7 +167,11 @@ export async function* createBackup(
   const backupId = random.bytes(BACKUP_ID_BYTES)
   const header: BackupHeader = {
     version: BACKUP_VERSION,
-    ...{ backupId, madeAt: now, clusterId, logId, last: { index, term } },
+    backupId,
+    madeAt: now,
+    clusterId,
+    logId,
+    last: { index, term },
     snapshot: snapshot === null ? null : { index: snapshot.index, term: snapshot.term },
     wrapperId: wrapper.id,
     wrappedKey: await wrapper.wrap(key),

@@ -115,7 +115,11 @@ function grant(parts: CatalogueParts, command: CommandOf<'grant'>): readonly Sec
   checkId(nodeId, 'node')
   checkReferences(parts, command)
   const references = command.references.map(({ secretId, target, uid, gid, mode, version }) => ({
-    ...{ secretId, target, uid, gid, mode },
+    secretId,
+    target,
+    uid,
+    gid,
+    mode,
     ...(version === undefined ? {} : { version }),
   }))
   const before = parts.tasks.get(taskId)

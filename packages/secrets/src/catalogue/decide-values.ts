@@ -123,7 +123,11 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
   if (next && before?.value?.equals(given) === true)
     throw new SecretsError('SECRET_IN_USE', 'tasks have this value now; rotate the secret to another one')
   return withUpdated(parts, secret, {
-    ...{ type: 'value-updated', id, valueVersion: newestVersion(values) + 1, value: new Uint8Array(value), at: now },
+    type: 'value-updated',
+    id,
+    valueVersion: newestVersion(values) + 1,
+    value: new Uint8Array(value),
+    at: now,
     ...(expiresAt === undefined ? {} : { expiresAt }),
     ...(keep === undefined ? {} : { keep }),
     ...(next ? { next } : {}),
@@ -170,7 +174,11 @@ export function rollback(parts: CatalogueParts, secret: CataloguedSecret, comman
   checkExpiry(source, command.now)
   if (to === values.current) return []
   return withUpdated(parts, secret, {
-    ...{ type: 'value-updated', id, valueVersion: newestVersion(values) + 1, from: to, at: command.now },
+    type: 'value-updated',
+    id,
+    valueVersion: newestVersion(values) + 1,
+    from: to,
+    at: command.now,
     ...(source.expiresAt === undefined ? {} : { expiresAt: source.expiresAt }),
   })
 }

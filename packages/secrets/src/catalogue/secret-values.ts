@@ -66,7 +66,10 @@ export function withUpdate(values: SecretValues, event: ValueUpdated): SecretVal
   const value = event.value === undefined ? versionOf(values, event.from)?.value : Secret.copyOf(event.value)
   if (value === undefined || value === null) return values
   const row: ValueVersion = {
-    ...{ valueVersion, value, sizeBytes: value.sizeBytes, at },
+    valueVersion,
+    value,
+    sizeBytes: value.sizeBytes,
+    at,
     ...(from === undefined ? {} : { from }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
   }

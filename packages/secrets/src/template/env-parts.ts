@@ -86,7 +86,8 @@ export function envParts(
   })
   const isForShell = statements.some((one) => hasShellSyntax(one, one.marks))
   const placeholderOf = ({ file, isUrl }: Mark): Placeholder => ({
-    ...{ file, as: isUrl ? 'url' : 'shell' },
+    file,
+    as: isUrl ? 'url' : 'shell',
     ...(isForShell ? { orShell: true } : {}),
   })
   const withMarks = statements.filter((one) => one.marks.length > 0)

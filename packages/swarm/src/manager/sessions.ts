@@ -228,7 +228,10 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
       if (before !== undefined)
         end(before, new SwarmError('SESSION_REPLACED', 'node has registered again, go on with the newer session'))
       const session = new Registration({
-        ...{ nodeId, sessionId: createId(random), registeredAt: now, isReturn },
+        nodeId,
+        sessionId: createId(random),
+        registeredAt: now,
+        isReturn,
         periodMs: periodMs + spreadMs,
         spread: randomSpread(),
         replaced: before === undefined ? [] : [...before.replaced, before.sessionId].slice(-MAX_REPLACED),

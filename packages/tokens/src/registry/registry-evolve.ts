@@ -28,7 +28,12 @@ function minted(registry: TokenRegistry, event: TokenMinted): TokenRegistry {
   return {
     ...registry,
     tokens: put(registry.tokens, id, {
-      ...{ id, role, secretHash, expiresAt, maxUses, ...fresh },
+      id,
+      role,
+      secretHash,
+      expiresAt,
+      maxUses,
+      ...fresh,
       ...(zone === undefined ? {} : { zone }),
     }),
     idsByHash: put(registry.idsByHash, secretHash, id),

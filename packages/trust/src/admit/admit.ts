@@ -175,7 +175,9 @@ function judge(name: string, { task, node, now, repository, sha256 }: Case): Ver
   for (const statement of statements) reasons.push(...wrongFiles(task.files ?? {}, statement))
   if (reasons.length > 0) return { allowed: false, reasons }
   return {
-    ...{ allowed: true, name, signers: vouching },
+    allowed: true,
+    name,
+    signers: vouching,
     sha256: task.image === null ? null : (digest ?? null),
   }
 }

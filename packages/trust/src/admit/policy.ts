@@ -63,7 +63,8 @@ export function readPolicy(content: JsonObject): Policy {
     if (signers.some(isPrivate))
       throw new TrustError('METADATA_MALFORMED', 'a signer in the policy is PEM, but no public key and no certificate')
     return {
-      ...{ signers, atLeast },
+      signers,
+      atLeast,
       ...(has('names') ? { names: namesIn(rule, 'names') } : {}),
       ...(has('maxAgeMs') ? { maxAgeMs: countIn(rule, 'maxAgeMs', 1) } : {}),
       ...(has('zones') ? { zones: namesIn(rule, 'zones') } : {}),

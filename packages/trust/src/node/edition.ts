@@ -199,7 +199,12 @@ export async function complete(draft: Draft, desk: Desk): Promise<Publication | 
   if (next === undefined) throw new TypeError('a first publication needs a root')
   const versions = new Map(published?.versions)
   await verifyFiles({
-    ...{ dialect, digest: systemDigest, root: next.root, rootBytes: next.bytes, versions, now },
+    dialect,
+    digest: systemDigest,
+    root: next.root,
+    rootBytes: next.bytes,
+    versions,
+    now,
     fetch: async (role) => await Promise.resolve(files.get(role) ?? null),
   })
   return { root: next, files, versions }

@@ -44,7 +44,12 @@ export async function readPublication(directory: string, seen: Seen): Promise<Pu
   for await (const next of walkRoots(root.root, { dialect, source })) root = next
   const versions = new Map(seen.versions)
   const { files } = await verifyFiles({
-    ...{ dialect, digest: systemDigest, root: root.root, rootBytes: root.bytes, versions, now: null },
+    dialect,
+    digest: systemDigest,
+    root: root.root,
+    rootBytes: root.bytes,
+    versions,
+    now: null,
     fetch: async (role, facts, maxBytes) =>
       await source.fetch(dialect.fileName(role, facts?.version ?? null), maxBytes),
   })

@@ -178,7 +178,12 @@ function trustOver(begun: Known, repository: Repository | null, parts: OpenedPar
     const versions = new Map(known.versions)
     try {
       return await verifyFiles({
-        ...{ dialect, digest, root: root.root, rootBytes: root.bytes, versions, now },
+        dialect,
+        digest,
+        root: root.root,
+        rootBytes: root.bytes,
+        versions,
+        now,
         fetch: async (role, facts, maxBytes) => (role === 'timestamp' ? timestamp : await fetch(role, facts, maxBytes)),
       })
     } finally {

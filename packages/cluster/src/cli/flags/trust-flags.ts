@@ -33,7 +33,8 @@ export function trustGiven(
     throw new ClusterError('USAGE', 'give --trust-root FILE and --trust-source PLACE together')
   const from = place === undefined ? {} : { source: sourceAt(place, signal) }
   return (home) => ({
-    ...{ root, ...systemTrust({ file: join(home, 'trust.json'), ...from }) },
+    root,
+    ...systemTrust({ file: join(home, 'trust.json'), ...from }),
     ...(zone === undefined ? {} : { zone }),
   })
 }

@@ -66,7 +66,9 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
   const trust = (roots: readonly Certificate[]): PeerTrust => {
     const { spiffe } = state()
     return {
-      ...{ roots, clusterId, now: now() },
+      roots,
+      clusterId,
+      now: now(),
       knownIssuers: (leaf) => knownIssuers(state(), leaf),
       ...(spiffe === null ? {} : { trustDomain: spiffe }),
     }

@@ -2,7 +2,7 @@ import { createSerialQueue } from '@leastwise/base'
 import { listNodes } from '@leastwise/identity'
 import { codeOf } from '../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import { type NodeSighting, openSightings, type SightingsFile, sealSightings } from './sightings-file.ts'
 
 /** How often the last-heard times of connected nodes are saved. */
@@ -10,7 +10,8 @@ const REFRESH_MS = 60_000
 /** Changes within this time share one write. A large cluster waits a millisecond for each node. */
 const PAUSE_MS = 500
 
-export interface SightingsOptions extends Needs<'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+export interface SightingsOptions
+  extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity'>
   readonly file: SightingsFile
 }

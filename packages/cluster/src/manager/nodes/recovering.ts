@@ -2,12 +2,12 @@ import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery }
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { RecoveryPort } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
 import { checkOneHolder } from './two-holders.ts'
 
-export type RecoveringOptions = Needs<'issuing' | 'now' | 'store'>
+export type RecoveringOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
 
 /** Restores the identity of nodes whose certificate has expired, or makes them wait for an operator's approval. */
 export function createRecovering({ store, issuing, now }: RecoveringOptions): RecoveryPort {

@@ -23,7 +23,12 @@ export function newToken(
   const made = createJoinToken({ trustDigest: trustDigestOf(trustBundle, systemDigest), random: systemRandom })
   const id = createId(systemRandom)
   const terms = {
-    ...{ id, role, secretHash: hashTokenSecret(made.secret, systemDigest), now, ttlMs, maxUses },
+    id,
+    role,
+    secretHash: hashTokenSecret(made.secret, systemDigest),
+    now,
+    ttlMs,
+    maxUses,
     ...(zone === undefined ? {} : { zone }),
   }
   return {
@@ -32,7 +37,11 @@ export function newToken(
       command: overlapMs === null ? { type: 'mint', ...terms } : { type: 'rotate', ...terms, overlapMs },
     },
     answer: {
-      ...{ id, role, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs, maxUses },
+      id,
+      role,
+      token: made.token,
+      expiresAt: ttlMs === null ? null : now + ttlMs,
+      maxUses,
       ...(zone === undefined ? {} : { zone }),
     },
   }

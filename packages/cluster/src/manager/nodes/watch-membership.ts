@@ -10,11 +10,13 @@ import {
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import type { Standing } from './standing.ts'
 import { watchMembers } from './watch-members.ts'
 
-export interface MembershipWatch extends Needs<'nodeId' | 'recheck' | 'store'>, Pick<Standing, 'beginGrace'> {
+export interface MembershipWatch
+  extends Pick<ManagerParts, 'nodeId' | 'recheck' | 'store'>,
+    Pick<Standing, 'beginGrace'> {
   readonly signal: AbortSignal
   /** The default is the system's `sleep`. */
   readonly sleep?: Clock['sleep']

@@ -1,11 +1,11 @@
 import { systemRandom } from '@leastwise/identity/node'
 import { codeOf } from '../../errors.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import { isChangeDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
 
 const LOOK_EVERY_MS = 60_000
 
-async function changeKeys({ store, now }: Needs<'now' | 'store'>): Promise<void> {
+async function changeKeys({ store, now }: Pick<ManagerParts, 'now' | 'store'>): Promise<void> {
   const { networkKeys, evictions } = store.state()
   if (!isChangeDue(networkKeys, { evictions: evictions.sequence, now: now() })) return
   const fresh = Array.from({ length: 3 }, () => systemRandom.bytes(NETWORK_KEY_BYTES))
@@ -26,7 +26,7 @@ export async function keepChangingKeys(
     sleep,
     announce,
     isAsked,
-  }: Needs<'announce' | 'now' | 'sleep' | 'store'> & { readonly isAsked: boolean },
+  }: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'> & { readonly isAsked: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {

@@ -1,6 +1,6 @@
 import { ClusterError, codeOf } from '../../errors.ts'
 import type { Eraser } from '../ports/eraser.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 
 /** Values that are dropped within this time share one erasure, unless a caller waits for it. */
 export const ERASE_AFTER_MS = 30_000
@@ -16,7 +16,7 @@ export function createEraser({
   now,
   sleep,
   announce,
-}: Needs<'announce' | 'engine' | 'now' | 'sleep' | 'store'>): Eraser {
+}: Pick<ManagerParts, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): Eraser {
   const log = engine.source
   /** The newest drop whose value has left the log. */
   let erased: object | null = null

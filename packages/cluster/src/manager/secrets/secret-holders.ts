@@ -25,7 +25,8 @@ function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User
     const task = lookUp(receipts.tasks, taskId)
     const held = [false, true].flatMap((pinned) => holdingOf(task, keyOf(id, pinned)).held)
     return {
-      ...{ taskId, nodeId },
+      taskId,
+      nodeId,
       pins: references.flatMap(({ version }) => version ?? []),
       follows: references.some(({ version }) => version === undefined),
       refusals: holdingOf(task, keyOf(id, false)).refusals ?? [],

@@ -144,7 +144,9 @@ function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
 const wireSecret = ({ id, name, value, valueVersion = 1 }: AssignedSecret): AssignedItem => ({
   kind: 'secret',
   secret: {
-    ...{ id, name, labels: { [VERSION_LABEL]: String(valueVersion) } },
+    id,
+    name,
+    labels: { [VERSION_LABEL]: String(valueVersion) },
     value: value.expose((bytes) => Uint8Array.from(bytes)),
   },
 })

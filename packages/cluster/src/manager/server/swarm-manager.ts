@@ -14,7 +14,7 @@ import type { Follower } from '../../storage/follow.ts'
 import { formerRootsDrain } from '../ca/root/exposed-root.ts'
 import { createRecovering } from '../nodes/recovering.ts'
 import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import { reportOrders, singleReports } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
@@ -28,7 +28,7 @@ import { certificateCalls } from './certificate-calls.ts'
 const LONGEST_MOVE_MS = 25_000
 const LOOK_MS = 250
 
-export interface SwarmManagerOptions extends Needs<'announce' | 'issuing' | 'now' | 'store'> {
+export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'> {
   /** The addresses that nodes are told; never empty. */
   readonly managers: () => ManagerList
   readonly presence: Pick<PresenceBoard, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>

@@ -52,7 +52,9 @@ export async function firstStart(directory: string, options: FirstStartOptions):
   const authority = await authorityOf(options, now)
   try {
     return await (shared?.found ?? foundCluster)(directory, {
-      ...{ now, signal, tokensFor },
+      now,
+      signal,
+      tokensFor,
       ...(authority === null ? {} : { authority }),
       ...(anchoring === null ? {} : { anchoring }),
     })

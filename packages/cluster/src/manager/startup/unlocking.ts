@@ -8,12 +8,12 @@ import { fileEngine } from '../log/engine.ts'
 import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { throwWithWayOut } from '../log/rollback-refusal.ts'
 import { type SightingsFile, sightingsFileAt } from '../nodes/sightings-file.ts'
-import type { Needs } from '../ports/parts.ts'
+import type { ManagerParts } from '../ports/parts.ts'
 import { statePlaces } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** What an unlocked manager works on. */
-export interface Opened extends Needs<'engine' | 'keys' | 'nodeId'> {
+export interface Opened extends Pick<ManagerParts, 'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
   readonly sightingsFile: SightingsFile
 }
@@ -65,7 +65,11 @@ export async function openManager(
   }
   if (bytes === null || shared === null) {
     const log = await openLog({
-      ...{ directory: places.log, clusterId, logId: nodeId, keys: keys.keyStore, wrapper: used },
+      directory: places.log,
+      clusterId,
+      logId: nodeId,
+      keys: keys.keyStore,
+      wrapper: used,
       ...(anchoring === null ? {} : { anchoring }),
     }).catch(throwWithWayOut)
     if (wrapper !== null) {

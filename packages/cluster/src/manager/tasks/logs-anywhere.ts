@@ -31,8 +31,12 @@ export const logsAnywhere = ({
     const own = identity()
     const { clusterId } = foundedCluster(state)
     const credentials = {
-      ...{ nodeId, clusterId, role: 'manager' as const, ...validityOf(own) },
-      ...{ privateKey: own.privateKey, certificateChain: own.certificateChain ?? '' },
+      nodeId,
+      clusterId,
+      role: 'manager' as const,
+      ...validityOf(own),
+      privateKey: own.privateKey,
+      certificateChain: own.certificateChain ?? '',
       trustBundle: new TextEncoder().encode(own.trustBundle),
     }
     return readLogsThrough(openManagerLink(address, { kind: 'identity', credentials }), task, options)

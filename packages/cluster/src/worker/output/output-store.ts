@@ -61,7 +61,10 @@ function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: n
       if (at < since) continue
       const isAfterGap = batch.length === 0 && droppedAt >= since
       batch.push({
-        ...{ taskId, stream, at: at / 1000, data: bytes.subarray(from, next) },
+        taskId,
+        stream,
+        at: at / 1000,
+        data: bytes.subarray(from, next),
         ...(isAfterGap ? { missed: 'some' as const } : {}),
       })
       size += PIECE_BYTES + next - from
@@ -123,7 +126,9 @@ export function createOutputStore(now: () => number): OutputStore {
     const last = owner.blocks.at(-1)
     if (last !== undefined && last.bytes.length - last.used >= bytes) return last
     const block = {
-      ...{ owner, used: 0, lastAt: 0 },
+      owner,
+      used: 0,
+      lastAt: 0,
       bytes: Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(owner.size, BLOCK_BYTES))),
     }
     owner.blocks.push(block)
@@ -139,8 +144,12 @@ export function createOutputStore(now: () => number): OutputStore {
     open: (taskId) => {
       forget(taskId)
       const kept = {
-        ...{ blocks: [], sleepers: new Set<() => void>() },
-        ...{ size: 0, lastAt: 0, droppedAt: -1, isOver: false },
+        blocks: [],
+        sleepers: new Set<() => void>(),
+        size: 0,
+        lastAt: 0,
+        droppedAt: -1,
+        isOver: false,
       }
       tasks.set(taskId, kept)
       const wake = (): void => {

@@ -32,7 +32,9 @@ export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentS
       const { id, name, labels, value } = change.item.secret
       const version = labels[VERSION_LABEL] ?? ''
       const secret = {
-        ...{ id, name, value: new Secret(value) },
+        id,
+        name,
+        value: new Secret(value),
         ...(VERSION.test(version) ? { valueVersion: Number(version) } : {}),
       }
       return { action: 'update', item: { kind: 'secret', secret } }

@@ -83,8 +83,10 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
   const shared = sharedValuesOf(mount)
   const contents = taskContents(plan, templates)
   const printable = createPrintableValues({
-    ...{ shared, namesOf: contents.namesOf },
-    ...{ templates: templates.values(), variables: variables.values() },
+    shared,
+    namesOf: contents.namesOf,
+    templates: templates.values(),
+    variables: variables.values(),
   })
   let now = NOTHING
   let unfit: readonly Unfit[] = []

@@ -46,7 +46,10 @@ function createConnector(hot: HotTls, options: HotConnectorOptions, opened: (soc
       ...settings,
       ...dialSettingsOf({ localAddress }),
       ...(timeout === undefined ? {} : { handshakeTimeoutMs: timeout === 0 ? Infinity : timeout }),
-      ...{ host: hostname, port: port === '' ? 443 : Number(port), protocols, servername },
+      host: hostname,
+      port: port === '' ? 443 : Number(port),
+      protocols,
+      servername,
     })
     opened(socket.setNoDelay().setKeepAlive(tcp.keepAlive, tcp.keepAliveInitialDelay))
     whenAdmitted(socket, (error) => {

@@ -51,7 +51,10 @@ export function managerBehind(
   const [leaf] = chain
   const from = { readView: () => evictions?.view ?? noEvictions, now: () => now }
   const peer = verifyPeerSync(chain, {
-    ...{ roots, now, verifier: systemVerifier, isRevokedIssuer: listedIssuers(from) },
+    roots,
+    now,
+    verifier: systemVerifier,
+    isRevokedIssuer: listedIssuers(from),
     clusterId: clusterId ?? parseNodeSubject(leaf?.subject ?? NOBODY).clusterId,
   })
   allowRoles(role)(peer)

@@ -142,7 +142,11 @@ function readArguments(args: readonly string[]) {
           ? { kind: 'passphrase', path: passphrase }
           : { kind: 'none' }
     const asked = {
-      ...{ keys, secret, out, salvage, json },
+      keys,
+      secret,
+      out,
+      salvage,
+      json,
       content: values['show-content'] ? ('shown' as const) : ('redacted' as const),
       lock: values['no-lock'] ? ('none' as const) : ('taken' as const),
       clusterId: values.cluster,

@@ -92,7 +92,8 @@ export function beginExchange(session: ClientSession, exchange: Exchange): (reas
       }, timeoutMs)
     const asked = {
       ...plainHeaders(headers),
-      ...{ 'content-type': 'application/grpc+proto', te: 'trailers' },
+      'content-type': 'application/grpc+proto',
+      te: 'trailers',
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${timeoutMs}m` }),
     }
     session.request('POST', `/${method.parent.typeName}/${method.name}`, asked, {}).then(use, fail)

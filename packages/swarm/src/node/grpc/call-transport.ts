@@ -69,8 +69,14 @@ const replayThroughConnect = (received: Received, body: AsyncIterable<Uint8Array
           return headersOf(received.trailer)
         },
       }),
-    ...{ baseUrl: 'https://manager', useBinaryFormat: true, interceptors: [], acceptCompression: [] },
-    ...{ sendCompression: null, compressMinBytes: 0, readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER },
+    baseUrl: 'https://manager',
+    useBinaryFormat: true,
+    interceptors: [],
+    acceptCompression: [],
+    sendCompression: null,
+    compressMinBytes: 0,
+    readMaxBytes,
+    writeMaxBytes: Number.MAX_SAFE_INTEGER,
   })
 
 /**
@@ -105,7 +111,11 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       const requestBytes = encodeFramed(method.input, input)
       await new Promise<void>((resolve, reject) => {
         const finish = beginExchange(session, {
-          ...{ method, signal, timeoutMs, headers, received },
+          method,
+          signal,
+          timeoutMs,
+          headers,
+          received,
           onOpen: (stream) => {
             let length = 0
             stream.on('data', (part: Buffer) => {
@@ -130,7 +140,10 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
           ...([method, undefined, undefined, undefined, input] as const),
         )
       return {
-        ...{ stream: false, service: method.parent, method, message },
+        stream: false,
+        service: method.parent,
+        method,
+        message,
         get header() {
           return headersOf(received.header)
         },
@@ -144,7 +157,9 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       const limits = { readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER }
       const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
       const state: { stream: ClientHttp2Stream | null; isOver: boolean; failure: { readonly error: Error } | null } = {
-        ...{ stream: null, isOver: false, failure: null },
+        stream: null,
+        isOver: false,
+        failure: null,
       }
       let wake = (): void => undefined
       const waitForChange = async (): Promise<void> => {
@@ -154,7 +169,11 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
       }
       const requests = input[Symbol.asyncIterator]()
       const finish = beginExchange(session, {
-        ...{ method, signal, timeoutMs, headers, received },
+        method,
+        signal,
+        timeoutMs,
+        headers,
+        received,
         onOpen: (stream) => {
           state.stream = stream
           for (const event of ['response', 'readable'])
@@ -204,7 +223,10 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         }
       }
       return await Promise.resolve({
-        ...{ stream: true, service: method.parent, method, message: messages() },
+        stream: true,
+        service: method.parent,
+        method,
+        message: messages(),
         get header() {
           return headersOf(received.header)
         },

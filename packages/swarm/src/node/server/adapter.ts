@@ -102,8 +102,12 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     })
     const hasOneRequest = handler.method.methodKind === 'unary' || handler.method.methodKind === 'server_streaming'
     const { status, header, body, trailer } = await handler({
-      ...{ httpVersion: '2.0', method: headers[':method'] ?? '', url, header: headersOf(headers) },
-      ...{ signal: over.signal, contextValues: values },
+      httpVersion: '2.0',
+      method: headers[':method'] ?? '',
+      url,
+      header: headersOf(headers),
+      signal: over.signal,
+      contextValues: values,
       body: hasOneRequest ? requestBody(read) : requestMessages(stream, reservation),
     })
     const answer = {

@@ -101,7 +101,11 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
       const member = peer !== null && permits(authorize, peer) ? peer.nodeId : null
       if (member !== null) slots.assign(socket, member)
       return {
-        ...{ peer, address, member, share: shares.enter(member), queueName: member ?? networkOf(address) },
+        peer,
+        address,
+        member,
+        share: shares.enter(member),
+        queueName: member ?? networkOf(address),
         reached: formatManagerAddress({
           host: (socket.localAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''),
           port: socket.localPort ?? 0,

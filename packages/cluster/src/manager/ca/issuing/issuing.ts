@@ -13,7 +13,7 @@ import {
 import { systemClock } from '@leastwise/identity/node'
 import { codeOf } from '../../../errors.ts'
 import type { Issuing, OwnIssuer } from '../../ports/issuing.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
@@ -24,7 +24,7 @@ import { createRetryQueue, type Refusal } from './retry-queue.ts'
 import { unsignedIn } from './unsigned.ts'
 
 /** The dependencies of issuing. */
-export interface IssuingOptions extends Needs<'now' | 'store'>, Partial<Needs<'sleep'>> {
+export interface IssuingOptions extends Pick<ManagerParts, 'now' | 'store'>, Partial<Pick<ManagerParts, 'sleep'>> {
   /** The holder of the root key when that key is not in the log. */
   readonly outside: RootSigner | null
   /**
@@ -74,7 +74,10 @@ export function createIssuing(options: IssuingOptions): Issuing {
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
     const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, endsAt - at))
     const grant = {
-      ...{ nodeId: node.nodeId, role, clusterId: parseClusterId(clusterId), lifetimeMs: grantedMs },
+      nodeId: node.nodeId,
+      role,
+      clusterId: parseClusterId(clusterId),
+      lifetimeMs: grantedMs,
       ...(zone === undefined ? {} : { zone }),
     }
     const { spiffe } = state

@@ -2,7 +2,7 @@ import { type Clock, renewals, type Trigger } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { codeOf } from '../../../errors.ts'
 import { validityOf } from '../../keys/identity-views.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 
 /** Renews this manager's own certificate in time, and whenever `wake` resolves. */
 export async function keepRenewed(
@@ -13,7 +13,10 @@ export async function keepRenewed(
     announce,
     clock,
     wake,
-  }: Needs<'announce' | 'identity' | 'keys' | 'nodeId'> & { readonly clock: Clock } & Pick<Trigger, 'wake'>,
+  }: Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'> & { readonly clock: Clock } & Pick<
+      Trigger,
+      'wake'
+    >,
   signal: AbortSignal,
 ): Promise<void> {
   const schedule = renewals(validityOf(keys.identity()), {

@@ -3,10 +3,10 @@ import { nodeOf, parseCertificateChain } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { fingerprintOf } from './fingerprint.ts'
 
-export interface OwnIdentityOptions extends Needs<'nodeId' | 'now' | 'store'> {
+export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity'>
   /**
    * Creates the next identity and records it in the log.

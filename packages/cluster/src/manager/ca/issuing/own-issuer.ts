@@ -15,7 +15,7 @@ import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identit
 import { ClusterError, codeOf } from '../../../errors.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { OwnIssuer } from '../../ports/issuing.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf } from '../../state/parts/trust-domain.ts'
 import { warnNodesBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
@@ -31,7 +31,9 @@ import {
 } from './issuer-key.ts'
 import { proveRequest, REQUEST_LIFE_MS } from './issuer-request.ts'
 
-export interface OwnIssuerOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'>, Partial<Needs<'sleep'>> {
+export interface OwnIssuerOptions
+  extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'>,
+    Partial<Pick<ManagerParts, 'sleep'>> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveSealed' | 'sealed'>
 }
 

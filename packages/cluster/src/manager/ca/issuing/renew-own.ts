@@ -4,10 +4,10 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { ClusterError, codeOf } from '../../../errors.ts'
 import { deadlineOf } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { rootElsewhere } from '../root/root-at-hand.ts'
 
-export interface RenewOwnOptions extends Needs<'nodeId' | 'store'> {
+export interface RenewOwnOptions extends Pick<ManagerParts, 'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly trustBundle: string
   /** The key to keep. By default a new key is created. */

@@ -1,7 +1,7 @@
 import { IdentityError } from '@leastwise/identity'
 import { ClusterError } from '../../../errors.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 
 /** Why a request could not be signed. */
 export interface Refusal {
@@ -24,7 +24,7 @@ export interface RetryQueue {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-export interface RetryQueueOptions extends Needs<'sleep'> {
+export interface RetryQueueOptions extends Pick<ManagerParts, 'sleep'> {
   readonly issueNow: (nodeId: string) => Promise<void>
   readonly onPutOff: (refusal: Refusal) => void
 }

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 
-export interface ShorteningOptions extends Needs<'announce' | 'nodeId' | 'now' | 'store'> {
+export interface ShorteningOptions extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'> {
   readonly presence: Pick<PresenceBoard, 'get'>
   /** Renews this manager's own certificate, in the same queue as its other renewals. */
   readonly renewSelf: () => void

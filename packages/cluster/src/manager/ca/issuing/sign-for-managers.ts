@@ -10,15 +10,15 @@ import {
   unsignedNodes,
 } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
 import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
 import { hasRootKey, rootAtHand, system } from '../root/root-at-hand.ts'
 import { provenManager } from './issuer-request.ts'
 
-export type SignForManagersOptions = Needs<'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
-  Partial<Needs<'sleep'>>
+export type SignForManagersOptions = Pick<ManagerParts, 'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
+  Partial<Pick<ManagerParts, 'sleep'>>
 
 const STEP_MS = 250
 /** This timer need not keep the process alive: the manager's listeners do that. */
@@ -75,7 +75,9 @@ export async function signForManagers(
       serial,
       notAfter,
     } = await sign(root.authority, pending.csr, {
-      ...{ manager, spiffe: state.spiffe, now: now() },
+      manager,
+      spiffe: state.spiffe,
+      now: now(),
     })
     const { csr } = pending
     await store.commit((latest) =>

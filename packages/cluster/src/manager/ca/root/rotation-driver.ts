@@ -19,7 +19,7 @@ import {
 import { codeOf } from '../../../errors.ts'
 import type { Engine } from '../../ports/engine.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionOrders } from '../../state/eviction-commands.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
@@ -30,7 +30,10 @@ import { startRotation } from './start-rotation.ts'
 
 /** The options of the rotation driver. Any manager can run it: it continues from the phase that the log records. */
 export interface RotationDriverOptions
-  extends Needs<'announce' | 'clusterId' | 'rootSigner' | 'keys' | 'nodeId' | 'now' | 'recheck' | 'store'> {
+  extends Pick<
+    ManagerParts,
+    'announce' | 'clusterId' | 'rootSigner' | 'keys' | 'nodeId' | 'now' | 'recheck' | 'store'
+  > {
   readonly presence: Pick<PresenceBoard, 'get'>
   readonly load: () => IssuingLoad
   readonly identity: Pick<OwnIdentity, 'renew' | 'trust'>

@@ -1,12 +1,12 @@
 import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { issuersIn } from '../../state/parts/issuer-list.ts'
 import { mayDrain } from './exposed-root.ts'
 import type { OwnCa } from './new-root.ts'
 import { rotationTarget } from './rotation-target.ts'
 
-export interface RotationStart extends Needs<'rootSigner' | 'now' | 'store'> {
+export interface RotationStart extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
   /** Checked again with the state on which the start is decided. By default every start is wanted. */
   readonly isWanted?: (authority: FoundedAuthority) => boolean

@@ -65,13 +65,21 @@ export const decodeSigned = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BY
 export const decodeRequest = (bytes: Uint8Array): AdmissionRequest | null =>
   withBoxKey(
     fieldsIn(saidIn(bytes, REQUEST), {
-      ...{ clusterId: 'string', nodeId: 'string', memberId: 'string', boxKey: 'bytes', at: 'number' },
+      clusterId: 'string',
+      nodeId: 'string',
+      memberId: 'string',
+      boxKey: 'bytes',
+      at: 'number',
     }),
   )
 
 export const decodeAnswer = (bytes: Uint8Array): AdmissionAnswer | null =>
   withBoxKey(
     fieldsIn(saidIn(bytes, ANSWER), {
-      ...{ clusterId: 'string', memberId: 'string', boxKey: 'bytes', generation: 'number', mark: 'string' },
+      clusterId: 'string',
+      memberId: 'string',
+      boxKey: 'bytes',
+      generation: 'number',
+      mark: 'string',
     }),
   )

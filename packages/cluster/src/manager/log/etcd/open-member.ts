@@ -39,13 +39,21 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
   const id = memberIdOf(nodeId, own.number)
   const ask = async (): Promise<KeyPin> =>
     await askForAdmission({
-      ...{ etcd, identity: keys.identity(), now, waitMs: ADMISSION_WAIT_MS, signal },
+      etcd,
+      identity: keys.identity(),
+      now,
+      waitMs: ADMISSION_WAIT_MS,
+      signal,
       request: { clusterId, nodeId, memberId: id, boxKey: key.publicKey, at: now() },
     })
   const open = async (known: { readonly pin?: KeyPin; readonly remembered?: LogHead }): Promise<SharedLog> =>
     await openEtcdLog(
       {
-        ...{ etcd, clusterId, logId: LOG_ID, member: { id, key }, ...known },
+        etcd,
+        clusterId,
+        logId: LOG_ID,
+        member: { id, key },
+        ...known,
         onNewKey: async ({ generation, mark }) => {
           await keys.saveSealed(COMING, encodePlain({ generation, mark }))
         },

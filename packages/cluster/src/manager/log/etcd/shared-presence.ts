@@ -3,7 +3,7 @@ import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
 import { VERSION } from '../../../system/version.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { decodeSigned, encodeSigned } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
@@ -21,7 +21,7 @@ const folderOf = (clusterId: string): KeyRange => {
   return { key: start, end: `${start.slice(0, -1)}0` }
 }
 
-export interface SharedPresenceOptions extends Needs<'nodeId' | 'presence' | 'store'> {
+export interface SharedPresenceOptions extends Pick<ManagerParts, 'nodeId' | 'presence' | 'store'> {
   readonly etcd: EtcdClient
   readonly identity: () => ManagerIdentity
   readonly clock: Clock

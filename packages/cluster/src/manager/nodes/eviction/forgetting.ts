@@ -1,12 +1,12 @@
 import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
 /** Entries expire at full hours. */
 export const FORGET_EVERY_MS = 3_600_000
 
-export type ForgettingOptions = Needs<'announce' | 'now' | 'sleep' | 'store'>
+export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>
 
 /**
  * Returns a time that has certainly passed, according to the log. Returns null if the log has nothing that could

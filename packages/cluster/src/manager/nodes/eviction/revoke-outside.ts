@@ -1,9 +1,9 @@
 import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
 import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
 
-export type RevokingOptions = Needs<'announce' | 'rootSigner' | 'sleep' | 'store'>
+export type RevokingOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sleep' | 'store'>
 
 /**
  * Reports each evicted certificate to the external CA, so that the CA's own lists refuse it, too. The cluster does not

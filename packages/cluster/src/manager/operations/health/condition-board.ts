@@ -2,13 +2,13 @@ import type { SecretSummary } from '@leastwise/secrets'
 import { CONDITION_KINDS, type Condition, subjectOf } from '../../../contract/condition.ts'
 import { codeOf } from '../../../errors.ts'
 import type { ConditionBoard } from '../../ports/condition-board.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { Outside } from '../../secrets/sources/outside.ts'
 import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './find-conditions.ts'
 
 export interface ConditionParts
-  extends Needs<'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
+  extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly outside: Pick<Outside, 'stale'>
 }
 

@@ -2,7 +2,7 @@ import { listNodes } from '@leastwise/identity'
 import { changedSecrets, grantOf, inspectSecret, secretCatalogue, secretVersions } from '@leastwise/secrets'
 import type { Condition } from '../../../contract/condition.ts'
 import { valuesOf } from '../../../storage/shared-map.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
@@ -18,7 +18,7 @@ const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'se
 
 /** The zones without a ready worker. The condition begins in the future while a worker has time left to connect. */
 export function zonesNotReady(
-  parts: Needs<'nodeId' | 'now' | 'presence' | 'store'>,
+  parts: Pick<ManagerParts, 'nodeId' | 'now' | 'presence' | 'store'>,
   startedAt: number,
 ): readonly Condition[] {
   const now = parts.now()

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { grantOf, inspectSecret, type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets'
 import { asError, codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { Readings } from './source-client.ts'
 import type { SourceLimits } from './source-limits.ts'
@@ -17,7 +17,7 @@ export interface GroupReading {
   readonly includes: (from: string) => boolean
 }
 
-export interface CommitOptions extends Needs<'now' | 'store'> {
+export interface CommitOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly limits: SourceLimits
   readonly staleness: Staleness
 }

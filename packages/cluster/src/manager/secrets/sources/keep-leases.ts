@@ -1,6 +1,6 @@
 import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
 import { asError, codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { hasValue } from './commit-readings.ts'
 import type { LeasingClient, SourceClient } from './source-client.ts'
@@ -8,7 +8,7 @@ import type { SourceLimits } from './source-limits.ts'
 import { type HeldLease, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 import type { Staleness } from './staleness.ts'
 
-export interface LeaseOptions extends Needs<'now' | 'sleep' | 'store'> {
+export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
   readonly limits: SourceLimits
   readonly staleness: Staleness

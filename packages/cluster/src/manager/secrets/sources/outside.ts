@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { SecretSource } from '../../../sources/secret-source.ts'
 import { checkMember } from '../../../system/options.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import { followSources } from './follow-sources.ts'
 import { createSourceClient, type SourceClient } from './source-client.ts'
 import { createSourceLimits, type SourceLimits } from './source-limits.ts'
@@ -35,7 +35,7 @@ export function checkSources(sources: Sources): void {
 /** @param stopped - Ends every request. */
 export function createOutside(
   sources: Sources,
-  parts: Needs<'announce' | 'now' | 'sleep' | 'store'>,
+  parts: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>,
   stopped: AbortSignal,
 ): Outside {
   // Each running request listens to this signal.

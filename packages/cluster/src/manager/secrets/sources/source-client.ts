@@ -189,7 +189,9 @@ export function createSourceClient(
     return await pace.atOnce({ send }).catch(rethrow)
   }
   return {
-    ...{ normalize, locate, keepAccess },
+    normalize,
+    locate,
+    keepAccess,
     ...('lease' in source ? leasing(source, pace, clock) : reading(name, source, pace)),
   }
 }

@@ -1,7 +1,7 @@
 import { nodeOf } from '@leastwise/identity'
 import { checkPlace, inspectSecret, type Reach, reachOf, SecretsError } from '@leastwise/secrets'
 import { asError } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import type { SourceClient } from './source-client.ts'
@@ -32,7 +32,7 @@ export interface SourceLimits {
   readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
 }
 
-export interface LimitsOptions extends Needs<'now' | 'store'> {
+export interface LimitsOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly index: SourcedIndex
   readonly clientOf: (from: string) => SourceClient | null
 }

@@ -90,9 +90,19 @@ export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | nul
   // Named one by one: a spread would list the users of a secret.
   const { id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes } = secret
   return {
-    ...{ id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes, ...reachOf(secret) },
-    ...{ from, taskId: labels[TASK_LABEL] ?? null },
-    ...{ lease: leaseIn(labels[LEASE_LABEL]), failure: failureIn(labels[STALE_LABEL]) },
+    id,
+    name,
+    labels,
+    createdAt,
+    updatedAt,
+    version,
+    valueVersion,
+    sizeBytes,
+    ...reachOf(secret),
+    from,
+    taskId: labels[TASK_LABEL] ?? null,
+    lease: leaseIn(labels[LEASE_LABEL]),
+    failure: failureIn(labels[STALE_LABEL]),
   }
 }
 

@@ -1,6 +1,6 @@
 import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
 import { ClusterError, codeOf } from '../../../errors.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { SourcedIndex } from './sourced-index.ts'
 import { type Failure, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
@@ -48,7 +48,7 @@ function causeOf(error: Error): string {
 }
 
 export function createStaleness(
-  options: Needs<'announce' | 'now' | 'store'> & { readonly index: SourcedIndex },
+  options: Pick<ManagerParts, 'announce' | 'now' | 'store'> & { readonly index: SourcedIndex },
 ): Staleness {
   const { store, now, announce, index } = options
   const own = new Map<string, OwnFailure>()

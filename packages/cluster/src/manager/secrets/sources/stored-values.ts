@@ -3,7 +3,7 @@ import type { Clock } from '@leastwise/secrets'
 import { wipeAll } from '../../../sources/grouped-source.ts'
 import { sourceFailed } from '../../../sources/source-failed.ts'
 import { deadlineOf } from '../../../system/deadline.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type CommitOptions, createReadingsCommit, type GroupReading, hasValue } from './commit-readings.ts'
 import type { OutsideValue, ReadingClient, Readings, SourceClient } from './source-client.ts'
@@ -35,7 +35,7 @@ export interface StoredValues {
   ) => Promise<TakenGroup>
 }
 
-export interface StoredValuesOptions extends CommitOptions, Needs<'sleep'> {
+export interface StoredValuesOptions extends CommitOptions, Pick<ManagerParts, 'sleep'> {
   readonly index: SourcedIndex
   readonly clientOf: (from: string) => SourceClient | null
 }

@@ -3,7 +3,7 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { asError, ClusterError } from '../../../errors.ts'
 import { sourceFailed } from '../../../sources/source-failed.ts'
-import type { Needs } from '../../ports/parts.ts'
+import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { OutsideValue, SourceClient } from './source-client.ts'
 import type { Receiver, SourceLimits } from './source-limits.ts'
@@ -64,7 +64,7 @@ interface NewTask extends Pick<Receiver, 'service'> {
   readonly place: (state: ClusterState) => string
 }
 
-export interface TakingOptions extends Needs<'now' | 'store'> {
+export interface TakingOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
   readonly index: SourcedIndex
   readonly limits: SourceLimits
@@ -125,7 +125,10 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
       for (const [place, { value, lease }] of values.entries()) {
         const member = members[place] ?? { from, at: place }
         taken.push({
-          ...{ from: member.from, at: member.at, lease, value: value.expose((bytes) => Uint8Array.from(bytes)) },
+          from: member.from,
+          at: member.at,
+          lease,
+          value: value.expose((bytes) => Uint8Array.from(bytes)),
           labels: labelsFrom(labels, { from: member.from, lease, taskId }),
         })
         value[Symbol.dispose]()
