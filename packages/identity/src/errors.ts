@@ -12,7 +12,8 @@ export const IDENTITY_ERROR_CODES = [
   'CSR_TOO_LARGE',
   // A node may not have a key or signature of this kind. Cause: The key is RSA or P-521. Remedy: Make a P-256, P-384 or Ed25519 key.
   'CSR_KEY_UNSUPPORTED',
-  // The certificate request is not signed by the key in it. Cause: The request was changed, or the key is somebody else's. Remedy: Sign the request with its own key.
+  // The certificate request is not signed by the key in it. Cause: The request was changed, or it was signed with
+  // another key. Remedy: Sign the request with its own key.
   'CSR_SIGNATURE_INVALID',
   // The bytes are not a certificate or a chain of certificates. Cause: It is another document, or there is text around it. Remedy: Pass PEM without other text, or DER.
   'CERTIFICATE_MALFORMED',
@@ -46,7 +47,8 @@ export const IDENTITY_ERROR_CODES = [
   'PRIVATE_KEY_UNSUPPORTED',
   // The peer shows no certificate, or more than a leaf and two intermediates. Cause: It uses a wrong file. Remedy: Let it present the chain that was issued to it.
   'PEER_CHAIN_INVALID',
-  // The peer's certificate leads to no root that is trusted here. Cause: The peer is of another cluster, or somebody answers in its place. Remedy: Check the address, or join this cluster.
+  // The peer's certificate leads to no root that is trusted here. Cause: The peer is of another cluster, or another
+  // server answers in its place. Remedy: Check the address, or join this cluster.
   'PEER_UNTRUSTED',
   // An issuer of the peer's certificate may not issue today. Cause: An intermediate has expired, or the chain is too long. Remedy: Renew the issuer, and let the peer present its current chain.
   'PEER_ISSUER_UNFIT',
@@ -88,7 +90,8 @@ export const IDENTITY_ERROR_CODES = [
   'NODE_EVICTED',
   // The request for a renewal has the key of the last certificate. Cause: The agent sent its old request again. Remedy: Make a new key.
   'NODE_KEY_REUSED',
-  // The node has 16 certificates of which less than half the lifetime is over. Cause: Its agent renews in a loop, or somebody has its key. Remedy: Go on with the last certificate. Remove the node if its key was stolen.
+  // The node has 16 certificates of which less than half the lifetime is over. Cause: Its agent renews in a loop, or an
+  // attacker has its key. Remedy: Go on with the last certificate. Remove the node if its key was stolen.
   'RENEWALS_TOO_MANY',
   // The certificate is for an older request than the last one. Cause: The node asked again in the meantime. Remedy: Drop this certificate, and sign the last request.
   'CSR_SUPERSEDED',
@@ -98,7 +101,8 @@ export const IDENTITY_ERROR_CODES = [
   'LAST_MANAGER',
   // The list of removed nodes and certificates is full. Cause: Entries were never forgotten, or certificates are revoked one by one in masses. Remedy: Forget those that have expired. Remove whole nodes instead.
   'EVICTIONS_FULL',
-  // No current eviction list has come for too long. Cause: No manager can be reached, or somebody holds the lists back. Remedy: See whether a manager can be reached.
+  // No current eviction list has come for too long. Cause: No manager can be reached, or an attacker blocks the lists.
+  // Remedy: See whether a manager can be reached.
   'EVICTIONS_STALE',
   // The bytes are not an eviction list. Cause: It was cut off or changed. Remedy: Ask a manager for its current list.
   'EVICTION_LIST_MALFORMED',
@@ -110,13 +114,16 @@ export const IDENTITY_ERROR_CODES = [
   'EVICTION_LIST_WRONG_CLUSTER',
   // The date of the eviction list is more than an hour ahead. Cause: A clock is wrong. Remedy: Compare the clocks, or ask another manager.
   'EVICTION_LIST_NOT_YET_VALID',
-  // The eviction list has expired. Cause: Somebody held it back, or a clock is wrong. Remedy: Ask a manager for its current list.
+  // The eviction list has expired. Cause: An attacker delayed it, or a clock is wrong. Remedy: Ask a manager for its
+  // current list.
   'EVICTION_LIST_EXPIRED',
-  // The eviction list is older than one that came before. Cause: Somebody sends an old list, or a manager was restored from a backup. Remedy: Ask another manager for its current list.
+  // The eviction list is older than one that came before. Cause: An attacker sends an old list, or a manager was
+  // restored from a backup. Remedy: Ask another manager for its current list.
   'EVICTION_LIST_ROLLED_BACK',
   // The eviction list continues one that this peer does not have. Cause: A message was lost. Remedy: Ask for the whole list.
   'EVICTION_LIST_GAP',
-  // The file of evictions is damaged, of another cluster, or open to other users. Cause: A fault of the disk, or somebody changed the file. Remedy: Remove the file. The next list brings everything again.
+  // The file of evictions is damaged, of another cluster, or open to other users. Cause: A fault of the disk, or the
+  // file was changed. Remedy: Remove the file. The next list brings everything again.
   'EVICTION_FILE_MALFORMED',
   // The file of evictions cannot be read or written. Cause: The disk is full, or permissions are missing. Remedy: See the cause of the error.
   'EVICTION_FILE_FAILED',
@@ -128,7 +135,8 @@ export const IDENTITY_ERROR_CODES = [
   'OPERATOR_EXISTS',
   // No operator has this id. Cause: A typing error, or the operator was removed long ago. Remedy: List the operators.
   'OPERATOR_UNKNOWN',
-  // This operator was removed. Cause: Somebody took the operator's rights away. Remedy: Admit the operator again under a fresh id.
+  // This operator was removed. Cause: The operator's rights were revoked. Remedy: Admit the operator again under a
+  // fresh id.
   'OPERATOR_EVICTED',
   // The cluster has as many operators as it takes. Cause: A script admits operators. Remedy: Remove those who left.
   'OPERATORS_FULL',
@@ -140,7 +148,8 @@ export const IDENTITY_ERROR_CODES = [
   'TLS_IDENTITY_INVALID',
   // There is no key file to update. Cause: Nothing was saved yet. Remedy: Save one first.
   'KEY_FILE_MISSING',
-  // The file is not a key file, or was changed. Cause: A damaged disk, or somebody edited the file. Remedy: Restore the file, or let the node join again.
+  // The file is not a key file, or was changed. Cause: A damaged disk, or the file was edited. Remedy: Restore the
+  // file, or let the node join again.
   'KEY_FILE_MALFORMED',
   // A later release wrote the key file. Cause: This machine was set back to an older release. Remedy: Use the later release.
   'KEY_FILE_UNSUPPORTED_VERSION',
@@ -164,7 +173,8 @@ export const IDENTITY_ERROR_CODES = [
   'EXTERNAL_CA_TIMEOUT',
   // The external CA answers that it cannot sign at the moment. Retryable. Cause: HTTP status 408, 425, 429 or 5xx, or a fault of its database or signer. Remedy: Try again later.
   'EXTERNAL_CA_BUSY',
-  // The server that answers is not the external CA of this URL. Cause: The trusted roots for it are wrong, or somebody answers in its place. Remedy: Check the URL and the roots of its TLS certificate.
+  // The server that answers is not the external CA of this URL. Cause: The trusted roots for it are wrong, or another
+  // server answers in its place. Remedy: Check the URL and the roots of its TLS certificate.
   'EXTERNAL_CA_UNTRUSTED',
   // The external CA refuses the request or the client certificate. Cause: The token key or the path is wrong, or its profile wants a token. Remedy: See the status and the code in the message.
   'EXTERNAL_CA_REFUSED',

@@ -8,7 +8,8 @@ export const ETCD_LOG_ERROR_CODES = [
   'ETCD_REFUSED',
   // The quota of etcd is used up. Nothing was written, and reading still works. Cause: The quota is small, or the history is never compacted. Remedy: Compact and defragment etcd, then clear its alarm.
   'ETCD_FULL',
-  // Etcd has forgotten the revision that was asked for. Cause: Somebody compacts etcd often. Remedy: Read the newest revision. `follow` does so by itself.
+  // Etcd has forgotten the revision that was asked for. Cause: Another client compacts etcd often. Remedy: Read the
+  // newest revision. `follow` does so by itself.
   'ETCD_COMPACTED',
   // An answer of etcd has an unknown form, or more than 16 MiB. Cause: Another version of etcd, or another service at this address. Remedy: Check the address and the version.
   'ETCD_ANSWER_INVALID',
@@ -16,7 +17,9 @@ export const ETCD_LOG_ERROR_CODES = [
   'LOG_CONFLICT',
   // Etcd did not answer. The change may be made or not. Cause: Etcd lost its majority during the change. Remedy: Read the log to see whether the change is there. Give `at` when you try again.
   'APPEND_UNKNOWN',
-  // The log in etcd is older than what this manager has seen. Cause: Etcd was restored from a backup, or somebody set it back. Remedy: Restore the newest state. To accept the old one, start each manager with `--accept-rolled-back-log`; in a program, open the log without the remembered head.
+  // The log in etcd is older than what this manager has seen. Cause: Etcd was restored from a backup, or an attacker
+  // set it back. Remedy: Restore the newest state. To accept the old one, start each manager with
+  // `--accept-rolled-back-log`; in a program, open the log without the remembered head.
   'LOG_ROLLED_BACK',
   // No other manager confirms the new data key of the log. Cause: A manager was removed or locked while this one was away. Remedy: Start a manager that was there. Without one, start this one with `--accept-rolled-back-log`; in a program, open the log with the pin of a manager that you trust.
   'LOG_UNCONFIRMED',
@@ -30,7 +33,8 @@ export const ETCD_LOG_ERROR_CODES = [
   'MEMBER_EXISTS',
   // The box key does not open what is meant for this member. Cause: The key file is another one. Remedy: Give the key that was admitted, or remove the manager and admit it again.
   'MEMBER_KEY_WRONG',
-  // The list of managers in etcd is damaged, or a stranger wrote it. Cause: Somebody else can write to etcd. Remedy: Find out who can write to etcd, and restore it from a backup.
+  // The list of managers in etcd is damaged, or a stranger wrote it. Cause: Another client can write to etcd. Remedy:
+  // Find out who can write to etcd, and restore it from a backup.
   'ROSTER_NOT_AUTHENTIC',
 ] as const
 

@@ -1,7 +1,7 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import { EtcdLogError } from './errors.ts'
 
-/** The refusal of a value that nobody who may have written it has written. */
+/** The error for a value that no authorized writer has written. */
 export const damaged = (what: string): RaftLogError =>
   new RaftLogError(
     'RECORD_NOT_AUTHENTIC',

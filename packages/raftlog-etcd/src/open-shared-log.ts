@@ -53,7 +53,7 @@ export async function createSharedLog(
   } catch (error) {
     const isUnsure = error instanceof EtcdLogError && (error.code === 'ETCD_UNREACHABLE' || error.code === 'ETCD_FULL')
     if (!isUnsure) throw error
-    // The answer may be lost: it is ours if it lies under the key that nobody else has.
+    // The answer may have been lost. The log is ours if it uses the key that only we have.
     const isOurs = (await view.load(options.signal)) && view.roster().key.id === key.id
     if (!isOurs && error.code === 'ETCD_FULL') throw error
     if (!isOurs) {

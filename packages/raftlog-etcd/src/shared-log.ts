@@ -48,7 +48,9 @@ export interface FollowOptions extends CallOptions {
 /** Being the one that does background work, for as long as `signal` is not aborted. */
 export interface Leadership extends AsyncDisposable {
   readonly name: string
-  /** Grows with every leadership under this name: whoever gets orders from several leaders obeys the highest. */
+  /**
+   * Grows with every leadership under this name. A receiver of commands from several leaders should obey the highest.
+   */
   readonly revision: bigint
   /** Aborted when the lease is lost, resigned or may have ended by this clock; always before etcd gives it to another. */
   readonly signal: AbortSignal
@@ -73,8 +75,8 @@ export interface Member {
 }
 
 /**
- * Which data key a manager has last seen. It is no secret; whoever opens the log with it cannot be given a log under
- * a key that was not handed down from that one.
+ * Identifies the data key that a manager has last seen. It is not secret. A manager that opens the log with it refuses
+ * a log whose key does not descend from that one.
  */
 export interface KeyPin {
   readonly generation: number
@@ -106,10 +108,10 @@ export interface Membership {
   ) => Promise<void>
   /**
    * Takes a member's access away: a new data key that is wrapped for the others only, then everything under the old
-   * one is replaced by a snapshot. When it resolves, nothing in the log opens with a key that the member had. Several members go at once, so
-   * that none of them has a part in the key by which the next one goes.
+   * one is replaced by a snapshot. When it resolves, nothing in the log opens with a key that the member had. Several
+   * members go at once, so that none of them has a part in the key by which the next one goes.
    *
-   * @throws EtcdLogError `MEMBER_UNKNOWN` if there is none of these ids, or nobody would be left.
+   * @throws EtcdLogError `MEMBER_UNKNOWN` if there is none of these ids, or no member would be left.
    */
   readonly remove: (
     id: string | readonly string[],
@@ -144,7 +146,7 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
    * share transactions. Of several handles that append at the same place one wins; the others get `LOG_CONFLICT`, read
    * what came in between, and decide again.
    *
-   * @throws EtcdLogError `LOG_CONFLICT` if somebody else was first; nothing was appended.
+   * @throws EtcdLogError `LOG_CONFLICT` if another handle was first; nothing was appended.
    * @throws EtcdLogError `APPEND_UNKNOWN` if etcd stayed silent for too long: it may have been appended, or be
    * appended yet. Follow the log, and decide again on what it holds; give `at`, so that it cannot count twice.
    * @throws EtcdLogError `ETCD_FULL` if etcd's quota is used up, `LEADERSHIP_LOST`, `ETCD_UNREACHABLE`, `ETCD_REFUSED`.
@@ -153,7 +155,10 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
   readonly append: (entries: readonly Uint8Array[], options?: SharedAppendOptions) => Promise<Appended>
   /** The newest entry as this handle knew it last. */
   readonly head: LogHead
-  /** Asks etcd for the head, linearizably: what was acknowledged to anybody before the call is in it. */
+  /**
+   * Reads the head from etcd, linearizably. It includes every append that was acknowledged to any handle before the
+   * call.
+   */
   readonly refresh: (options?: { readonly signal?: AbortSignal }) => Promise<LogHead>
   /**
    * Gives all entries from an index on, in order, each once, and then waits for more; across lost connections,
@@ -178,8 +183,8 @@ export interface SharedLogParts {
   /** The pin of the last time, or the one that another manager handed over. Without it the first key seen is believed. */
   readonly pin?: KeyPin
   /**
-   * Told the pin of each data key that this manager makes, before the key counts. Keep it beside `pin`: after a crash the log may be under that key, and nobody else
-   * can have made it.
+   * Called with the pin of each data key that this manager creates, before the key takes effect. Store it beside `pin`.
+   * After a crash the log may be under that key, which only this manager can have created.
    */
   readonly onNewKey?: (pin: KeyPin) => Promise<void>
   /**
@@ -197,8 +202,8 @@ export interface SharedLogParts {
   readonly patienceMs?: number
   /**
    * Whether compacting the log also makes etcd forget old revisions, which is for the whole of etcd: `forget` unless
-   * given. With `keep`, what was compacted or lies under an old data key stays readable as history until somebody
-   * else compacts etcd.
+   * given. With `keep`, what was compacted or lies under an old data key stays readable as history until another client
+   * compacts etcd.
    */
   readonly history?: 'forget' | 'keep'
 }

@@ -16,9 +16,11 @@ export const RAFT_LOG_ERROR_CODES = [
   'LOG_GAP',
   // A part of the log is not in its format. Cause: The file is damaged, or another program wrote it. Remedy: Restore a backup.
   'RECORD_MALFORMED',
-  // A part of the log was changed, moved, repeated, or is of another log. Cause: The disk is damaged, or somebody changed the file. Remedy: Restore a backup, and find out who can write to this disk.
+  // A part of the log was changed, moved, repeated, or is of another log. Cause: The disk is damaged, or the file was
+  // changed. Remedy: Restore a backup, and find out who can write to this disk.
   'RECORD_NOT_AUTHENTIC',
-  // A file of the log ends too early, and not because of a crash. Cause: The disk is damaged, or somebody changed the file. Remedy: Restore a backup, and find out who can write to this disk.
+  // A file of the log ends too early, and not because of a crash. Cause: The disk is damaged, or the file was changed.
+  // Remedy: Restore a backup, and find out who can write to this disk.
   'RECORD_TRUNCATED',
   // A later release wrote the log. Cause: This machine was set back to an older release. Remedy: Use the later release.
   'RECORD_UNSUPPORTED_VERSION',
@@ -28,7 +30,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'KEYS_LOCKED',
   // The unlock key does not open the keys of the log. Cause: It is an older unlock key, or that of another manager. Remedy: Use the unlock key that was printed last.
   'KEYS_WRONG',
-  // The keys of the log are damaged. Cause: The disk is damaged, or somebody changed the file. Remedy: Restore them from a backup.
+  // The keys of the log are damaged. Cause: The disk is damaged, or the file was changed. Remedy: Restore them from a
+  // backup.
   'KEYS_MALFORMED',
   // The entries of one append have more than 16 MiB together. Cause: One command has a large value. Remedy: Split it.
   'ENTRY_TOO_LARGE',
@@ -46,7 +49,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'KEEPER_ANSWER_INVALID',
   // The wrapped keys do not fit into the 4096 bytes of a key ring. Cause: There are many key wrappers, or a plug-in adds large annotations. Remedy: Use fewer key wrappers or annotations.
   'KEEPER_WRAPPING_TOO_LARGE',
-  // A log cannot be locked with an age recipient, for which anybody can wrap a key. Cause: A recipient was given as the lock. Remedy: Lock it with an unlock key, a passphrase or a service. Recipients are for backups.
+  // A log cannot be locked with an age recipient, because recipients are public. Cause: A recipient was given as the
+  // lock. Remedy: Lock it with an unlock key, a passphrase or a service. Recipients are for backups.
   'KEEPER_PUBLIC',
   // The text is not a share of an unlock key. Cause: A part is missing, or there is white space around it. Remedy: Copy the whole share.
   'SHARE_MALFORMED',
@@ -54,13 +58,14 @@ export const RAFT_LOG_ERROR_CODES = [
   'SHARE_UNSUPPORTED_VERSION',
   // A character of the share is wrong. Cause: A typing error. Remedy: Compare it with its original.
   'SHARE_DAMAGED',
-  // There are fewer shares than are needed. Cause: Somebody has not given a share yet. Remedy: Ask for more.
+  // There are fewer shares than are needed. Cause: A holder has not given a share yet. Remedy: Ask for more.
   'SHARES_TOO_FEW',
   // A share is given twice. Cause: It was copied. Remedy: Give each share once.
   'SHARES_REPEATED',
   // The shares are of different unlock keys. Cause: Some are of an older key. Remedy: Give shares of one key. `shares` names the others.
   'SHARES_MIXED',
-  // A share was forged. Cause: Somebody changed it and its checksum. Remedy: Leave out what `shares` names. If it names none, add a good share.
+  // A share was forged. Cause: An attacker changed it and its checksum. Remedy: Leave out what `shares` names. If it
+  // names none, add a good share.
   'SHARES_WRONG',
   // The log is older than, or differs from, what its rollback anchor remembers. `rollback` has both places. Cause: An old copy of the disk was put back. Remedy: Bring the newest copy. To accept the old one, start the manager with `--accept-rolled-back-log`; in a program, `acceptRolledBackLog`.
   'ROLLED_BACK',

@@ -33,7 +33,7 @@ export interface KeyChangeOptions {
   readonly isWhole?: true
 }
 
-/** Seals all that counts anew under a fresh data key, and keeps that key alone, under `wrapper` if given. */
+/** Reseals all live data under a new data key, and keeps only that key. `wrapper`, if given, wraps it. */
 export const keyChange =
   ({ log, segments, loop, checkWritable, snapshot: { kept, cover, keep } }: KeyChangeParts) =>
   async (

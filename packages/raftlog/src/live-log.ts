@@ -86,7 +86,8 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       // Not synced: if a crash brings it back, an opening removes it.
       if (older !== null && older.at.index !== snapshot.index) await log.files.remove(snapshotName(older.at.index))
     }
-    // Between two frames, so that a failure stops the log: nobody knows then which snapshots the directory names.
+    // Runs between two frames, so that a failure stops the log. After a failure it is unknown which snapshots the
+    // directory lists.
     await loop.exclusive(publish).catch(async (error: unknown) => {
       await file.discard().catch(() => undefined)
       throw error
@@ -131,7 +132,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       if (atLeast === 0n) return null
       const made = await snapshot(atLeast)
       const last = segments.last()
-      // One that reaches less far would leave the entries between to be sealed anew, however many they are.
+      // An earlier snapshot would leave any number of entries after it to be resealed.
       checkSnapshot(made, atLeast, last.index, last.term)
       return made
     }

@@ -13,10 +13,7 @@ export interface Aead {
     associated: Uint8Array,
     plain: Uint8Array,
   ) => { readonly body: Uint8Array; readonly tag: Uint8Array }
-  /**
-   * Takes back the memory of a body that `seal` gave, which nobody looks at any more. Left out where there is nothing to
-   * gain by it.
-   */
+  /** Frees a body that `seal` returned and that is no longer used. Omit it if that has no benefit. */
   readonly release?: (body: Uint8Array) => void
   /** Gives the plain bytes in a fresh array, or null if anything does not fit together. */
   readonly open: (
@@ -112,8 +109,9 @@ export interface LogFiles {
   /** Opens an existing file, or gives null if there is none. */
   readonly open: (name: string) => Promise<ReadHandle | null>
   /**
-   * Makes what can be read of a file durable after a flush has failed, or if nobody knows whether one has: a further flush may
-   * succeed and write nothing. Called for the newest segment before it is read. Left out where a flush that succeeds says enough.
+   * Makes the readable content of a file durable after a flush has failed, or may have failed. A further flush could
+   * succeed without writing anything. It is called for the newest segment before that is read. Omit it if a successful
+   * flush is always reliable.
    */
   readonly renew?: (name: string) => Promise<void>
   /** Cuts the file to `sizeBytes`; durable before it resolves, also when nothing had to be cut. */

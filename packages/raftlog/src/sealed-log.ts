@@ -44,7 +44,7 @@ export type SnapshotSource = (atLeast: bigint) => Snapshot | Promise<Snapshot>
 /** Options of a key rotation. */
 export interface RotationOptions {
   readonly snapshot: SnapshotSource
-  /** Checked before anything is sealed anew; the log is then as it was before. */
+  /** Checked before anything is resealed. After an abort the log is unchanged. */
   readonly signal?: AbortSignal
 }
 
@@ -59,8 +59,9 @@ export interface Repair {
  * A log that is encrypted on its disk. One process holds it, any number of callers append at the same time.
  *
  * Every method refuses with `LOG_CLOSED` after {@link SealedLog.close}. A failed write or sync stops the log for good:
- * waiting appends are rejected, and everything that writes is refused with `LOG_FAILED` until the log is opened anew. What
- * fails without having changed anything that counts fails alone: a snapshot before it has its name, a save of the keys.
+ * waiting appends are rejected, and everything that writes is refused with `LOG_FAILED` until the log is opened again.
+ * What fails without having changed anything that counts fails alone: a snapshot before it has its name, a save of the
+ * keys.
  *
  * - An append is durable before it resolves. After a crash all of its entries are there, or none.
  * - An unfinished last write is cut off and reported (`repair`). Other damage is refused, and nothing is changed.
@@ -80,8 +81,8 @@ export interface SealedLog extends AsyncDisposable {
   /** True if version 0.1 left a change of the data key unfinished; {@link SealedLog.rotateDek} finishes it. */
   readonly rotating: boolean
   /**
-   * True if recipients are the lock, which was allowed once: whoever knows them can have made up all of this log. Give it a
-   * better one with {@link SealedLog.lock}, then it is false.
+   * True if the log is locked with public recipients, which earlier releases allowed. An attacker who knows them could
+   * have forged the whole log. It becomes false when you set a better lock with {@link SealedLog.lock}.
    */
   readonly hasPublicLock?: boolean
   /** What opening had to cut off, or null. */
@@ -136,16 +137,17 @@ export interface SealedLog extends AsyncDisposable {
   /** Drops whole segments of which no entry lies after `upTo`; `upTo` must be covered by the newest snapshot. */
   readonly compact: (upTo: bigint) => Promise<void>
   /**
-   * Changes the data key and removes everything sealed under the old one. Entries that no snapshot covers, because a Raft
-   * node has not committed them, are sealed anew; appends wait meanwhile. Calls that arrive meanwhile share one further
-   * rotation.
+   * Changes the data key and removes everything sealed under the old one. Entries that no snapshot covers, because a
+   * Raft node has not committed them, are resealed; appends wait meanwhile. Calls that arrive meanwhile share one
+   * further rotation.
    *
    * @throws RaftLogError `LOG_BUSY` if another log or process has replaced the key ring; nothing is changed then.
    */
   readonly rotateDek: (options: RotationOptions) => Promise<void>
   /**
-   * Wraps the data key under another key, in one save. Where there was no lock it changes the data key, too, and seals all
-   * entries anew; {@link SealedLog.lock} needs to seal less. After a rejection either of the two keys may open the log.
+   * Wraps the data key under another key, in one save. Where there was no lock it changes the data key, too, and
+   * reseals all entries; {@link SealedLog.lock} needs to seal less. After a rejection either of the two keys may open
+   * the log.
    *
    * @throws RaftLogError `KEEPER_PUBLIC` if `wrapper` consists of recipients, or has them among its keepers.
    */

@@ -6,7 +6,9 @@ export interface AssignedTask {
   readonly secretIds: readonly string[]
 }
 
-/** A secret on its way to a node. The handle stays with whoever made the assignments; a receiver copies. */
+/**
+ * A secret on its way to a node. The creator of the assignments keeps the handle, so a receiver must copy the value.
+ */
 export interface AssignedSecret {
   readonly id: string
   readonly name: string

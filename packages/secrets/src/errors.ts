@@ -10,15 +10,17 @@ export const SECRETS_ERROR_CODES = [
   'SECRET_EXISTS',
   // No secret has this id, or this node does not have its value. Cause: The secret was removed, or has not come yet. Remedy: List the secrets.
   'SECRET_UNKNOWN',
-  // Somebody else changed the labels in the meantime. Cause: Two operators work at the same time. Remedy: Look at the secret, then update it again.
+  // Another operator changed the labels in the meantime. Cause: Two operators work at the same time. Remedy: Look at
+  // the secret, then update it again.
   'SECRET_VERSION_STALE',
   // The secret has no such version, or its value was erased. Cause: The number is wrong, or the version was retired, has expired, or is older than those that are kept. Remedy: Look at the versions of the secret.
   'SECRET_VERSION_UNKNOWN',
-  // The value has expired. Cause: Nobody updated it in time. Remedy: Update the secret.
+  // The value has expired. Cause: It was not updated in time. Remedy: Update the secret.
   'SECRET_EXPIRED',
   // Two values of the secret are valid while it is rotated. Cause: The rotation has not ended. Remedy: End the rotation, or retire the value that is to go.
   'SECRET_ROTATING',
-  // Tasks use the secret. `taskIds` names them. Cause: Somebody removes or replaces it before these tasks have ended. Remedy: End these tasks first.
+  // Tasks use the secret. `taskIds` names them. Cause: An operator removes or replaces it before these tasks have
+  // ended. Remedy: End these tasks first.
   'SECRET_IN_USE',
   // The task may not read this secret. Cause: The secret is missing in the list of the task. Remedy: Add it there.
   'SECRET_NOT_GRANTED',

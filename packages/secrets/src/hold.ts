@@ -257,7 +257,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
   /** What a task finds under an id; `undefined` also for what it may not see. */
   const find = (task: Task, id: string): HeldValue | undefined => {
     if (task.secretIds.includes(id)) return values.get(ownId(id, task.id)) ?? values.get(id)
-    // Whoever has a value of its own takes no part in the rotation of the others.
+    // A task with its own value takes no part in the rotation of the shared value.
     const of = task.secretIds.find((secretId) => otherIds(secretId).includes(id))
     return of === undefined || values.has(ownId(of, task.id)) ? undefined : values.get(id)
   }

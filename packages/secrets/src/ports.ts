@@ -59,11 +59,13 @@ export interface ExchangeableMount extends SecretMount {
     options: PlaceOptions,
   ) => Promise<string>
   /**
-   * Puts files in the place of all that the task has, in one step: a reader finds each file old or new, and whoever opens `..data` once sees one whole set.
+   * Puts files in the place of all that the task has, in one step: a reader finds each file old or new, and a reader
+   * that opens `..data` once sees one whole set.
    *
-   * Throws `TASK_WITHDRAWN` if the task has no files that were placed as `exchangeable`, and what {@link SecretMount.place} throws. The former files stay then.
+   * Throws `TASK_WITHDRAWN` if the task has no files that were placed as `exchangeable`, and what
+   * {@link SecretMount.place} throws. The former files stay then.
    *
-   * @returns What wipes the former values. Whoever has opened `..data` before finds the new ones from then on.
+   * @returns What wipes the former values. A reader that has opened `..data` before finds the new ones from then on.
    * With `keepOpenFiles` it only makes every path lead to the new values, and a file that is open keeps its value
    * until the next call.
    */

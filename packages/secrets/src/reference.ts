@@ -2,7 +2,7 @@ import { SecretsError } from './errors.ts'
 import { isPlainText, utf8Length } from './limits.ts'
 import { parseSecretName, type SecretName } from './secret-name.ts'
 
-/** Read by its owner and nobody else. */
+/** Only the file's owner can read it. */
 export const DEFAULT_FILE_MODE = 0o400
 /** Longest file name that Linux takes (`NAME_MAX`), in bytes. */
 export const MAX_TARGET_BYTES = 255

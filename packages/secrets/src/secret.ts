@@ -22,7 +22,7 @@ export class Secret implements Disposable {
   }
 
   /**
-   * Takes the bytes over, without a copy: whoever made them must not keep using them.
+   * Takes ownership of the bytes, without a copy. The caller must not use them afterwards.
    *
    * @param bytes - The value; {@link Secret.copyOf} is for bytes that stay with the caller.
    */

@@ -16,7 +16,9 @@ export const TOKEN_ERROR_CODES = [
   'TOKEN_EXISTS',
   // 16,384 join tokens are valid at the same time. Cause: A script makes tokens without a lifetime. Remedy: Revoke some, and give new ones a lifetime.
   'TOKEN_LIMIT',
-  // The join token was made for another trust bundle than the manager sends. Cause: The cluster has replaced its root, the address belongs to another cluster, or somebody answers in the manager's place. Remedy: Check the address and get a new token. If the root was not replaced, suspect the network.
+  // The join token was made for another trust bundle than the manager sends. Cause: The cluster has replaced its root,
+  // the address belongs to another cluster, or another server answers in the manager's place. Remedy: Check the address
+  // and get a new token. If the root was not replaced, suspect the network.
   'CA_DIGEST_MISMATCH',
   // The text is not an unlock key. Cause: A part is missing, or it was retyped. Remedy: Copy the whole key as it was printed.
   'UNLOCK_KEY_MALFORMED',

@@ -19,7 +19,7 @@ declare const id: unique symbol
 /** A random name of 25 characters, `0-9 a-z`: of a token, a node, a cluster, a secret. Public, and never used twice. */
 export type Id = string & { readonly [id]: true }
 
-/** A fresh id, with one draw of 17 bytes. About 129 bits, so nobody has to ask whether it is taken. */
+/** Creates a new id from 17 random bytes. It has about 129 bits, so no check for duplicates is needed. */
 export function createId(random: RandomSource): Id {
   const bytes = draw(random, ID_RANDOM_BYTES)
   bytes[0] = (bytes[0] ?? 0) | 0x80

@@ -40,7 +40,10 @@ export interface ParsedJoinToken extends JoinTokenParts {
   readonly fips: boolean
   /** 32 bytes; the trust bundle of the right cluster has this SHA-256. */
   readonly trustDigest: Uint8Array<ArrayBuffer>
-  /** The same text that was parsed, put together anew on each reading: no second copy of the secret is kept beside `secret`. */
+  /**
+   * The string that was parsed. It is rebuilt on each access, so that no second copy of the secret is kept beside
+   * `secret`.
+   */
   readonly token: JoinToken
 }
 
@@ -130,7 +133,7 @@ function checkDigest(trustDigest: Uint8Array): void {
   }
 }
 
-/** Why the text has no token's shape, in words that help whoever pasted it and repeat nothing of it. */
+/** Explains why a string is not a token. The message helps the user who pasted it, and repeats no part of it. */
 function refusal(text: string): TokenError {
   if (OTHER_VERSION.test(text)) {
     return new TokenError(

@@ -14,9 +14,9 @@ export const MAX_TOKEN_TTL_MS: number = 366 * 24 * 60 * 60 * 1000
 export const MAX_TOKEN_USES = 1_000_000
 
 /**
- * How many redemptions are remembered at the least (at the most, twice as many): three times those of a cluster of 10,000 nodes
- * that all join at once. What is forgotten costs a use if its answer got lost; without a bound, whoever holds a token could fill
- * the managers' memory.
+ * The smallest number of redemptions that are remembered. The largest is twice as many. The minimum is three times the
+ * redemptions of 10,000 nodes that all join at once. If the answer to a forgotten redemption got lost, its retry costs
+ * another use. Without a limit, the holder of a token could fill the managers' memory.
  */
 export const MIN_REDEMPTIONS_REMEMBERED = 32_768
 

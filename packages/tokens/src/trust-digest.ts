@@ -6,9 +6,11 @@ import type { Digest } from './ports.ts'
 export const TRUST_DIGEST_BYTES = 32
 
 /**
- * The digest that a join token carries: SHA-256 over the exact bytes of the whole trust bundle, as Docker Swarm computes it.
+ * The digest that a join token carries: SHA-256 over the exact bytes of the whole trust bundle, as Docker Swarm
+ * computes it.
  *
- * Over the whole bundle and not over one certificate, so that nobody in the middle can add a root of its own to the right one.
+ * It covers the whole bundle, not one certificate, so that a man in the middle cannot add its own root to the right
+ * one.
  *
  * @param bundle - The PEM bundle as it is served; one byte more or less is another digest.
  * @returns 32 bytes.
@@ -24,14 +26,15 @@ export function trustDigestOf(bundle: Uint8Array, digest: Digest): Uint8Array<Ar
 /**
  * Proves that a trust bundle, received from anyone, is the one that the join token was made for.
  *
- * Do this before anything else is said to the sender: until it holds, nobody knows who that is. A mismatch is final; trying again gives
- * the one in the middle another chance and nothing else.
+ * Call it before you send anything else to the sender, who is not authenticated until then. A mismatch is final: a
+ * retry would only give a man in the middle another chance.
  *
  * @param token - The parsed join token.
  * @param bundle - The bundle's bytes as received.
  * @param digest - SHA-256.
  * @returns A copy of the proven bytes, which later changes of the caller's array do not reach.
- * @throws {@link TokenError} `CA_DIGEST_MISMATCH` when it is another bundle; both digests stand in the message and the error's fields.
+ * @throws {@link TokenError} `CA_DIGEST_MISMATCH` when it is another bundle; both digests stand in the message and the
+ * error's fields.
  */
 export function verifyTrustBundle(
   token: { readonly trustDigest: Uint8Array },

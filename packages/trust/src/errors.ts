@@ -6,9 +6,11 @@ export const TRUST_ERROR_CODES = [
   'METADATA_TOO_LARGE',
   // The source lacks a file. Cause: The address is wrong, or the copy is not complete. Remedy: Copy the whole directory.
   'METADATA_MISSING',
-  // The file is not signed by enough of the right keys. Cause: It was changed, or keys were replaced and it was not signed again. Remedy: Sign it with the current keys. If nobody changed it, suspect the source.
+  // The file is not signed by enough of the right keys. Cause: It was changed, or keys were replaced and it was not
+  // signed again. Remedy: Sign it with the current keys. If it was not changed on purpose, suspect the source.
   'METADATA_UNSIGNED',
-  // The signed metadata has expired. Cause: Nobody renewed it, or the source holds newer metadata back. Remedy: Run `trust renew`, or compare with another source.
+  // The signed metadata has expired. Cause: It was not renewed, or the source holds newer metadata back. Remedy: Run
+  // `trust renew`, or compare with another source.
   'METADATA_EXPIRED',
   // The metadata is older than what this node has seen. Cause: An old copy, or an attack. Remedy: Take another source.
   'METADATA_ROLLED_BACK',
@@ -18,7 +20,8 @@ export const TRUST_ERROR_CODES = [
   'DELEGATION_REFUSED',
   // The source does not answer. Cause: The network is cut, or the server answers with an error. Remedy: See the cause of the error. What was verified last stays valid.
   'SOURCE_UNREACHABLE',
-  // The clock shows an earlier time than at the last refresh. Cause: The clock has no battery, or somebody set it back. Remedy: Set the clock.
+  // The clock shows an earlier time than at the last refresh. Cause: The clock has no battery, or it was set back.
+  // Remedy: Set the clock.
   'CLOCK_SET_BACK',
   // The file with the trusted root is missing. Cause: It was deleted, or the path is wrong. Remedy: Restore it, or give the trusted root again by hand.
   'STATE_LOST',

@@ -56,7 +56,7 @@ export interface Delegation {
   readonly signers: Signers
   /** Whether the name of a target belongs to that part. */
   readonly covers: (name: string) => boolean
-  /** Whether nobody behind this delegation is asked for a name that it covers. */
+  /** Whether the search stops at this delegation for a name that it covers. Later delegations are then not asked. */
   readonly terminating: boolean
 }
 

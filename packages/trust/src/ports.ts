@@ -32,7 +32,7 @@ export interface MetadataSource {
   readonly fetch: (name: string, maxBytes: number) => Promise<Uint8Array | null>
 }
 
-/** What a node has seen, kept by the host. Whoever can put back an older copy makes the node forget. */
+/** What a node has seen, stored by the host. An attacker who can restore an older copy can make the node forget. */
 export interface TrustMemory {
   /** The bytes that were saved last, or `null` when there never were any. */
   readonly load: () => Promise<Uint8Array | null>

@@ -15,7 +15,7 @@ export type AddressClass =
   /** All addresses of the machine at once: 0.0.0.0, ::. */
   | 'unspecified'
   | 'multicast'
-  /** Everybody, as far as routes go; and everything that no other class holds. */
+  /** Routable from the internet. Also every address that is in no other class. */
   | 'public'
 
 const IPV4_MAPPED = [0, 0, 0, 0, 0, 0xffff] as const
@@ -61,5 +61,5 @@ function classOfIpv6(groups: readonly number[]): AddressClass {
 
 const CLOSED: ReadonlySet<AddressClass> = new Set(['loopback', 'private', 'unique-local', 'shared', 'link-local'])
 
-/** True when nobody outside the machine or the private network that it stands in can reach the address. */
+/** True if the address cannot be reached from outside its machine or private network. */
 export const isClosedAddress = (kind: AddressClass): boolean => CLOSED.has(kind)

@@ -20,7 +20,7 @@ export interface Layout {
   readonly issuerEnd: number
   readonly notBefore: number
   readonly notAfter: number
-  // Made at once: hardly anybody reads a certificate without asking whose it is.
+  // Parsed eagerly, because almost every reader of a certificate needs its subject.
   readonly subject: DistinguishedName
   readonly key: PublicKeyPlace
   readonly tbsAt: number

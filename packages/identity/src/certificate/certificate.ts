@@ -75,12 +75,15 @@ export function parseCertificate(input: string | Uint8Array): Certificate {
   return readCertificate(readDocument(input, DOCUMENT))
 }
 
-/** Reads DER that nobody else holds; its length must have been checked. */
+/** Reads DER that no other code holds a reference to. The caller must have checked its length. */
 export function readCertificate(der: Uint8Array<ArrayBuffer>): Certificate {
   return new LazyCertificate(der, readLayout(der)) as unknown as Certificate
 }
 
-/** A certificate that was just made here in the form that {@link readCertificate} reads; it is read when somebody asks for what it says. */
+/**
+ * Wraps a certificate that was just created here, in the form that {@link readCertificate} reads. It is parsed on first
+ * use.
+ */
 export function ownCertificate(der: Uint8Array<ArrayBuffer>): Certificate {
   return new LazyCertificate(der, null) as unknown as Certificate
 }

@@ -44,7 +44,7 @@ export function readNameConstraints(reader: DerReader): NameConstraints | null {
     if (permitted !== null && excluded !== null && count > 0 && count <= MAX_NAME_SUBTREES && reader.at === end)
       return { permitted, excluded }
   } catch {
-    // What cannot be read cannot be applied, and whoever verifies hears of it.
+    // Unreadable constraints cannot be applied. The result `null` tells the verifier so.
   }
   reader.at = at
   reader.end = end

@@ -28,7 +28,7 @@ export interface Crl {
   readonly entries: number
 }
 
-/** What a length of three bytes holds, at some 40 bytes an entry. Whoever needs more has the eviction lists. */
+/** A three-byte length fits this many entries of about 40 bytes. For more, use the eviction lists. */
 // Limit (Certificates): entries of a CRL | $ | `CRL_TOO_LARGE`
 export const MAX_CRL_ENTRIES = 250_000
 

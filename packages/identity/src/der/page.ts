@@ -7,7 +7,7 @@ let used = 0
 /** Zeros for one public document, at a place that is given out once; its buffer may hold others. */
 export function allocate(length: number): Uint8Array<ArrayBuffer> {
   if (length > PAGE_BYTES / 4) return new Uint8Array(length)
-  // Its length is none when somebody has given it away.
+  // The page has length 0 if its buffer was transferred.
   if (used + length > page.length) {
     page = new Uint8Array(PAGE_BYTES)
     used = 0

@@ -14,7 +14,7 @@ export interface EvictionSet {
   readonly buckets: Buckets<Words>
 }
 
-/** Nobody is evicted. */
+/** A set without evictions. */
 export const emptyEvictionSet: EvictionSet = { size: 0, buckets: emptyBuckets() }
 
 const WORDS = 3
@@ -58,8 +58,8 @@ export const isNodeEvicted = (set: EvictionSet, nodeId: string, now: number): bo
   isHit(set, placeOfNode(nodeId), now)
 
 /**
- * True while the certificate with this serial number is refused, whoever issued it: serial numbers of a cluster are 159 random bits.
- * With an external CA that counts from one, evict by node.
+ * True while the certificate with this serial number is refused, regardless of its issuer. The serial numbers of a
+ * cluster are 159 random bits. If an external CA counts its serial numbers from one, evict by node instead.
  */
 export const isSerialEvicted = (set: EvictionSet, serial: string, now: number): boolean =>
   isHit(set, placeOfSerial(serial), now)

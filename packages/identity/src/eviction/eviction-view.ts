@@ -73,8 +73,9 @@ export interface NotEvictedOptions {
   /** The present, epoch milliseconds. */
   readonly now: () => number
   /**
-   * When no list has come for too long: `refuse` everyone (whoever withholds lists wins nothing), or let those `pass` that are not
-   * known to be evicted, for the connections by which the next list comes.
+   * What to do when no list has arrived for too long. `refuse` refuses all peers, so an attacker gains nothing by
+   * blocking lists. `pass` accepts peers that are not known to be evicted. Use it for the connections that deliver the
+   * next list.
    */
   readonly whenStale: 'refuse' | 'pass'
 }
@@ -100,7 +101,7 @@ export function notEvicted({ readView, now, whenStale }: NotEvictedOptions): (pe
     if (whenStale === 'refuse' && at > view.validUntil) {
       throw new IdentityError(
         'EVICTIONS_STALE',
-        'no eviction list has come for too long, so that nobody can be told from an evicted peer; fetch one from a manager',
+        'no eviction list has come for too long, so evicted peers cannot be recognized; fetch one from a manager',
       )
     }
   }

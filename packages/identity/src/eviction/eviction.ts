@@ -1,7 +1,7 @@
 import type { NodeId } from '../membership/node-identity.ts'
 import { type Placed, place } from './place.ts'
 
-/** Why somebody or something is evicted, in the words of RFC 5280 section 5.3.1. */
+/** The reason for an eviction, in the terms of RFC 5280 section 5.3.1. */
 export type EvictionReason =
   | 'unspecified'
   | 'key-compromise'

@@ -41,18 +41,18 @@ export interface HeldEvictions {
   /** When the youngest list was made that was taken since the start, epoch milliseconds; `null` if none was. */
   readonly heardAt: number | null
   /**
-   * Proves a list of one piece and acts on it: first the view changes and all followers judge their peers anew, then the view is kept. Lists are
-   * taken one after the other. A list that is refused changes nothing.
+   * Verifies a single-part list and applies it. First the view changes and all followers check their peers again. Then
+   * the view is saved. Lists are applied one at a time. A refused list changes nothing.
    *
-   * Rejects with the codes of {@link verifyEvictionList} and {@link withEvictionList}, with `EVICTIONS_FULL`, or with what keeping the view
-   * rejects with; in this last case the list counts all the same, until the process ends.
+   * Rejects with the codes of {@link verifyEvictionList} and {@link withEvictionList}, with `EVICTIONS_FULL`, or with
+   * the error of saving the view. After a failed save, the list still applies until the process ends.
    */
   readonly take: (bytes: Uint8Array, trust: EvictionTrust) => Promise<EvictionView>
   /** For one stream of lists, as {@link EvictionPublisher.lists} gives them. */
   readonly intake: () => EvictionIntake
   /** From now on `follower` is told of each change. Returns what ends that. */
   readonly follow: (follower: EvictionFollower) => () => void
-  /** Tells all followers to judge their peers anew, because time has passed: a view that has ended may refuse everybody. */
+  /** Tells all followers to check their peers again because time has passed. An expired view may refuse all peers. */
   readonly recheck: () => void
 }
 
@@ -99,7 +99,7 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
       )
     view = next
     heardAt = Math.max(heardAt ?? 0, issuedAt)
-    // A list without news changes nobody's standing, unless the view had ended.
+    // An unchanged list affects no peer, unless the previous view had expired.
     if (next.set !== before.set || before.validUntil < now) recheck()
     await save?.(next)
     return next

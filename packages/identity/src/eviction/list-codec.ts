@@ -35,7 +35,7 @@ export interface EvictionList {
 /** All that a list says but whom it names. */
 export type ListHead = Omit<EvictionList, 'evictions'>
 
-/** A list whose signature nobody has checked: all but the entries is read. */
+/** A list whose signature is not verified yet. Everything except the entries is parsed. */
 export interface SignedParts {
   readonly head: ListHead
   /** DER, the manager's own first; none when a root signed. */

@@ -88,7 +88,7 @@ export interface PartsSoFar {
 /** Nothing yet. */
 export const noParts: PartsSoFar = { parts: 0, entries: 0, set: emptyEvictionSet, last: null, room: 0 }
 
-/** Whether one entry stands behind another in a book: by place, then by whom it is about. Nobody stands there twice. */
+/** Whether one entry sorts after another in a book: by bucket, then by target. No target appears twice. */
 function isBehind(entry: Eviction, before: Eviction): boolean {
   const difference = placeOf(entry).bucket - placeOf(before).bucket
   return difference > 0 || (difference === 0 && targetOf(entry) > targetOf(before))

@@ -8,8 +8,9 @@ export interface Placed {
 }
 
 /**
- * 76 bits of a key. Not a cryptographic hash, and none is needed: ids and serial numbers are drawn by the managers at random, nobody
- * who gains by a collision chooses one. By chance, among a million entries and as many peers, two meet once in 10^11 clusters.
+ * Hashes a key to 76 bits. The hash need not be cryptographic: the managers choose ids and serial numbers at random, so
+ * an attacker cannot choose one that collides. With a million entries and as many peers, one in 10^11 clusters has a
+ * collision by chance.
  *
  * @param kind - A letter that tells kinds of keys apart.
  */

@@ -100,7 +100,7 @@ async function signersOf(parts: SignedParts, options: VerifyEvictionListOptions)
     const isRevokedIssuer = listedIssuers({ readView: () => view, now: () => now })
     const peer = await verifyPeer(chain, { roots, now, clusterId, verifier, isRevokedIssuer })
     if (peer.role !== 'manager' || evictionHitting(view.set, peer, now) !== null)
-      throw untrusted('is signed by somebody who is no manager, or no longer')
+      throw untrusted('is signed by a node that is not a manager, or is no longer one')
     return chain.slice(0, 1)
   } catch (cause) {
     if (cause instanceof IdentityError && cause.code === 'EVICTION_LIST_UNTRUSTED') throw cause
@@ -113,13 +113,15 @@ async function signersOf(parts: SignedParts, options: VerifyEvictionListOptions)
 }
 
 /**
- * Proves a list: signed by one of the roots, or by a manager of this cluster that this peer does not know to be evicted, and valid
- * now. The entries are read only after that, so that a stranger's large list costs one look at its head.
+ * Verifies a list. It must be signed by one of the roots, or by a manager of this cluster that this peer does not know
+ * to be evicted, and valid now. The entries are read only after that, so that a stranger's large list costs only the
+ * check of its header.
  *
  * @returns What {@link withEvictionList} takes.
- * @throws {@link IdentityError} `EVICTION_LIST_TOO_LARGE`, `EVICTION_LIST_MALFORMED` if it is not in the one form of such lists,
- * `EVICTION_LIST_WRONG_CLUSTER`, `EVICTION_LIST_UNTRUSTED` if nobody entitled signed it, `EVICTION_LIST_NOT_YET_VALID` if it
- * says that it was made more than an hour from now, `EVICTION_LIST_EXPIRED`.
+ * @throws {@link IdentityError} `EVICTION_LIST_TOO_LARGE`, `EVICTION_LIST_MALFORMED` if it is not in the one form of
+ * such lists,
+ * `EVICTION_LIST_WRONG_CLUSTER`, `EVICTION_LIST_UNTRUSTED` if no authorized signer signed it,
+ * `EVICTION_LIST_NOT_YET_VALID` if it says that it was made more than an hour from now, `EVICTION_LIST_EXPIRED`.
  */
 export async function verifyEvictionList(bytes: Uint8Array, options: VerifyEvictionListOptions): Promise<EvictionList> {
   const { head, content } = await proveList(bytes, options)

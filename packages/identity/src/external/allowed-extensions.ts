@@ -19,8 +19,8 @@ const COMPARED: readonly string[] = [
   SUBJECT_KEY_ID,
 ]
 
-// CRL distribution points, certificate policies and authority information access (RFC 5280 sections 4.2.1.13, 4.2.1.4 and 4.2.2.1)
-// say where to look things up. They give no right, as long as nobody must understand them.
+// CRL distribution points, certificate policies and authority information access (RFC 5280 sections 4.2.1.13, 4.2.1.4
+// and 4.2.2.1) say where to look things up. They grant no rights, as long as they are not marked critical.
 const INFORMATIVE: readonly string[] = ['2.5.29.31', '2.5.29.32', '1.3.6.1.5.5.7.1.1']
 
 /**

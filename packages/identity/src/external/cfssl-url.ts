@@ -13,7 +13,7 @@ export const MAX_URL_LENGTH = 1024
 // Host name or IPv4 address, or IPv6 in brackets; port; path. No user, no query, no fragment: a password in an address ends up in logs.
 const URL_SHAPE = /^https:\/\/([a-z0-9.-]+|\[[0-9a-f:.]+\])(?::([1-9][0-9]{0,4}))?(?:\/[\w.~%-]*)*$/u
 const MAX_PORT = 65_535
-// Hosts that end so are numbers to whoever opens a URL, in several spellings (the URL standard, "ends in a number").
+// A URL parser reads a host with this ending as a number, in several spellings (the URL standard, "ends in a number").
 const NUMBER = /(?:^|\.)(?:[0-9]+|0x[0-9a-f]*)$/u
 
 /** A name, an IPv4 address in its one spelling, or an IPv6 address in brackets. */

@@ -81,11 +81,13 @@ export interface ExternalAuthority extends SigningAuthority {
 /**
  * Opens an external CA that speaks the protocol of cfssl. Nothing is sent yet.
  *
- * Servers are asked in order until one gives a certificate. One that is unreachable, slow, busy or refuses is passed over. A certificate that differs from what was
- * asked for ends the request at once: somebody signs what nobody wanted, and a second server would only hide it.
+ * Servers are asked in order until one gives a certificate. One that is unreachable, slow, busy or refuses is passed
+ * over. A certificate that differs from what was asked for ends the request at once: the CA signs something that was
+ * not requested, and asking a second server would only hide that.
  *
- * Its methods reject with the signal's reason, or with an {@link IdentityError}: the `EXTERNAL_CA_…` codes when no certificate came, of which those
- * that are worth another try say `retryable`; those of {@link verifyIssued} and {@link verifyCrossSigned} for one that is refused;
+ * Its methods reject with the signal's reason, or with an {@link IdentityError}: the `EXTERNAL_CA_…` codes when no
+ * certificate came, of which those that are worth another try say `retryable`; those of {@link verifyIssued} and
+ * {@link verifyCrossSigned} for one that is refused;
  * `CSR_SIGNATURE_INVALID`, `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER` before anything is sent, and for a root that
  * cannot be cross-signed `AUTHORITY_UNFIT` and `AUTHORITY_KEY_MISMATCH`.
  *

@@ -11,10 +11,10 @@ export interface SigningOptions {
 }
 
 /**
- * Issues for the cluster, with a key at hand or by asking somebody else. A host that has this port does not know which.
+ * Issues for the cluster, with a local key or through an external CA. A host that uses this port does not know which.
  *
- * `issue` rejects with the signal's reason when the signal fires, with `CSR_SIGNATURE_INVALID`, `LIFETIME_TOO_SHORT` or `LIFETIME_EXCEEDS_ISSUER` as
- * {@link issueCertificate} does, and whoever asks somebody else adds codes of his own.
+ * `issue` rejects with the signal's reason when the signal fires, with `CSR_SIGNATURE_INVALID`, `LIFETIME_TOO_SHORT` or
+ * `LIFETIME_EXCEEDS_ISSUER` as {@link issueCertificate} does. An external authority adds its own codes.
  */
 export interface SigningAuthority {
   /** What a node presents behind its leaf, lowest first. */

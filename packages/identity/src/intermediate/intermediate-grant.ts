@@ -4,8 +4,8 @@ import type { TrustDomain } from '../spiffe/spiffe-id.ts'
 import type { Zone } from '../zone.ts'
 
 /**
- * **Warning**: lets an intermediate issue the certificates of managers. Whoever holds its key can then make managers; the rule of a cluster is that
- * managers come from the root alone.
+ * **Warning**: lets an intermediate issue the certificates of managers. Any holder of its key can then create managers.
+ * Normally only the root issues the certificates of managers.
  */
 export const allowManagerIssuing: unique symbol = Symbol('allowManagerIssuing')
 

@@ -34,7 +34,10 @@ import type { Zone } from '../zone.ts'
 // - basic constraints (critical) | CA, path length 0
 // - name constraints (critical) | DNS: `swarm-worker`, and `CLUSTER` or `ZONE.CLUSTER` for up to 16 zones. URI: the trust domain, or `invalid`. E-mail:
 //   `invalid`. No IP address
-/** The organizational unit of an issuing intermediate: no role of a node, so that it is nobody's identity. */
+/**
+ * The organizational unit of an issuing intermediate. It is not a node role, so the certificate cannot serve as an
+ * identity.
+ */
 export const INTERMEDIATE_UNIT = 'swarm-issuer'
 
 // RFC 6761 section 6.4: never a name of anything. A permitted subtree that nothing is in closes a kind of name, and every TLS library reads it.

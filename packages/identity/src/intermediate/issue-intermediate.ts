@@ -22,17 +22,20 @@ import {
 import { encodeIntermediateExtensions, INTERMEDIATE_UNIT } from './intermediate-profile.ts'
 
 /**
- * Makes the issuing intermediate of a manager: the root signs that this key may issue for some days, for nodes of this cluster, in these roles and zones, and
- * that there is no CA below it. The request supplies the public key and the proof that somebody holds it, and nothing else.
+ * Makes the issuing intermediate of a manager: the root signs that this key may issue for some days, for nodes of this
+ * cluster, in these roles and zones, and that there is no CA below it. The request supplies the public key and the
+ * proof that the sender holds its private key, and nothing else.
  *
- * The root's key is needed for this alone; it may stay offline, or in a device behind its `Signer`. The manager puts the result and its key
- * together with `openAuthority`, itself as its only intermediate, and issues from there.
+ * The root's key is needed for this alone; it may stay offline, or in a device behind its `Signer`. The manager puts
+ * the result and its key together with `openAuthority`, itself as its only intermediate, and issues from there.
  *
  * @param root - An authority that is not an intermediate of this kind itself.
  * @returns The intermediate. Its times are in whole seconds, rounded down.
- * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the request is not signed by the key it carries, `INTERMEDIATE_KEY_REUSED` if that key is the one that the manager shows in TLS or
- * that of the root, `PEER_SUBJECT_INVALID` or `PEER_WRONG_ROLE` if the certificate in the grant is not that of a manager, `AUTHORITY_UNFIT` if the authority may have no CA below
- * it, `LIFETIME_TOO_SHORT` below one hour, `LIFETIME_EXCEEDS_ISSUER` if the intermediate would outlive the root.
+ * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the request is not signed by the key it carries,
+ * `INTERMEDIATE_KEY_REUSED` if that key is the one that the manager shows in TLS or that of the root,
+ * `PEER_SUBJECT_INVALID` or `PEER_WRONG_ROLE` if the certificate in the grant is not that of a manager,
+ * `AUTHORITY_UNFIT` if the authority may have no CA below it, `LIFETIME_TOO_SHORT` below one hour,
+ * `LIFETIME_EXCEEDS_ISSUER` if the intermediate would outlive the root.
  * @throws TypeError if the trust domain is not a host name.
  * @throws RangeError if a duration, instant or the number of zones is out of range.
  * @see RFC 5280 section 4.2.1.10

@@ -153,7 +153,7 @@ export async function createCsr(signer: Signer): Promise<Csr> {
   return readCsr(encodeSigned(tbs, encodeSignatureAlgorithm(signatureAlgorithmOf(signer.keyType)), signature))
 }
 
-/** Whoever checks a request before it is admitted need not do so again to sign it. */
+/** Remembers verified requests. A request that was verified before admission is not verified again for signing. */
 const provenBy = new WeakMap<Csr, SignatureVerifier>()
 
 /**

@@ -56,12 +56,13 @@ export const longestLifetimeMs = (authority: Authority, now: number): number =>
  * Issues the certificate of a node. The request supplies the public key and nothing else; subject, names, usages,
  * lifetime and serial number come from the grant and the authority, in the shape of Docker Swarm.
  *
- * A lifetime beyond the issuer's own end is refused, not cut: whoever wants the rest asks for {@link longestLifetimeMs}.
+ * A lifetime beyond the issuer's expiry is refused, not shortened. Use {@link longestLifetimeMs} to get the longest
+ * one.
  *
  * @returns The signed leaf. Its times are in whole seconds, rounded down.
  * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the request is not signed by the key it carries,
- * `LIFETIME_TOO_SHORT` below {@link MIN_LIFETIME_MS}, `LIFETIME_EXCEEDS_ISSUER` if the leaf would outlive its issuer, `GRANT_OUTSIDE_ISSUER` if the issuer is an
- * intermediate that is bound to other names.
+ * `LIFETIME_TOO_SHORT` below {@link MIN_LIFETIME_MS}, `LIFETIME_EXCEEDS_ISSUER` if the leaf would outlive its issuer,
+ * `GRANT_OUTSIDE_ISSUER` if the issuer is an intermediate that is bound to other names.
  * @throws RangeError if a duration or instant is not a sensible number.
  * @see RFC 5280 section 4.1
  */

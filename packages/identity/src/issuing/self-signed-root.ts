@@ -52,7 +52,8 @@ function keyBitsOf(publicKey: Uint8Array): Uint8Array<ArrayBuffer> {
 }
 
 function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): readonly Uint8Array[] {
-  // RFC 5280 section 4.2.1.2, method 1. Whoever signs this root once more for a rotation makes up the name of its key by this rule, and it must come out the same.
+  // RFC 5280 section 4.2.1.2, method 1. A CA that cross-signs this root for a rotation derives the key identifier by
+  // the same rule, and both must match.
   const keyId = sha1(keyBitsOf(signer.publicKey))
   const uri = trustDomain === undefined ? [] : [encodeElement(URI, new TextEncoder().encode(spiffeIdOf(trustDomain)))]
   return [

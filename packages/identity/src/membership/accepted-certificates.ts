@@ -12,14 +12,17 @@ export const isSameCertificate = (known: ShownCertificate, shown: ShownCertifica
     ? known.serial === shown.serial && known.notAfter === shown.notAfter
     : known.fingerprint === shown.fingerprint
 
-/** Of whoever shows a certificate what an event keeps. */
+/** Returns the fields of a presented certificate that an event stores. */
 export const shownBy = ({ serial, notAfter, fingerprint }: ShownCertificate): ShownCertificate => ({
   serial,
   notAfter,
   ...(fingerprint === undefined ? {} : { fingerprint }),
 })
 
-/** The certificate that a node shows, as the log knows it; `null` for one that counts for nothing, whoever signed it. */
+/**
+ * Returns the log's record of a certificate that a node presents, or `null` if it is not accepted, regardless of its
+ * signer.
+ */
 export const acceptedCertificate = (
   { accepted = [] }: NodeRecord,
   shown: ShownCertificate,
@@ -30,8 +33,8 @@ export const onlyAccepted = ({ accepted = [] }: NodeRecord, shown: ShownCertific
   accepted.filter((known) => isSameCertificate(known, shown)).map((known) => ({ ...known, ...shownBy(shown) }))
 
 /**
- * Whether the node may ask for another certificate by this one. One of an earlier role may, until there is one for the new role: then the holder of
- * the old key has the new certificate, or is somebody else.
+ * Whether the node may request another certificate with this one. A certificate of an earlier role may be used until
+ * one for the new role exists. After that, the holder of the old key either has the new certificate or is not the node.
  */
 export const asksWith = ({ accepted = [], roleEpoch }: NodeRecord, certificate: AcceptedCertificate): boolean =>
   certificate.roleEpoch === roleEpoch || accepted.every((each) => each.roleEpoch !== roleEpoch)

@@ -28,8 +28,8 @@ const unsigned = perRow((nodes: readonly NodeRecord[]) =>
 export const unsignedNodes = (state: Membership): readonly NodeRecord[] => unsigned(state.nodes).flat().sort(byAge)
 
 /**
- * The ids of the nodes whose records differ between two states, in no promised order. Costs as much as has changed between them, so whoever watches the membership
- * need not look at all nodes each time.
+ * Yields the ids of the nodes whose records differ between two states, in no guaranteed order. The cost is proportional
+ * to the changes, so a watcher of the membership need not scan all nodes each time.
  */
 export const changedNodes = (before: Membership, after: Membership): Generator<string, void, void> =>
   changedKeys(before.nodes, after.nodes)

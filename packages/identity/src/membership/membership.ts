@@ -44,7 +44,10 @@ function admit(state: Membership, command: MembershipCommand & { type: 'admit' }
   return [zone === undefined ? admitted : { ...admitted, zone }]
 }
 
-/** Without a manager nobody can be promoted, admitted or renewed any more: the cluster would end with its certificates. */
+/**
+ * Refuses to lose the last manager. Without a manager no node can be promoted, admitted or renewed, so the cluster
+ * would end when its certificates expire.
+ */
 function checkNotLast(state: Membership, nodeId: string): void {
   for (const each of valuesOf(state.nodes))
     if (each.role === 'manager' && each.nodeId !== nodeId && each.latestNotAfter !== null) return
@@ -61,7 +64,8 @@ function evict(state: Membership, command: MembershipCommand & { type: 'evict' }
   if (isEvicted(state, nodeId)) return []
   const { role, roleEpoch, latestNotAfter } = knownNode(state, nodeId)
   if (role === 'manager') checkNotLast(state, nodeId)
-  // Whoever is or was a manager may hold an issuing intermediate, which outlives the certificate of the node and is in no record.
+  // A current or former manager may hold an issuing intermediate, which outlives the node's certificate and is in no
+  // record.
   const issuesUntil = role === 'manager' || roleEpoch > 0 ? now + MAX_INTERMEDIATE_LIFETIME_MS : now
   const earliest = Math.max(issuesUntil, latestNotAfter ?? 0) + EVICTION_MARGIN_MS
   return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, earliest) }]

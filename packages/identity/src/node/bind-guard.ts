@@ -4,8 +4,8 @@ import { classifyAddress, isClosedAddress } from '../address/classify.ts'
 import { IdentityError } from '../errors.ts'
 
 /**
- * **Danger**: lets a manager listen where everybody can reach it. Its TLS is then the only thing between the internet and the keys of the
- * cluster; without this, a private network is in between as well.
+ * **Danger**: lets a manager listen on a public address. Its TLS is then the only barrier between the internet and the
+ * keys of the cluster. Without this option, a private network is a second barrier.
  */
 export const dangerouslyExposeManagerToTheInternet: unique symbol = Symbol('dangerouslyExposeManagerToTheInternet')
 

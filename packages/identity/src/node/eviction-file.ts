@@ -32,8 +32,9 @@ const failed = (cause: unknown): IdentityError =>
   )
 
 /**
- * Opens the file in which a node keeps evictions. It need not exist. Put it beside the node's key file, in whose directory nobody else may write: who
- * can replace this file can make the node forget an eviction until the next list comes.
+ * Opens the file in which a node keeps evictions. It need not exist. Put it beside the node's key file, in a directory
+ * that no other user may write to. An attacker who can replace this file can make the node forget an eviction until the
+ * next list comes.
  *
  * @throws {@link IdentityError} `EVICTION_FILE_FAILED` if the directory cannot be looked at.
  */

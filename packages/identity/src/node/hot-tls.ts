@@ -37,8 +37,9 @@ export interface SwappableServer {
 /** What a {@link HotTls} does besides holding an identity. */
 export interface HotTlsOptions {
   /**
-   * Looks at every connection once, after its handshake and before anybody can use it: proves with {@link peerOf} who is there, and binds
-   * the connection in a {@link ConnectionRegistry}, so that an eviction finds it. Whatever it throws ends the connection, and so does a promise.
+   * Called once for every connection, after its handshake and before any use. It should verify the peer with
+   * {@link peerOf}, and register the connection in a {@link ConnectionRegistry}, so that an eviction finds it. The
+   * connection is closed if it throws or returns a promise.
    *
    * @param side - On which side of the connection this process is.
    */
@@ -166,7 +167,7 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
   const dialled = new WeakSet<Duplex>()
 
   const refusalOf = (socket: TLSSocket, side: 'server' | 'client', own: Leaf): Error | undefined => {
-    // Not by `getPeerX509Certificate`, which takes the rest of the chain away from whoever asks next.
+    // `getPeerX509Certificate` is not used, because it removes the rest of the chain for later callers.
     const end = shownBy(socket)?.valid_to
     const plan = { latest: drains ? own.notAfter : Infinity, finish: live.finish }
     if (end !== undefined || drains)
@@ -206,8 +207,9 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
         ...where,
         ...clientChecks(servername, protocols),
         ...{ autoSelectFamilyAttemptTimeout, secureContext: contextFor(contextSettingsOf(where)) },
-        // The last question of a handshake whose chain is proven, and the last moment at which nobody has the connection: HTTP/2 cannot bear one
-        // that is gone when it is said to be secure. No session is ever resumed, so the question is always put.
+        // This is the last check of a handshake with a verified chain, and the last moment before other code gets the
+        // connection. HTTP/2 fails on a socket that is already destroyed during `secureConnect`. No session is ever
+        // resumed, so this check always runs.
         checkServerIdentity: (host, certificate): Error | undefined => {
           const mismatch = isManager(host, certificate) ?? where.checkServerIdentity?.(host, certificate)
           if (mismatch) return mismatch

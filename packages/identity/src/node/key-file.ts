@@ -105,7 +105,7 @@ async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileCo
       'the key file is locked; unlock it with the key under which it was saved',
     )
   }
-  // Whoever brings a key expects a file that this key protects: a clear one in its place is not taken.
+  // A caller that supplies a key expects a file that this key protects, so an unencrypted file is refused.
   const wrapped = clear === (file.wrapperId === CLEAR_WRAPPER_ID)
   const key = wrapped ? await wrapper.unwrap(file.wrappedFileKey) : null
   const content = key?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, key) : null

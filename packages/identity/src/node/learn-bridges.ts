@@ -28,11 +28,13 @@ export interface LearnBridgesOptions {
 /**
  * Asks a manager that TLS refuses for its chain, and gives the cross-signed roots in it that a trusted root has signed.
  *
- * The connection carries nothing in either direction and is closed after the handshake; nothing is believed of it but signatures of trusted roots. Whoever answers, a later connection has to pass
- * TLS with what was learned.
+ * The connection carries nothing in either direction and is closed after the handshake; only signatures of trusted
+ * roots are accepted from it. A later connection must still pass TLS with the returned roots, whichever server answered
+ * here.
  *
  * @returns None when TLS refuses the chain for any other reason.
- * @throws {@link IdentityError} with the codes of {@link verifyPeer} when our own verification refuses it, too, `PEER_WRONG_ROLE` for a peer that is no manager.
+ * @throws {@link IdentityError} with the codes of {@link verifyPeer} when our own verification refuses it, too,
+ * `PEER_WRONG_ROLE` for a peer that is no manager.
  * @throws the reason of `signal`, or the error of the connection.
  */
 export async function learnBridges(options: LearnBridgesOptions): Promise<readonly Certificate[]> {

@@ -17,8 +17,9 @@ export interface PeerGateOptions {
   /** The present, epoch milliseconds. */
   readonly now: () => number
   /**
-   * When no list has come for too long: `refuse` everybody, open connections too, so that whoever keeps lists back wins nothing; or let those
-   * `pass` that are not known to be evicted, where the managers push no lists, or an outage of theirs must not stop the service.
+   * What to do when no list has arrived for too long. `refuse` refuses all peers and closes open connections, so an
+   * attacker gains nothing by blocking lists. `pass` accepts peers that are not known to be evicted. Use it if the
+   * managers push no lists, or if their outage must not stop the service.
    */
   readonly whenStale: 'refuse' | 'pass'
   /** See {@link PeerTrust}. */
@@ -32,17 +33,20 @@ export interface PeerGate extends EvictionFollower, Disposable {
   /** For {@link HotTlsOptions}: proves who is there, judges, and keeps an eye on the connection. What it throws ends the connection. */
   readonly admit: (socket: TLSSocket) => void
   /**
-   * Who is at the other end of a connection, judged anew: for each request on a connection that lives long.
+   * Verifies the peer of a connection again, and returns it. Call it for each request on a long-lived connection.
    *
-   * @param trust - Judges by these roots and issuers instead of the present ones, such as for a connection that drains.
-   * @throws {@link IdentityError} `PEER_UNKNOWN` for a peer without a certificate, `PEER_EVICTED`, `PEER_ISSUER_REVOKED`, `EVICTIONS_STALE`, the codes of {@link peerOf}, or
-   * whatever {@link PeerGateOptions.authorize} throws.
+   * @param trust - Verifies with these roots and issuers instead of the present ones, such as for a connection that
+   * drains.
+   * @throws {@link IdentityError} `PEER_UNKNOWN` for a peer without a certificate, `PEER_EVICTED`,
+   * `PEER_ISSUER_REVOKED`, `EVICTIONS_STALE`, the codes of {@link peerOf}, or whatever
+   * {@link PeerGateOptions.authorize} throws.
    */
   readonly peerOf: (socket: TLSSocket, trust?: Pick<PeerTrust, 'knownIssuers' | 'roots'>) => PeerIdentity
   /**
-   * Judges everybody anew and cuts who may not stay. Lists of evictions call it by themselves; call it when trust changes.
+   * Checks all peers again, and disconnects those that are refused. New eviction lists trigger it automatically. Call
+   * it when trust changes.
    *
-   * @returns The peers that were cut, one for each connection.
+   * @returns The peers that were disconnected, one for each connection.
    */
   readonly recheck: () => readonly PeerIdentity[]
   /** The peers of the open connections, one for each connection. */

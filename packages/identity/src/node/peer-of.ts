@@ -20,8 +20,9 @@ export interface PeerTrust extends Omit<VerifyPeerOptions, 'verifier'> {
   /** True for an issuing intermediate that was withdrawn; see {@link VerifyPeerOptions}. It is asked at each call, also of what was proven before. */
   readonly isRevokedIssuer?: (issuer: Certificate) => boolean
   /**
-   * Intermediates and cross-signed roots that are known here, such as those that this cluster has issued. Some versions of Node tell a server nothing of a client's
-   * chain but its first certificate; the others are taken from here then. They vouch for nobody by themselves.
+   * Intermediates and cross-signed roots that are known here, such as those that this cluster has issued. Some versions
+   * of Node tell a server nothing of a client's chain but its first certificate; the others are taken from here then.
+   * They are not trusted by themselves.
    */
   readonly knownIssuers?: (leaf: Certificate) => readonly Certificate[]
 }
@@ -97,7 +98,10 @@ export function admitUntilEnd(socket: TLSSocket, notAfter: number, now: number, 
 /** The chain with which {@link peerOf} has proven who is there. */
 export const provenChainOf = (socket: TLSSocket): readonly Certificate[] | null => bound.get(socket)?.chain ?? null
 
-/** The chain as it stays in memory for each connection: roots are there already, and what the leaf says is read again when somebody asks. */
+/**
+ * Returns the chain in the form that each connection keeps in memory. Roots are shared, and the leaf is parsed again on
+ * demand.
+ */
 const keptOf = (chain: readonly Certificate[], roots: readonly Certificate[]): readonly Certificate[] =>
   chain.map((one, at) =>
     at === 0 ? ownCertificate(one.der) : (roots.find(({ der }) => equalBytes(der, one.der)) ?? one),

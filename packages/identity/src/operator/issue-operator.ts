@@ -54,10 +54,11 @@ export function operatorValidity(
 }
 
 /**
- * Issues the certificate of an operator. The request supplies the public key and nothing else. Issue from a root: what an issuing intermediate
- * signs is no operator to anybody.
+ * Issues the certificate of an operator. The request supplies the public key and nothing else. Issue from a root: a
+ * certificate from an issuing intermediate is never accepted as an operator.
  *
- * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the request is not signed by the key it carries, `AUTHORITY_UNFIT` if the authority is no root,
+ * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the request is not signed by the key it carries,
+ * `AUTHORITY_UNFIT` if the authority is no root,
  * `LIFETIME_EXCEEDS_ISSUER`.
  * @throws RangeError if the lifetime is none of an operator, or the random source gives too little.
  */

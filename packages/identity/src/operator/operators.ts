@@ -12,7 +12,7 @@ import type { OperatorIdentity } from './verify-operator.ts'
 /** What the cluster knows about one of its operators. All of it is public; instants are epoch milliseconds. */
 export interface OperatorRecord {
   readonly operatorId: NodeId
-  /** Who it is, in the words of whoever admitted it. */
+  /** The name that the operator was admitted under. */
   readonly name: string
   readonly admittedAt: number
   /** What was issued last, the newest last: at most {@link MAX_LIVE_CERTIFICATES}. No other is accepted. */
@@ -209,7 +209,7 @@ export function evictionFromOperator(event: OperatorEvent): Eviction | null {
  * Accepts operators who are admitted now, with a certificate that was recorded for them.
  *
  * @param readState - Gives the current operators; called once for each decision.
- * @returns A check that throws `PEER_EVICTED`, or `PEER_UNKNOWN` for an operator or a certificate that nobody recorded.
+ * @returns A check that throws `PEER_EVICTED`, or `PEER_UNKNOWN` for an operator or a certificate that is not recorded.
  */
 export function activeOperator(readState: () => Operators): (operator: OperatorIdentity) => void {
   return (operator) => {

@@ -40,14 +40,15 @@ const asker = ({ accepted = [] }: NodeRecord): { readonly by?: LiveCertificate }
 }
 
 /**
- * Decides on a recovery that was proven: who gets a certificate now, and who waits for an operator. A worker within the grace period, and whoever an
- * operator approved, renews as if its certificate were still good. Others wait for approval, and managers always do. Decide on the very state that the
- * commands will meet.
+ * Decides whether the node of a verified recovery gets a certificate now, or waits for an operator. A worker within the
+ * grace period, and any node that an operator has approved, renews as if its certificate were still valid. Others wait
+ * for approval, and managers always do. Decide on the very state that the commands will meet.
  *
  * A manager calls `createRecoveryChallenges` once, and `proveRecovery` for each request. It commits all commands of the
  * plan in one entry of its log.
  *
- * @throws {@link IdentityError} `NODE_EVICTED`, `NODE_UNKNOWN` or `RECOVERY_KEY_SUPERSEDED` when that came about since the proof.
+ * @throws {@link IdentityError} `NODE_EVICTED`, `NODE_UNKNOWN` or `RECOVERY_KEY_SUPERSEDED` when that came about since
+ * the proof.
  */
 export function planRecovery(proven: ProvenRecovery, options: PlanRecoveryOptions): RecoveryPlan {
   const { membership, recoveries, evictions, publicKeyHash, now } = options

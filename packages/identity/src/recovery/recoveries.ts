@@ -20,7 +20,7 @@ export interface RecoveryClaim {
   /** The certificate whose key asked, in lower-case hexadecimal: the approval is for the holder of this key. */
   readonly serial: string
   readonly askedAt: number
-  /** Until when it may come; `null` while nobody has approved. */
+  /** The end of the approval, or `null` if no operator has approved yet. */
   readonly approvedUntil: number | null
 }
 
@@ -32,7 +32,7 @@ export interface Recoveries {
 
 /** Commands of {@link recoveries}. Instants are epoch milliseconds. */
 export type RecoveryCommand =
-  /** For every recovery from now on; 0 lets nobody in without approval. */
+  /** Applies to every later recovery. With 0, every recovery needs approval. */
   | { readonly type: 'set-recovery-grace'; readonly graceMs: number }
   /** A node proved its last key too late, or is a manager. */
   | { readonly type: 'claim-recovery'; readonly nodeId: NodeId; readonly serial: string; readonly now: number }

@@ -47,9 +47,9 @@ function sameTag(left: Uint8Array, right: Uint8Array): boolean {
 }
 
 /**
- * Makes challenges that the manager does not have to store. Each is an instant under a key that only this process has. So strangers who ask for many
- * cost it no memory, and push out nobody's. One may be used twice within its time; the membership sees to it that a recovery which was granted cannot be
- * granted again.
+ * Creates challenges that the manager does not have to store. Each is a timestamp, authenticated with a key that only
+ * this process has. Anonymous callers who request many thus use no memory, and displace no other challenge. A challenge
+ * may be used twice before it expires. The membership ensures that a granted recovery cannot be granted again.
  */
 export function createRecoveryChallenges(options: {
   readonly random: RandomSource

@@ -22,11 +22,11 @@ export interface DueOptions {
 }
 
 /**
- * Gives the identities of a schedule as they become due, in batches, the earliest first. Never more than `batchSize` come in `spacingMs`, however many a
- * jump of the clock or a long sleep has made due at once.
+ * Gives the identities of a schedule as they become due, in batches, the earliest first. Never more than `batchSize`
+ * come in `spacingMs`, however many a jump of the clock or a long sleep has made due at once.
  *
- * Each entry comes once; the caller schedules it anew when it has been renewed, or later when that failed. One timer runs at a time,
- * never for longer than {@link MAX_SCHEDULE_SLEEP_MS}; one call at a time may iterate over a schedule.
+ * Each entry comes once; the caller schedules it again when it has been renewed, or later when that failed. One timer
+ * runs at a time, never for longer than {@link MAX_SCHEDULE_SLEEP_MS}; one call at a time may iterate over a schedule.
  *
  * @returns Batches that are never empty. The iterator rejects with the signal's reason when that fires.
  * @throws RangeError unless `batchSize` is a whole number of 1 or more and `spacingMs` is 1 or more.

@@ -57,8 +57,9 @@ function* outliving(nodes: readonly NodeRecord[], end: number): Generator<NodeRe
 export const isOverlong = (node: NodeRecord, options: OverlongOptions): boolean => outlives(node, endOf(options))
 
 /**
- * The nodes whose certificate ends later than one that is issued now, the latest first. What ends sooner anyway needs nothing, and a longer lifetime
- * concerns nobody. {@link SKEW_TOLERANCE_MS} is allowed for issuers whose clock is ahead.
+ * The nodes whose certificate ends later than one that is issued now, the latest first. What ends sooner anyway needs
+ * nothing, and a longer lifetime affects no node. {@link SKEW_TOLERANCE_MS} is allowed for issuers whose clock is
+ * ahead.
  */
 export function overlongNodes(state: Membership, options: OverlongOptions): readonly NodeRecord[] {
   const end = endOf(options)
@@ -68,10 +69,12 @@ export function overlongNodes(state: Membership, options: OverlongOptions): read
 }
 
 /**
- * Whom to ask for a renewal next, after the lifetime was shortened: each with a `request-renewal` of the membership that says `now`. Ask again whenever
- * the membership has changed, and every few seconds; when nobody is overlong any more there is nothing left to do.
+ * Whom to ask for a renewal next, after the lifetime was shortened: each with a `request-renewal` of the membership
+ * that says `now`. Ask again whenever the membership has changed, and every few seconds; the work is done when
+ * {@link overlongNodes} is empty.
  *
- * It looks at those who may be asked, and at what has changed since it was called before; not at all nodes. It needs no memory of its own: who was asked stands in the membership, so that another manager goes on where one stopped.
+ * It looks at those who may be asked, and at what has changed since it was called before; not at all nodes. It needs no
+ * memory of its own: who was asked stands in the membership, so that another manager goes on where one stopped.
  *
  * @throws RangeError unless `window` is a whole number of 1 or more.
  */

@@ -34,8 +34,9 @@ export interface RenewalOptions<Identity extends Validity> {
   readonly jitter: () => number
   readonly signal: AbortSignal
   /**
-   * What a fresh identity says of its issuer's clock: {@link issuerClock}, unless the issuer sets the start back in a way of its own. Only
-   * reported, never acted on: whoever answers could make a node renew when it pleases him.
+   * What a fresh identity says of its issuer's clock: {@link issuerClock}, unless the issuer sets the start back in a
+   * way of its own. The reading is only reported, never acted on. Otherwise the answering server could make a node
+   * renew at any time.
    */
   readonly issuerClock?: (identity: Identity) => ClockReading
   /** Told whenever the state changes; must not throw. */

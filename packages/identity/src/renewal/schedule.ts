@@ -5,16 +5,17 @@ import { createTrigger } from './trigger.ts'
 export const MAX_SCHEDULED: number = 2 ** 24
 
 /**
- * When which of many identities is to be renewed. It knows no clock: whoever asks says what time it is, so that neither a suspended
+ * The renewal times of many identities. It has no clock: the caller passes the time, so that neither a suspended
  * machine nor a clock that is set forward or back can lose an entry or give one twice.
  *
- * Identities are numbers that the host gives out, from 0 upwards; 16 bytes for each are enough, twice that while arrays grow.
+ * Identities are numbers that the host gives out, from 0 upwards; 16 bytes for each are enough, twice that while arrays
+ * grow.
  */
 export interface Schedule {
   /** How many are scheduled. */
   readonly size: () => number
   /**
-   * Schedules `id`, anew when it was scheduled already.
+   * Schedules `id`, or reschedules it if it is already scheduled.
    *
    * @param at - Epoch milliseconds, as {@link renewalDelay} leads to them; may lie in the past.
    * @throws RangeError unless `id` is a whole number under {@link MAX_SCHEDULED} and `at` is finite.

@@ -141,9 +141,11 @@ function evolve(state: AuthorityState, event: AuthorityEvent): AuthorityState {
 /**
  * The cluster's CA as a decider: it is founded once, then its settings change and its root rotates.
  *
- * The refusals of `decide` are {@link IdentityError}s: `CLUSTER_EXISTS`, `CLUSTER_MISSING`, `LIFETIME_TOO_SHORT` under one hour,
- * `LIFETIME_EXCEEDS_ISSUER` over the whole life of the root, `AUTHORITY_UNFIT` for a certificate that is no CA, and those
- * of reading the certificate. Of rotations: `ROTATION_NONE`, `ROTATION_PHASE` for a command that does not fit, `ROTATION_TARGET_UNFIT`, `ROTATION_BRIDGED`,
+ * The refusals of `decide` are {@link IdentityError}s: `CLUSTER_EXISTS`, `CLUSTER_MISSING`, `LIFETIME_TOO_SHORT` under
+ * one hour,
+ * `LIFETIME_EXCEEDS_ISSUER` over the whole life of the root, `AUTHORITY_UNFIT` for a certificate that is no CA, and
+ * those of reading the certificate. Of rotations: `ROTATION_NONE`, `ROTATION_PHASE` for a command that does not fit,
+ * `ROTATION_TARGET_UNFIT`, `ROTATION_BRIDGED`,
  * `ROTATION_INCOMPLETE` for an end while members are behind or tokens still good.
  *
  * A rotation takes these commands in turn, from any manager that follows the log: `plan-rotation`, `start-rotation`,
@@ -155,7 +157,7 @@ function evolve(state: AuthorityState, event: AuthorityEvent): AuthorityState {
  * - `trustBundleOf` says what to push to nodes, `joinBundleAt` what to serve to joining ones, and `issuingPartsOf` what
  *   to issue with.
  * - Readers of the log ignore a root that the root in force has not signed (`isRootVouchedFor`).
- * - **After an abort,** somebody with the key of the new root can issue certificates until the cross-signed root ends.
+ * - **After an abort,** any holder of the key of the new root can issue certificates until the cross-signed root ends.
  *   If the key was copied, rotate to a third root.
  */
 export const clusterAuthority: Decider<AuthorityState, AuthorityCommand, AuthorityEvent> = {

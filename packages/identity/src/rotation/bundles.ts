@@ -25,8 +25,9 @@ export function joinBundlesOf(state: FoundedAuthority, now: number): readonly [s
 export const JOIN_BUNDLE_TURN_MS = 3_000
 
 /**
- * The bundle that nodes without an identity get at `now`. Nobody knows which token such a node has before it has the right bundle; so where two are
- * good, they take turns, the same ones on every manager, and a node whose digest does not match asks again.
+ * Returns the bundle that nodes without an identity get at `now`. The manager does not learn such a node's token before
+ * the node has the right bundle. So if two bundles are valid, they alternate, in the same way on every manager. A node
+ * whose digest does not match asks again.
  */
 export function joinBundleAt(state: FoundedAuthority, now: number): string {
   const bundles = joinBundlesOf(state, now)

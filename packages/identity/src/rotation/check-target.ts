@@ -24,8 +24,8 @@ export const mayVouchForRoots = ({ pathLength, nameConstraints }: Certificate): 
   pathLength !== 0 && nameConstraints === null
 
 /**
- * The present, or the nearest instant at which a root is valid. One that has ended, or was made while a clock was ahead, is trusted by nobody now: it still has to
- * say which root comes next, and the next one is the way out.
+ * Returns the current time, or the nearest time at which a root is valid. No peer trusts a root that has expired, or
+ * that was created while a clock was ahead. That root must still sign its successor, which is the only way to recover.
  */
 export const validTimeOf = ({ notBefore, notAfter }: Certificate, now: number): number =>
   Math.min(Math.max(now, notBefore), notAfter)

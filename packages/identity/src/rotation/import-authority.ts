@@ -32,21 +32,24 @@ const unfit = (problem: string): IdentityError =>
   new IdentityError('AUTHORITY_UNFIT', `the imported certificate ${problem}; ask its issuer for one that fits`)
 
 /**
- * Checks a root or an intermediate that somebody else made, before a cluster is founded on it or rotated to it. It has to be a CA with a key identifier
- * that can issue certificates of nodes, without critical extensions that are not understood. It has to lead to a self-signed root, to be valid for
- * longer than a certificate of a node, and to belong to the key. Keys and signatures of weak
- * kinds are refused when it is read.
+ * Checks a root or an intermediate that was created elsewhere, before a cluster is founded on it or rotated to it. It
+ * has to be a CA with a key identifier that can issue certificates of nodes, without critical extensions that are not
+ * understood. It has to lead to a self-signed root, to be valid for longer than a certificate of a node, and to belong
+ * to the key. Keys and signatures of weak kinds are refused when it is read.
  *
- * With an intermediate, nodes trust its root: everything that this root signs in the closed profile of nodes, and with this cluster's id, is then believed.
+ * With an intermediate, nodes trust its root: everything that this root signs in the closed profile of nodes, and with
+ * this cluster's id, is then believed.
  *
  * @returns What to found the cluster on or to rotate to.
- * @throws {@link IdentityError} `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`, `AUTHORITY_CHAIN_INVALID` (a signature, or no root at the end), `AUTHORITY_ENDS_SOON`,
- * `TRUST_BUNDLE_ROOT_INVALID` for the root, and the codes of reading certificates: `CERTIFICATE_UNSUPPORTED` for a weak key or signature.
+ * @throws {@link IdentityError} `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`, `AUTHORITY_CHAIN_INVALID` (a signature, or
+ * no root at the end), `AUTHORITY_ENDS_SOON`,
+ * `TRUST_BUNDLE_ROOT_INVALID` for the root, and the codes of reading certificates: `CERTIFICATE_UNSUPPORTED` for a weak
+ * key or signature.
  */
 export async function importAuthority(options: ImportOptions): Promise<AuthorityRoot> {
   const { signer, privateKey, now, lifetimeMs, verifier } = options
   const brought = options.chain.map((pem) => parseCertificate(pem))
-  // Nobody can mistake one for the other, so that their order needs no care.
+  // A root and an intermediate are easy to tell apart, so they may come in any order.
   const chain = [...brought.filter((each) => !isSelfIssued(each)), ...brought.filter(isSelfIssued)]
   const [issuing, root = issuing] = chain
   if (issuing === undefined || root === undefined || chain.length > MAX_IMPORTED) {

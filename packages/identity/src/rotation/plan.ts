@@ -23,17 +23,20 @@ export interface PlanOptions {
 /**
  * What holds a rotation up.
  *
- * - `dead-nodes`: members without a session; with the policy to wait, the rotation ends only when they come back or are removed.
+ * - `dead-nodes`: members without a session; with the policy to wait, the rotation ends only when they come back or are
+ * removed.
  *
  * - `external-ca-unreachable`: nothing can be issued, or cross-signed.
  *
- * - `root-key-elsewhere`: the key of the root in force is not at hand, so whoever has it must cross-sign the new root.
+ * - `root-key-elsewhere`: the key of the root in force is not at hand, so its holder must cross-sign the new root.
  *
- * - `root-vouches-for-none`: the root in force may have no CA below it, or binds names: no other root can be signed by it.
+ * - `root-vouches-for-none`: the root in force may have no CA below it, or binds names: no other root can be signed by
+ * it.
  *
  * - `root-ends-soon`: the root in force ends before certificates that hang on it would.
  *
- * - `bridge-pending`: nodes may still trust nothing but an earlier root; two rotations more would make their chains too long.
+ * - `bridge-pending`: nodes may still trust nothing but an earlier root; two rotations more would make their chains too
+ * long.
  *
  * - `too-many-stragglers`: the deadline is over, but more are behind than evictions may hit.
  */
@@ -67,7 +70,10 @@ export interface RotationPlan {
   readonly window: number
   /** Nodes a second: as measured since nodes began to be asked, or else as the window and the present load let expect. */
   readonly pacePerSecond: number
-  /** Milliseconds until all have come over, or are evicted; `null` when that hangs on nodes that nobody can reach. */
+  /**
+   * Milliseconds until all nodes have moved to the new root or are evicted. `null` if that depends on unreachable
+   * nodes.
+   */
   readonly etaMs: number | null
   readonly stragglers: readonly Straggler[]
   readonly blockers: readonly RotationBlocker[]
@@ -75,7 +81,10 @@ export interface RotationPlan {
   readonly abort: 'free' | 'reverts' | 'too-late'
 }
 
-/** Nobody is asked, renewed and seen again in less, in milliseconds: a node waits up to half a second before it asks. */
+/**
+ * The shortest time to ask a node, renew it and see it again, in milliseconds. A node waits up to half a second before
+ * its request.
+ */
 const ROUND_TRIP_MS = 1000
 
 /** Fewer than these prove no pace. */

@@ -22,13 +22,16 @@ export interface RotationPolicy {
   /** A node that was asked counts as under way for this long; afterwards it may be asked again. */
   readonly retryMs: number
   readonly stragglers: StragglerPolicy
-  /** Percent of the members that evictions at the deadline may hit; with more behind, somebody should look first. 0 to 100. */
+  /**
+   * The percentage of the members that may be evicted at the deadline, from 0 to 100. If more are behind, an operator
+   * should check first.
+   */
   readonly maxEvictPercent: number
   /** How long join tokens of the old root are still good after all nodes have come over. */
   readonly tokenOverlapMs: number
   /**
-   * A note of the host: somebody who may not has read the key of the root that stays, so there is to be another one. It changes nothing by itself. Plan without
-   * it when that root is started.
+   * A note of the host: an unauthorized party has read the key of the root that stays, so another root is needed. The
+   * note changes nothing by itself. Omit it when you plan the rotation to that root.
    */
   readonly isExposed?: boolean
   /** A note of the host: the key of the root that leaves is not exposed, so connections under that root may drain. */

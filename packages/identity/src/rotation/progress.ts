@@ -35,6 +35,6 @@ export const hasCome = (rotation: Rotation, aim: string, node: NodeProgress): bo
 export const asksNodes = (rotation: Rotation): boolean =>
   rotation.phase === 'reissuing' || rotation.phase === 'reverting'
 
-/** When the node was asked for the present aim. Who was not comes before everybody who was. */
+/** Returns when the node was last asked for the current aim. A node that was never asked sorts before all others. */
 export const lastAsked = (rotation: Rotation, node: NodeProgress): number =>
   node.askedFor === rotation.aim && node.askedAt !== null ? node.askedAt : Number.NEGATIVE_INFINITY

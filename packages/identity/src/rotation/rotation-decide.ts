@@ -80,7 +80,7 @@ function finish(
     )
   }
   if (rotation.phase === 'reverting') return [{ type: 'rotation-reverted', at: now }]
-  // Somebody who got his certificate in this very moment has it for a whole lifetime.
+  // A node that got its certificate at this very moment keeps it for a whole lifetime.
   const bridgeUntil = Math.max(rotation.latestNotAfter, now + state.lifetimeMs)
   return [{ type: 'rotation-finished', at: now, bridgeUntil, tokensUntil: now + rotation.policy.tokenOverlapMs }]
 }

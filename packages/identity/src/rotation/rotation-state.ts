@@ -10,7 +10,10 @@ export interface AuthorityRoot {
    * of `intermediates` when there are some.
    */
   readonly privateKey: Uint8Array | null
-  /** PEM, lowest first: what stands between the key and the root when an intermediate of somebody else's root was imported. */
+  /**
+   * PEM, lowest first: the certificates between the key and the root, if an intermediate of an external root was
+   * imported.
+   */
   readonly intermediates?: readonly string[]
 }
 
@@ -31,7 +34,7 @@ export interface NodeProgress {
   /** Number of the aim at that time: what was presented before counts for nothing afterwards. */
   readonly presentedFor: number
   readonly presentedAt: number | null
-  /** Number of the aim for which it was last asked, when, and how often; a new aim starts anew. */
+  /** The number of the aim for which it was last asked, when, and how often. A new aim resets these. */
   readonly askedFor: number
   readonly askedAt: number | null
   readonly asks: number

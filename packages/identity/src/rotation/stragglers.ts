@@ -25,7 +25,10 @@ export interface Straggler extends Pick<NodeProgress, 'nodeId' | 'presents' | 'a
   readonly evictAt: number | null
 }
 
-/** When members that are behind are to be evicted; `null` when they are waited for, or nobody is asked yet. */
+/**
+ * Returns when members that are behind will be evicted. `null` if the policy waits for them, or if no node has been
+ * asked yet.
+ */
 export function evictionDeadline(rotation: Rotation): number | null {
   const { stragglers } = rotation.policy
   // Going back needs no eviction: the root in force vouches for those that are behind, too.
@@ -80,7 +83,10 @@ export function stragglersOf(
   })
 }
 
-/** More are behind at the deadline than the policy lets evictions hit: then something else is wrong, and somebody should look. */
+/**
+ * Whether more members are behind at the deadline than the policy allows to evict. An operator should then look for
+ * another fault.
+ */
 export const areTooMany = (behind: number, members: number, { maxEvictPercent }: RotationPolicy): boolean =>
   behind * 100 > members * maxEvictPercent
 

@@ -6,7 +6,7 @@ import type { FoundedAuthority } from './founded.ts'
 import type { RotationEvent } from './rotation-messages.ts'
 import type { RotationTarget } from './rotation-state.ts'
 
-/** What nobody can have written who went by the rules counts as not signed. */
+/** Runs a signature check. Unreadable data, which no correct writer produces, counts as not signed. */
 function whenReadable(prove: () => boolean): boolean {
   try {
     return prove()
@@ -36,8 +36,9 @@ function hasSigned(
 }
 
 /**
- * False for an event from a log that adds a root which the present root has not signed. Whoever can write to the log can write any event; the key
- * of the root is what he may not have. `clusterAuthority` takes every event for one of its own, so ask this of each one that somebody else may have written, and leave it out when the answer is no.
+ * Returns false for a log event that adds a root which the current root has not signed. An attacker who can write to
+ * the log can write any event, but may not have the root's key. `clusterAuthority` trusts every event. So check each
+ * event that another party may have written, and skip it if the result is false.
  */
 export function isRootVouchedFor(
   { roots }: FoundedAuthority,

@@ -50,7 +50,7 @@ export type FederationEvent =
     }
   | { readonly type: 'federation-ended'; readonly trustDomain: TrustDomain }
 
-/** Each one is an operator's agreement with somebody; a copy of the list is made at each change. */
+/** Each domain is an agreement that an operator has made with another party. The list is copied at each change. */
 // Limit (Members): trust domains that are federated | $ | `FEDERATION_FULL`
 export const MAX_FEDERATED_DOMAINS = 256
 
@@ -64,7 +64,7 @@ function checkNew(state: Federation, own: TrustDomain, trustDomain: TrustDomain)
   if (trustDomain === own) {
     throw new IdentityError(
       'FEDERATION_OWN_DOMAIN',
-      'this is the own trust domain, whose roots nobody else publishes; federate with another one',
+      'this is the own trust domain, whose roots only this cluster publishes; federate with another one',
     )
   }
   if (state.has(trustDomain))
@@ -83,7 +83,7 @@ function checkNewer(known: SpiffeBundle, fresh: SpiffeBundle): void {
   if (sequence !== null && (fresh.sequence === null || fresh.sequence <= sequence)) {
     throw new IdentityError(
       'SPIFFE_BUNDLE_STALE',
-      'sequence number of the bundle is not above that of the one in use; fetch the current one, or end the federation and begin it anew',
+      'sequence number of the bundle is not above that of the one in use; fetch the current one, or end the federation and begin it again',
     )
   }
 }

@@ -24,9 +24,10 @@ const invalid = (problem: string): IdentityError =>
   )
 
 /**
- * The SPIFFE ID that a leaf carries, or `null` when it has no URI at all. Whether anybody may vouch for it is another question.
+ * Returns the SPIFFE ID of a leaf, or `null` if it has no URI. It does not check whether the issuer may sign that ID.
  *
- * @throws {@link IdentityError} `PEER_SPIFFE_ID_INVALID` if it carries several URIs, or one that is not the SPIFFE ID of a workload.
+ * @throws {@link IdentityError} `PEER_SPIFFE_ID_INVALID` if it carries several URIs, or one that is not the SPIFFE ID
+ * of a workload.
  * @see X509-SVID sections 2 and 5.2
  */
 export function spiffeIdOfLeaf(leaf: Certificate): SpiffeId | null {

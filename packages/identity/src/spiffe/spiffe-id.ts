@@ -22,7 +22,7 @@ const SEGMENT = /^[A-Za-z0-9._-]+$/u
 
 const isTrustDomain = (text: string): boolean => text.length <= MAX_TRUST_DOMAIN_BYTES && TRUST_DOMAIN.test(text)
 
-// Relative segments would let one text be read as another by whoever resolves them.
+// Relative segments are refused, because code that resolves them would read one ID as another.
 const isSegment = (text: string): boolean => SEGMENT.test(text) && text !== '.' && text !== '..'
 
 /**

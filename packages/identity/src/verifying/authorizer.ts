@@ -103,13 +103,13 @@ function createKnower(readState: () => Membership, { digest }: MemberOptions) {
 }
 
 /**
- * Accepts nodes that are members now, with a certificate that the membership knows and that still counts. That is the one that the node used last or a
- * newer one, with the role that is recorded for it now, and issued after that role was last changed. What somebody else has signed with a key of the
- * cluster is nobody.
+ * Accepts nodes that are members now, with a certificate that the membership knows and that still counts. That is the
+ * one that the node used last or a newer one, with the role that is recorded for it now, and issued after that role was
+ * last changed. A certificate that is not recorded is refused, even if a key of the cluster signed it.
  *
  * @param readState - Gives the current membership; called once for each decision.
- * @returns An authorizer that throws `PEER_EVICTED`, `PEER_UNKNOWN` (never admitted, or the certificate was never recorded
- * for it, or is superseded), `PEER_WRONG_ROLE`, or `PEER_ROLE_STALE` (the right role, from an earlier epoch).
+ * @returns An authorizer that throws `PEER_EVICTED`, `PEER_UNKNOWN` (never admitted, or the certificate was never
+ * recorded for it, or is superseded), `PEER_WRONG_ROLE`, or `PEER_ROLE_STALE` (the right role, from an earlier epoch).
  */
 export function member(readState: () => Membership, options: MemberOptions = {}): Authorizer {
   const know = createKnower(readState, options)

@@ -34,7 +34,9 @@ export interface VerifyPeerOptions {
   readonly verifier: SignatureVerifier
   /** For {@link PeerIdentity} with a fingerprint. */
   readonly digest?: Digest
-  /** The cluster's own trust domain. Without it a SPIFFE ID in a certificate is not looked at, and nobody can rely on it. */
+  /**
+   * The cluster's own trust domain. Without it, a SPIFFE ID in a certificate is not checked and must not be relied on.
+   */
   readonly trustDomain?: TrustDomain
   /**
    * True for an issuing intermediate that has been withdrawn, by whatever its issuer keeps: serial number, key identifier, name. It is asked of every

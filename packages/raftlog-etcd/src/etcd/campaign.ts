@@ -103,7 +103,7 @@ async function take({ etcd, clock, key, memberId, ttlMs }: CampaignParts, signal
       throw error
     })
     if (unsure?.succeeded === false) return null
-    // Read back in any case: a lost answer may have been a yes, and the lease belongs to nobody else.
+    // Always read the key back. A lost answer may have been a success, and no other manager has this lease.
     const found = (await etcd.range({ key }, { signal })).kvs[0]
     if (found?.lease !== granted.lease) return null
     kept = true
@@ -124,8 +124,8 @@ function lead({ etcd, clock, name }: CampaignParts, won: Won, closing: AbortSign
     control.abort(reason)
   }
   /**
-   * Ends the leadership after a time, unless it is aborted before. It does not depend on an answer: a renewal that hangs
-   * keeps nobody in office. Nor does it on the time of day, which may be set back.
+   * Ends the leadership after a time, unless it is aborted first. It waits for no answer, so a hanging renewal cannot
+   * extend the leadership. It does not use the time of day, which may be set back.
    */
   const countDown = (ms: number): AbortController => {
     const counting = new AbortController()

@@ -48,7 +48,7 @@ export function takeGroup(queue: Job[]): readonly Job[] {
   return group
 }
 
-/** The refusal of an append for whose place somebody else was first. */
+/** The error for an append that lost the race for its position to another manager. */
 export const conflict = (): EtcdLogError =>
   new EtcdLogError('LOG_CONFLICT', 'the log has gone on meanwhile and nothing was appended; read it and decide again')
 

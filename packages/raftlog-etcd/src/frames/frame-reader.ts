@@ -48,8 +48,8 @@ export interface ReadRange {
  * Reads frames as of one revision of etcd, so that a compaction meanwhile takes nothing away. Where etcd itself has
  * forgotten that revision, or a rotation the key, it goes on from where it is with a new head.
  *
- * A frame is given once the next one names its tag, or the head does. That it was sealed for its place is not enough: so
- * was the frame of a manager that lost the race for it, and whoever runs etcd has seen that one, too.
+ * A frame is given once the next one names its tag, or the head does. That it was sealed for its place is not enough:
+ * so was the frame of a manager that lost the race for it, and the operator of etcd has seen that one, too.
  */
 export async function* readFrames(
   view: LogView,

@@ -57,7 +57,7 @@ function pauses({ parts: { clock, patienceMs } }: LogView, signal: AbortSignal):
 /**
  * Replaces the head, and whatever changes with it, in one transaction that is bound to the head it was planned on.
  *
- * An attempt whose answer is lost is never planned anew before its fate is known: as long as the head is the one it
+ * An attempt whose answer is lost is never planned again before its outcome is known: as long as the head is the one it
  * was bound to, the same bytes are sent again, of which only one can succeed; once the head has moved, it is in or out.
  *
  * @throws {@link EtcdLogError} `APPEND_UNKNOWN` if an attempt's fate stayed unknown, `ETCD_UNREACHABLE` if none was

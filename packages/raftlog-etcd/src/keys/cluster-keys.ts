@@ -58,7 +58,10 @@ export async function admit(view: LogView, member: Member, signal: AbortSignal):
   )
 }
 
-/** How often a rotation begins anew because others change the data key as well; each time one of them got further. */
+/**
+ * How often a rotation restarts because other managers also change the data key. Each restart means that one of them
+ * made progress.
+ */
 const MOST_ROUNDS = 16
 
 /** What a rotation is told. */
@@ -108,8 +111,8 @@ async function replaceSnapshot(
 }
 
 /**
- * Replaces what lies under the old data key, and forgets it; whoever changed it. Does nothing where no rotation is on its way.
- * Several managers may do so at once: each step is one that is done, or finds itself done.
+ * Replaces the data under the old data key and forgets that key, whichever manager changed it. Does nothing if no
+ * rotation is in progress. Several managers may run it at once, because each step is idempotent.
  */
 async function finish(view: LogView, { snapshot }: RotationWork, signal: AbortSignal): Promise<void> {
   await again(async () => {
@@ -159,6 +162,6 @@ export async function rotate(view: LogView, work: RotationWork, signal: AbortSig
     )
   })
   await finish(view, work, signal)
-  // Also where another manager did the last step: nobody knows whether it lived to do this one.
+  // Also if another manager did the last step, because it may have crashed before this one.
   await forgetHistory(view, (await view.refresh(signal)).seenAt, signal)
 }

@@ -204,7 +204,7 @@ function unbox(
       'data key does not open with this box key; give the one that was admitted',
     )
   }
-  // Whoever has the public key can make a box of any length.
+  // Any holder of the public key can create a box of any length.
   if (plain.length < DEK_BYTES) throw forged('holds a box that is too short')
   const found = dataKey(plain.slice(-DEK_BYTES), context.suite)
   const wanted = boxed(context, at.generation, at.id, found)

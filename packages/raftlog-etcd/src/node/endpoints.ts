@@ -32,7 +32,10 @@ export interface EtcdClientOptions {
   }
   /** Time for one call at one member, 2 s unless given. */
   readonly callTimeoutMs?: number
-  /** **Warning**: without TLS everybody on the way can keep managers from writing, and choose what they read of the past. */
+  /**
+   * **Warning**: without TLS, an attacker on the network can block the managers' writes, and choose which old state
+   * they read.
+   */
   readonly [allowClearText]?: true
 }
 

@@ -177,7 +177,7 @@ export function etcdClient(options: EtcdClientOptions): EtcdClient {
       try {
         await anywhere(call, async (at, how) => await at.kv.compact({ revision }, how))
       } catch (error) {
-        // Somebody went further: it is done.
+        // Another client has already compacted further, so the work is done.
         if (!(error instanceof EtcdLogError && error.code === 'ETCD_COMPACTED')) throw error
       }
     },

@@ -13,7 +13,7 @@ export const CHUNK_BYTES: number = 1024 * 1024
 const ID_BYTES = 16
 const RESEND_MS = 200
 
-/** A snapshot that lies in etcd, and is nobody's until a head names it. */
+/** A snapshot that is stored in etcd, and is unused until a head refers to it. */
 export interface Upload {
   readonly record: SnapshotRecord
   /** When its first chunk came into being. */
@@ -43,8 +43,8 @@ export async function writeChunks(view: LogView, snapshot: Snapshot, signal: Abo
 }
 
 /**
- * Writes one chunk under this roster, never over one that is there. What is sent again after silence, or arrives when nobody waits
- * for it any more, so adds nothing under a data key that is no longer used.
+ * Writes one chunk under this roster, never over one that is there. A retried or late write thus adds nothing under a
+ * data key that is no longer used.
  *
  * @returns when the chunk came into being; null if there is another roster.
  */
@@ -76,8 +76,8 @@ async function putChunk(
 }
 
 /**
- * That nobody has cleared the chunks away: who clears takes all of them. That the first one is there would not do, for what was
- * sent before the clearing may have arrived after it.
+ * A condition that the chunks have not been cleared. Clearing always removes all of them. The mere presence of the
+ * first chunk is not enough, because a write that was sent before the clearing may have arrived after it.
  */
 export const chunksStand = (places: Places, { record, since }: Upload): Compare => ({
   key: places.chunk(record.id, 0),

@@ -118,7 +118,7 @@ export async function openAnchorGuard({
       count: lastCount,
     }
     const stands = confirmed !== null && isSameHead({ ...head, count: confirmed.count }, confirmed)
-    // Each opening advances, so that whoever still writes another copy is found out.
+    // Each opening advances the anchor, so that a process which still writes another copy is detected.
     if (!(stands && hasBegun)) {
       attempted = head
       await anchor.advance(head, confirmed)

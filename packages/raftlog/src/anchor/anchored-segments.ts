@@ -2,8 +2,9 @@ import type { Segments } from '../files/segments.ts'
 import type { AnchorGuard } from './anchor-guard.ts'
 
 /**
- * Segments that take the anchor along. It follows what is durable, and stands at the end of the log before anything goes
- * in which it could stand: so a log that nobody put back always holds the place that its anchor remembers.
+ * Wraps segments so that they advance the anchor. The anchor follows what is durable. It moves to the end of the log
+ * before any data that it could point to is removed. So a log that was not rolled back always contains the position
+ * that its anchor remembers.
  */
 export function anchoredSegments(segments: Segments, guard: AnchorGuard): Segments {
   const settle = async (): Promise<void> => {

@@ -3,11 +3,11 @@ import type { RollbackAnchor } from './rollback-anchor.ts'
 
 /**
  * **Warning**: takes the log on the disk for true although it is older than its anchor remembers, or another one, or
- * although the anchor remembers nothing. What the anchor knew to be written is given up for good, and so is the certainty
- * that nobody chose this copy: evicted nodes may be members again, and used tokens be usable.
+ * although the anchor remembers nothing. What the anchor knew to be written is given up for good, and so is the
+ * certainty that no attacker chose this copy: evicted nodes may be members again, and used tokens be usable.
  *
- * The value is the epoch to begin, which the refusal names. It is good for this one refusal: once the epoch has begun, the
- * same value accepts nothing more.
+ * The value is the epoch to begin, which the refusal names. It is good for this one refusal: once the epoch has begun,
+ * the same value accepts nothing more.
  */
 export const acceptRolledBackLog: unique symbol = Symbol('acceptRolledBackLog')
 

@@ -5,7 +5,7 @@ import { planAdvance } from './advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from './anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from './rollback-anchor.ts'
 
-/** A counter that nobody can turn back, such as one of a TPM. */
+/** A counter that cannot be decreased, such as one of a TPM. */
 export interface MonotonicCounter {
   /** @throws RaftLogError `ANCHOR_UNREACHABLE` if it cannot be asked. */
   readonly read: (options?: AnchorOptions) => Promise<bigint>
@@ -24,7 +24,10 @@ export interface HeadFile {
 export interface CounterAnchorParts {
   readonly counter: MonotonicCounter
   readonly file: HeadFile
-  /** 32 bytes that whoever may change the file does not know: sealed in the chip, or in the host's locked key file. */
+  /**
+   * 32 bytes that an attacker who can change the file does not know. Seal them in the chip, or keep them in the host's
+   * locked key file.
+   */
   readonly key: Uint8Array
   readonly suite: CipherSuite
 }

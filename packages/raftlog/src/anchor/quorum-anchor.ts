@@ -43,11 +43,11 @@ const hasCode = (error: unknown, code: string): boolean => error instanceof Raft
 /**
  * Several anchors that stand for one: `k` of `n` must answer, the others may be away, slow or new.
  *
- * Any `k` that answer a reader hold at least `2k - n` of those that kept the last head, and the latest head of all counts. So
- * up to `2k - n - 1` of them may have forgotten it, or lie about it, and a rollback is still found. One that lies can have
- * a good log refused, never an old one accepted.
+ * Any `k` that answer a reader hold at least `2k - n` of those that kept the last head, and the latest head of all
+ * counts. So up to `2k - n - 1` of them may have forgotten it, or lie about it, and a rollback is still found. One that
+ * lies can have a good log refused, never an old one accepted.
  *
- * @param anchors - One to {@link MAX_ANCHORS}, each out of reach of whoever reaches the others.
+ * @param anchors - One to {@link MAX_ANCHORS}, placed so that access to one gives no access to another.
  * @throws RangeError if there are none or too many, or the quorum is not more than half of them and at most all.
  */
 export function quorumAnchor(anchors: readonly RollbackAnchor[], options: QuorumAnchorOptions = {}): RollbackAnchor {

@@ -6,9 +6,8 @@ export interface AnchorOptions {
 }
 
 /**
- * Remembers how far a log had come: on another machine, on another disk or in a chip. Somebody who can put back an older copy of the disk must not
- * reach it. One
- * anchor serves one log.
+ * Remembers how far a log had come: on another machine, on another disk or in a chip. An attacker who can restore an
+ * older copy of the disk must not be able to reach it. One anchor serves one log.
  *
  * - **A good log is never refused** after a crash of the machine, the anchor or the network.
  * - **Strict** is the default: an append succeeds after the anchor was advanced. What was acknowledged cannot be taken

@@ -10,7 +10,10 @@ export interface BackupAbout {
 
 /** A file of the host that a backup holds, too, such as the node's locked key file. */
 export interface BackupCompanion {
-  /** 1 to 64 visible ASCII characters; a label and not a path: whoever writes a companion to a disk chooses its place. */
+  /**
+   * 1 to 64 visible ASCII characters. It is a label, not a path: the code that writes a companion to disk chooses the
+   * location.
+   */
   readonly name: string
   /** At most 1 MiB. It is sealed with everything else, but should need no more than the host's own lock already gives. */
   readonly bytes: Uint8Array

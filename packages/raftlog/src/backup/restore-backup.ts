@@ -138,7 +138,7 @@ export async function restoreBackup(
   let about: BackupAbout | null = null
   let digest: Uint8Array<ArrayBuffer> | null = null
   try {
-    // The header first, and with it the key: whoever has the wrong one changes nothing.
+    // Read the header first, which checks the key. A caller with a wrong key then changes nothing.
     const first = await steps.next()
     if (first.done === true || first.value.kind !== 'header') {
       throw new RaftLogError('BACKUP_TRUNCATED', 'the backup is empty; copy it again')

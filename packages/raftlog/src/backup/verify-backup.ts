@@ -7,8 +7,9 @@ import { walkBackup } from './walk-backup.ts'
 /** What a verified backup is known to be. */
 export interface VerifiedBackup {
   /**
-   * `all`: opened and authenticated to the last byte, by somebody who could wrap its key (with age recipients: anybody).
-   * `structure`: whole and in order, as its own digest says.
+   * `all`: opened and authenticated to the last byte. Its author was able to wrap its key. With age recipients, any
+   * party can do that.
+   * `structure`: complete and in order, according to its own digest.
    */
   readonly proven: 'all' | 'structure'
   readonly header: BackupHeader
@@ -31,8 +32,8 @@ export interface VerifyBackupOptions {
 /**
  * Reads a backup to its end without restoring anything, in constant memory.
  *
- * Without the key it finds what was cut, swapped or damaged by accident; somebody who changes parts and makes the digest
- * anew is found with the key, or with the digest that was noted.
+ * Without the key it finds what was cut, swapped or damaged by accident; a deliberate change with a recomputed digest
+ * is detected only with the key, or with the digest that was noted.
  *
  * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, `BACKUP_NOT_AUTHENTIC`, `KEYS_WRONG`, or
  * `RECORD_UNSUPPORTED_VERSION`.

@@ -202,7 +202,7 @@ async function walkSegment(
       if (step.kind !== 'broken') continue
       const tail = isLast ? await tailAt(file.handle, walk.offset(), file.header, log.suite) : null
       if (tail === null || tail.holds === 'damage') throw brokenFrame(walk.place(), step.incomplete)
-      // Nobody loses anything by what was written ahead, or is left of an earlier file.
+      // Preallocated bytes and leftovers of an earlier file are no loss of data.
       if (tail.holds !== 'torn') break
       return { walk, repair: { file: segment.name, droppedBytes: tail.tornBytes } }
     }

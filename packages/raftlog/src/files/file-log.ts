@@ -45,7 +45,7 @@ export interface SealedLogParts {
   readonly anchoring?: Anchoring
 }
 
-/** Makes a log out of a directory that nobody else has; `unlock` is the log's from then on. */
+/** Locks a directory and opens a log in it. From then on, the log owns `unlock`. */
 async function whileLocked(
   { files, cache }: SealedLogParts,
   open: (names: readonly string[], unlock: () => Promise<void>) => Promise<SealedLog>,

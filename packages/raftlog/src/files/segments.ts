@@ -51,10 +51,10 @@ export interface Segments {
    */
   readonly restart: (from: Position, keep: (base: SnapshotBase) => Promise<void>) => Promise<readonly Segment[]>
   /**
-   * Seals anew, under the next data key, a snapshot and all entries from an index on. Then it keeps that key, and removes
+   * Reseals a snapshot and all entries from an index on, under the next data key. Then it keeps that key, and removes
    * everything under earlier ones.
    *
-   * @returns null, or why everything is as it was before. It rejects if nobody knows which key is kept.
+   * @returns null, or why everything is as it was before. It rejects if it is unknown which key is kept.
    */
   readonly reseal: (
     key: NextKey,

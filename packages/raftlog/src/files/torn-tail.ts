@@ -34,7 +34,10 @@ export function* marks(bytes: Uint8Array, from: number): Generator<number, void,
   }
 }
 
-/** Intact heads that begin at `from` or later. A sealed body holds no such bytes, neither by chance nor because somebody chose the entries. */
+/**
+ * Yields the intact frame heads that begin at `from` or later. A sealed body contains no such bytes, neither by chance
+ * nor through entries that an attacker chose.
+ */
 function* heads(bytes: Uint8Array, from: number, suite: CipherSuite): Generator<FoundHead, void, void> {
   for (const at of marks(bytes, from)) {
     const head = decodeFrameHead(bytes.subarray(at, at + FRAME_HEAD_BYTES), suite)

@@ -191,7 +191,7 @@ export function decodeFrameHead(bytes: Uint8Array, suite: CipherSuite): FoundHea
 
 /**
  * Whether a head says that it follows this tag. It tells a frame that stands where it does not belong from one that
- * was only half written; that nobody forged it is proven by {@link openFrame} alone.
+ * was only half written; only {@link openFrame} proves that it is not forged.
  */
 export function isLinked(head: Uint8Array, previous: Uint8Array): boolean {
   for (let at = 0; at < LINK_BYTES; at += 1) if (head[LINK_AT + at] !== previous[at]) return false

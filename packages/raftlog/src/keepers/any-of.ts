@@ -76,7 +76,7 @@ export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
   const all = [...wrappers]
   if (all.length === 0 || all.length > MAX_WRAPPERS) throw new RangeError(`wrappers must be 1 to ${MAX_WRAPPERS}`)
   for (const { id } of all) {
-    if (isClear(id)) throw new TypeError('a wrapper must have a lock; the clear wrapper would open for everybody')
+    if (isClear(id)) throw new TypeError('a wrapper must have a lock; the clear wrapper would leave the keys open to any reader')
     if (!ID.test(id)) throw new RangeError('id of a wrapper must be 1 to 128 visible ASCII characters')
   }
   const ids = new TextEncoder().encode(
@@ -87,7 +87,7 @@ export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
   )
   return {
     id: `${ANY_OF_PREFIX}${formatHex(labelledHash(ID_LABEL, [ids], ID_BYTES))}`,
-    // What one wrapper opens is believed, so each of them must be one that nobody else can wrap for.
+    // A key that any one wrapper opens is trusted. So if one wrapper is public, the combination is public.
     ...(all.some(({ isPublic }) => isPublic) ? { isPublic: true } : {}),
     wrap: async (key) => {
       const wrappings: Wrapping[] = []

@@ -19,8 +19,8 @@ export const DEFAULT_SCRYPT_COST: ScryptCost = { logN: 17, r: 8, p: 1 }
 /** Bytes of the salt. */
 export const SCRYPT_SALT_BYTES = 32
 
-// r is the 8 of RFC 7914: nothing is won by another one. 32 to 256 MiB, and work between the default and eight times
-// that: the upper bounds keep a file that somebody else wrote from taking the machine's memory or more than a few seconds.
+// r is 8, as in RFC 7914. Another value has no benefit. The bounds allow 32 to 256 MiB, and one to eight times the
+// default work. The upper bounds keep an untrusted file from using up the machine's memory, or more than a few seconds.
 const R = 8
 const MIN_LOG_N = 15
 const MAX_LOG_N = 18

@@ -28,7 +28,7 @@ export interface Share {
   readonly point: Point
 }
 
-/** Bytes of a set id: nobody makes other shares that lead to a given one. */
+/** The bytes of a set id. With this length, forging other shares for a given id is infeasible. */
 export const SET_ID_BYTES = 16
 
 const PREFIX = 'LWSHARE'

@@ -16,11 +16,11 @@ export interface DerivedKeyWrapper extends KeyWrapper {
 const NONCE_LABEL = new TextEncoder().encode('leastwise raftlog unlock nonce v1')
 
 /**
- * Wraps as `unlockKeyWrapper` does, but with a key that is derived from the unlock key and a fresh salt: for a process that
- * stays up and must not keep the unlock key. Whoever finds the derived key in its memory opens what this wrapper has
- * wrapped, and no other disk or backup. `unlockKeyWrapper` opens it all, too.
+ * Wraps as `unlockKeyWrapper` does, but with a key that is derived from the unlock key and a fresh salt: for a process
+ * that stays up and must not keep the unlock key. An attacker who finds the derived key in its memory can open what
+ * this wrapper has wrapped, and no other disk or backup. `unlockKeyWrapper` opens it all, too.
  *
- * Open what is there, wrap it anew with this wrapper, and call `forget`.
+ * Open what is there, wrap it again with this wrapper, and call `forget`.
  *
  * @param kek - 32 random bytes; copied.
  * @param random - Draws the salt, and a part of the nonce of each `wrap`.
@@ -59,7 +59,8 @@ export function derivedKeyWrapper(kek: Uint8Array, random: RandomSource, hash: H
     forget: () => {
       isForgotten = true
       key.fill(0)
-      // What was opened is wrapped anew by now; the salts of before are of no use to anybody but a thief.
+      // Everything that was opened has been wrapped again by now. The earlier salts would be useful only to an
+      // attacker.
       for (const [name, old] of derived) {
         if (old === ownKey) continue
         old.fill(0)

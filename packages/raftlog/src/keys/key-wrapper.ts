@@ -13,7 +13,7 @@ const ID_LABEL = new TextEncoder().encode('leastwise raftlog unlock key id v1')
 const ID_BYTES = 8
 
 /**
- * No lock: data keys are kept as they are. Whoever reads the disk reads the log. It opens nothing that is locked.
+ * No lock: data keys are stored as they are. Any reader of the disk can read the log. It opens nothing that is locked.
  */
 export const clearWrapper: KeyWrapper = {
   id: CLEAR_ID,
@@ -31,7 +31,7 @@ export const isClear = (id: string): boolean => id === CLEAR_ID
  */
 export function checkLock({ isPublic }: KeyWrapper): void {
   if (isPublic !== true) return
-  const message = 'recipients are public, so anybody could make up a log for them; lock it with a key or a passphrase'
+  const message = 'recipients are public, so an attacker could forge a log for them; lock it with a key or a passphrase'
   throw new RaftLogError('KEEPER_PUBLIC', message)
 }
 

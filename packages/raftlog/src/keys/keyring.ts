@@ -180,7 +180,7 @@ export async function unwrapKey(
   if (isClear(wrapper.id) && !isClear(ring.wrapperId)) {
     throw new RaftLogError('KEYS_LOCKED', 'the keys are locked; give the unlock key')
   }
-  // Otherwise whoever writes the disk could put a ring of his own in the clear where a locked one is expected.
+  // Otherwise an attacker who can write to the disk could replace a locked ring with an unlocked one.
   const found = isClear(ring.wrapperId) && !isClear(wrapper.id) ? null : await wrapper.unwrap(key.wrapped)
   if (found === null) {
     const isAmongOthers = isAnyOf(ring.wrapperId) && !isAnyOf(wrapper.id)

@@ -21,7 +21,7 @@ export interface LogKeyParts {
   readonly cache: DataKeyCache
   readonly random: RandomSource
   readonly suite: CipherSuite
-  /** Whose keys they are; null for whoever's they say. */
+  /** The expected owner of the keys. Null accepts the owner that the keys name. */
   readonly owner: KeyOwner | null
 }
 
@@ -51,7 +51,8 @@ export interface NextKey extends FileKeys {
   /**
    * Keeps it, and it alone: what is sealed under an earlier key counts no more from then on.
    *
-   * @returns null, or why the ring of before is still the one that is kept. It rejects if nobody knows which one is.
+   * @returns null, or why the ring of before is still the one that is kept. It rejects if it is unknown which ring is
+   * kept.
    */
   readonly save: () => Promise<{ readonly refusal: unknown } | null>
   /** Wipes it where it was drawn. */
@@ -155,7 +156,7 @@ export async function openLogKeys({
     wrapper: () => wrapper,
     writeKeyId: () => formatHex((ring.pending ?? ring.current).id),
     fileKey: async (keyId, at) => {
-      // Whoever still reads would bring the keys back into memory that closing has wiped.
+      // A late reader would otherwise load keys back into memory that closing has wiped.
       if (isClosed()) throw closedLog()
       const cached = cache.get(keyId)
       if (cached !== undefined) return derivedAead(cached, at)

@@ -70,7 +70,10 @@ function socketOf({ text }: Holder): string | null {
   return SOCKET_NAME.test(mark) ? mark : null
 }
 
-/** Reads a file that somebody may have replaced: without waiting at a pipe, and no more than a holder has. */
+/**
+ * Reads a file that may have been replaced. It does not block on a pipe, and refuses a file that is larger than a
+ * holder's record.
+ */
 async function readSmall(path: string): Promise<string> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
@@ -121,7 +124,7 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   return start === undefined || start === '' || seen.start === '' || start === seen.start
 }
 
-/** Links `own` under the name `path`: a link appears whole or not at all, so nobody ever reads half a holder. */
+/** Links `own` under the name `path`. A link appears atomically, so a reader never sees half of a holder's record. */
 async function claim(own: string, path: string): Promise<boolean> {
   try {
     await link(own, path)
@@ -140,9 +143,12 @@ async function replace(own: string, path: string): Promise<void> {
 }
 
 /**
- * Takes the name `path`, which was `free` or `left` by somebody who is gone, or gives null. The file of a dead holder is replaced
- * only by whoever holds the name of the breaker meanwhile: of two that both saw a dead holder, the slower would otherwise remove
- * the file of the quicker. A breaker that died is removed in the same way, one level up.
+ * Takes the lock name `path`. Returns `free` if it was unused, `left` if its holder had died, and null if it is not
+ * available.
+ *
+ * Only the process that holds the breaker's name may replace the file of a dead holder. Otherwise, if two processes
+ * both saw a dead holder, the slower would remove the file of the faster. A dead breaker is removed in the same way,
+ * one level up.
  */
 async function take(directory: string, own: string, name: string, levels: number): Promise<'free' | 'left' | null> {
   const path = join(directory, name)

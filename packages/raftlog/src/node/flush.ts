@@ -24,10 +24,10 @@ export interface FlushParts {
 /**
  * Flushes file data to stable storage, on another thread or on this one.
  *
- * The way through the thread pool and back costs 50 to 200 µs, which is nothing beside a disk that takes milliseconds, and as
- * much as the flush itself where that takes 200 µs. So a flush blocks if it keeps nobody waiting: the last ones all took less than a
- * millisecond, and while the last one on another thread was under way the loop had nothing else to do. Every sixteenth goes
- * there to look again.
+ * The way through the thread pool and back costs 50 to 200 µs, which is nothing beside a disk that takes milliseconds,
+ * and as much as the flush itself where that takes 200 µs. So a flush blocks if that delays no other work: the last
+ * ones all took less than a millisecond, and while the last one on another thread was under way the loop had nothing
+ * else to do. Every sixteenth goes there to look again.
  */
 export function flusher({
   now = () => performance.now(),

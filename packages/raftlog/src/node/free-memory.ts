@@ -15,10 +15,10 @@ const closedPort = (): MessagePort => {
 /**
  * Gives the memory of a large array back at once, rather than when the garbage collector comes by; the array is empty
  * afterwards. The cipher allocates its output, and memory that comes fresh from the system has to be mapped, zeroed and
- * brought into the cache first: for a frame of 256 KiB that takes longer than sealing it. Memory that was just given back is
- * what the next output lies in.
+ * brought into the cache first: for a frame of 256 KiB that takes longer than sealing it. Memory that was just given
+ * back is what the next output lies in.
  *
- * What is transferred to a closed port leaves its sender and reaches nobody, so it is freed. An array that shares its memory
+ * A buffer that is transferred to a closed port has no owner any more, so it is freed. An array that shares its memory
  * with others is left alone.
  */
 export function freeMemory(bytes: Uint8Array): void {

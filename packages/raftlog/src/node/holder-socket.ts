@@ -27,7 +27,7 @@ async function withSocketPath<T>(directory: string, name: string, use: (path: st
  * @returns null where the file system has no sockets.
  */
 export async function listenIn(directory: string, name: string): Promise<(() => Promise<void>) | null> {
-  // Nobody asks for more than a connection, which the system makes by itself.
+  // Clients only test whether they can connect, and the operating system accepts a connection by itself.
   const server = createServer((socket) => {
     socket.destroy()
   })
@@ -49,7 +49,7 @@ export async function listenIn(directory: string, name: string): Promise<(() => 
   }
 }
 
-/** Whether somebody listens on a socket in a directory. Who may not ask takes it for a yes. */
+/** Whether a process listens on a socket in a directory. Without permission to connect, the result is true. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
   return await withSocketPath(
     directory,

@@ -120,7 +120,7 @@ function readHandle(handle: FileHandle, sizeBytes: number, left: SpareBuffer): R
   }
 }
 
-/** Opens a file to read; without waiting, where somebody has put a pipe in its place. */
+/** Opens a file for reading. It does not block if the file was replaced by a pipe. */
 async function openRegular(path: string, file: string, left: SpareBuffer): Promise<ReadHandle> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
@@ -167,7 +167,7 @@ export function nodeFiles(directory: string): LogFiles {
     list: async () => await guarded(async () => await readdir(directory)),
     create: async (name) =>
       await guarded(async () => {
-        // Not through a link that somebody may have put there.
+        // Do not follow a symbolic link that an attacker may have put there.
         const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW
         return appendHandle(await open(path(name), flags, PRIVATE_FILE), flush, doubt)
       }),

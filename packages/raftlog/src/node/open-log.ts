@@ -16,7 +16,10 @@ export interface LogOptions
   readonly clock?: Clock
   /** In place of the directory, for tests and other media. */
   readonly files?: LogFiles
-  /** How long a data key stays unwrapped in memory without being unwrapped anew; 10 minutes unless given, at least 1. */
+  /**
+   * How long a data key stays in memory before it is unwrapped again. Default: 10 minutes. The value must be at least
+   * 1.
+   */
   readonly keyMaxAgeMs?: number
 }
 

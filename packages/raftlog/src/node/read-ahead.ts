@@ -19,8 +19,8 @@ interface Stretch {
 const end = ({ offset, length }: Stretch): number => offset + length
 
 /**
- * A place for one buffer that nobody looks at any more, for the next file: a replay goes through many, and those of
- * closed files would stay until a collection that may be far away.
+ * Holds one unused buffer for the next file. A replay reads many files, and the buffers of closed files would otherwise
+ * stay until a garbage collection, which may come much later.
  */
 export interface SpareBuffer {
   buffer: Uint8Array<ArrayBuffer> | null
@@ -42,7 +42,7 @@ export function readAhead(
   let held: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
   let spare = new Uint8Array(0)
   let lastLength = 0
-  // Null if the read failed: whoever needs these bytes reads again and learns why.
+  // Null if the read failed. The reader that needs these bytes reads again, and gets the error.
   let ahead: Promise<Stretch | null> | null = null
 
   const sized = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
@@ -103,7 +103,7 @@ export function readAhead(
     },
     settled: async () => {
       await ahead
-      // What is held stays out of it: somebody may still look at what the last read gave.
+      // The held buffer is not reused, because the caller may still use the result of the last read.
       if (spare.length === ROOM_BYTES + AHEAD_BYTES) left.buffer = spare
       spare = new Uint8Array(0)
     },

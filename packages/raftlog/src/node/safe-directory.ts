@@ -8,7 +8,7 @@ const PRIVATE_DIRECTORY = 0o700
 const OTHERS_WRITE = 0o022
 
 /**
- * Makes sure that a directory is there, is one, is ours and is written by nobody else; gives false if it is absent
+ * Checks that a directory exists, belongs to this user and cannot be written by others. Returns false if it is absent
  * and not to be created. A new one gets mode 0700.
  *
  * @throws {@link RaftLogError} `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE` or `DISK_FULL`.

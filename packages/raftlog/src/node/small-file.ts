@@ -13,7 +13,7 @@ export async function readSmallFile(
   check: (found: Stats) => void,
 ): Promise<Uint8Array<ArrayBuffer> | null> {
   return await guarded(async () => {
-    // Without waiting, where somebody has put a pipe in its place.
+    // Do not block if the file was replaced by a pipe.
     const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
     const handle = await ifThere(open(path, flags))
     if (handle === null) return null

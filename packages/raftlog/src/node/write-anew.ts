@@ -22,7 +22,7 @@ async function* readPieces(file: FileHandle): AsyncGenerator<Uint8Array, void, v
 export async function writeAnew(path: string, temporary: string): Promise<void> {
   const from = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
-    // What is no file is refused by whoever reads it.
+    // Anything that is not a regular file is refused later, by its reader.
     if (!(await from.stat()).isFile()) return
     await rm(temporary, { force: true })
     await replaceAtomically(path, temporary, readPieces(from))

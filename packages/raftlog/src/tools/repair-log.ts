@@ -36,7 +36,7 @@ export interface RepairReport {
   } | null
   /** Intact entries that are not known to go on from the log. */
   readonly salvaged: readonly Salvaged[]
-  /** Indices that are in neither. `to` is null if nobody knows how many there were: none, perhaps. */
+  /** Indices that are in neither. `to` is null if their number is unknown. It may be zero. */
   readonly lost: readonly { readonly from: bigint; readonly to: bigint | null }[]
   /**
    * From this index on, the log may hold entries that a lost segment had replaced: it is then a state that the log once
@@ -58,7 +58,7 @@ export interface RepairReport {
  * verified before this resolves. Memory is bounded as in {@link verifyLog}, and by the snapshot (at most 1 GiB).
  *
  * **A repaired log may have forgotten what was acknowledged.** A Raft node that goes on with it can break what it
- * promised to the others: take it out of its cluster and let it join anew, unless it is the only one.
+ * promised to the others: take it out of its cluster and let it join again, unless it is the only one.
  *
  * - **Repaired:** a header or frame head with one wrong byte; a frame whose tag alone is damaged, if the next one names
  *   that tag; files under swapped names.
@@ -72,9 +72,10 @@ export interface RepairReport {
  * (`possiblyReplacedFrom`). A repair needs memory for the snapshot twice, and for two frames of 16 MiB.
  *
  * @returns The report, with every place that is damaged.
- * @throws {@link RaftLogError} `LOG_MISSING` if there is nothing that can be proven, `LOG_BUSY` if a process holds the log,
- * `LOG_EXISTS` if the target or the salvage directory is not empty, `RESTORE_UNFINISHED` if the log is half of a restored
- * one, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`,
+ * @throws {@link RaftLogError} `LOG_MISSING` if there is nothing that can be proven, `LOG_BUSY` if a process holds the
+ * log,
+ * `LOG_EXISTS` if the target or the salvage directory is not empty, `RESTORE_UNFINISHED` if the log is half of a
+ * restored one, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`,
  * `DISK_FULL`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `LOG_FAILED` if a disk fails or the log changes meanwhile.
  */
 export async function repairLog(parts: RepairParts): Promise<RepairReport> {

@@ -24,7 +24,7 @@ export interface RepairPlan {
   } | null
   /** What is intact, but not known to go on from the log. */
   readonly salvage: readonly Stretch[]
-  /** Indices after the beginning that are in neither. `to` is null if nobody knows how many there were. */
+  /** Indices after the beginning that are in neither. `to` is null if their number is unknown. */
   readonly lost: readonly { readonly from: bigint; readonly to: bigint | null }[]
   /** From here to its end the log may hold entries that a lost segment had replaced. */
   readonly possiblyReplacedFrom: bigint | null

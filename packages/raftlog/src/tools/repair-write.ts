@@ -48,7 +48,7 @@ async function readWhole(log: LogContext, snapshot: NamedHeader, signal: AbortSi
   return { index: snapshot.header.index, term: snapshot.header.term, data: concatBytes(chunks) }
 }
 
-/** Writes the log of a plan into an empty directory, sealed anew under the keys of the old one. */
+/** Writes the log of a plan into an empty directory, resealed under the keys of the old one. */
 export async function writeRepaired(
   source: LogContext,
   files: LogFiles,
@@ -103,7 +103,7 @@ export async function writeSalvage(
     kind: FILE_KIND.segment,
     sequence: BigInt(options.number),
     index: from,
-    // Nobody knows the term before a hole.
+    // The term before a hole is unknown.
     term: 0n,
     previous: new Uint8Array(TAG_BYTES),
   }

@@ -82,7 +82,7 @@ export function inspectSecret(state: SecretCatalogueState, id: string): SecretDe
   const tasks = tasksBySecret.get(id)
   return {
     ...summaryOf(secret),
-    // Whoever only looks the secret up does not pay for ten thousand tasks that use it.
+    // A getter, so that a plain lookup does not pay for ten thousand tasks that use the secret.
     get users() {
       return sortedTasks(tasks).map((task) => ({ taskId: task.id, nodeId: task.nodeId }))
     },
@@ -141,10 +141,10 @@ function assignedTo(taskId: string, { version }: GrantReference, secret: Catalog
 /**
  * What a node is to have: its granted tasks, and exactly the secrets that these need, sorted by id.
  *
- * This is the only way by which values leave the catalogue. The handles stay the catalogue's: read them, copy them, do not
- * dispose them. A task without any reference is listed with no secrets.
+ * This is the only way by which values leave the catalogue. The handles stay the catalogue's: read them, copy them, do
+ * not dispose them. A task without any reference is listed with no secrets.
  *
- * @param taskIds - Only these tasks of the node, and what they need: for whoever knows what has changed.
+ * @param taskIds - Only these tasks of the node, and what they need: for a caller that knows what has changed.
  */
 export function assignmentsOf(
   state: SecretCatalogueState,

@@ -10,7 +10,10 @@ import type { IsolationPlan } from './task-isolation.ts'
 const CLOSED_ON_EXEC = 0o2000000
 const STANDARD_STREAMS = 3
 
-/** The files that a child would get without being given them: whoever started the worker had them open, or an addon has. Only Linux tells. */
+/**
+ * Returns the file descriptors that a child would inherit unintentionally. The worker's parent or an addon has opened
+ * them. Only Linux can list them.
+ */
 function openToChildren(): readonly number[] {
   if (!existsSync('/proc/self')) return []
   return readdirSync('/proc/self/fd')

@@ -40,7 +40,7 @@ export interface ProvenDirectory {
 
 const unsafe = (message: string): SecretsError => new SecretsError('MOUNT_UNSAFE', message)
 
-/** Nobody but us and root may be able to put another directory in the place of one above ours. */
+/** Checks that only this user and root can replace a directory above ours. */
 function checkAncestors(path: string, uid: number): void {
   for (let at = dirname(path); ; at = dirname(at)) {
     const stat = lstatSync(at)
@@ -71,7 +71,7 @@ function takeBack(path: string): void {
   try {
     rmdirSync(path)
   } catch {
-    // Somebody else has put something there; the refusal itself matters more.
+    // Another process has put something there. The refusal itself is the more important error.
   }
 }
 

@@ -154,8 +154,8 @@ function planNamespace(capabilities: IsolationCapabilities, request: IsolationRe
   const [view, processes] = isClosed ? [closedView, []] : [openView, ['--mount-proc']]
   return {
     level: 'namespace',
-    // The first process dies with the worker, and everything in the namespace with it: a worker that was killed leaves no task
-    // behind which nobody watches.
+    // The first process dies with the worker, and everything in the namespace dies with it. So a killed worker leaves
+    // no unsupervised task behind.
     command: program('setpriv'),
     args: [
       ...['--pdeathsig', 'KILL', program('unshare'), ...asUser, ...enter, ...processes],

@@ -13,7 +13,7 @@ export interface Processes {
   readonly list: () => readonly number[]
   /** A text about a process, or `null` when it is gone. */
   readonly read: (pid: number, name: string) => string | null
-  /** As kill(2), where a negative number means a group. Nothing happens when nobody is there. */
+  /** As kill(2), where a negative number means a group. Does nothing if no such process exists. */
   readonly kill: (pid: number, signal: NodeJS.Signals) => void
   readonly pause: (ms: number) => Promise<void>
 }
@@ -44,7 +44,7 @@ export const systemProcesses: Processes = {
   },
 }
 
-/** When a process was started; `null` when it is over, also while nobody has taken note of that. */
+/** Returns when a process was started, or `null` if it has ended, even if it is still a zombie. */
 export function startOf(processes: Processes, pid: number): number | null {
   const text = processes.read(pid, 'stat')
   if (text === null) return null
@@ -97,7 +97,7 @@ export function watchChildren(processes: Processes, pid: number): () => Promise<
       if (startedAt !== null) children.set(child, startedAt)
     }
   } catch {
-    // Whoever cannot be seen is not waited for, and must not keep the caller from ending the parent.
+    // A child that cannot be inspected is not waited for. It must not keep the caller from ending the parent.
   }
   return async () => {
     await until(processes, () => [...children].every(([child, startedAt]) => startOf(processes, child) !== startedAt))

@@ -8,8 +8,8 @@ import { overwrite } from './wipe-directory.ts'
 import { giveTo, makeDirectory, writeFiles, writeSecretFile } from './write-secret-file.ts'
 
 /**
- * The link behind which files lie that can be exchanged, as in a volume of Kubernetes: `db` leads to `..data/db`, and `..data` to the directory of one whole set. Whoever
- * opens it once keeps that set.
+ * The name of the link to the current set of files, as in a Kubernetes volume. `db` links to `..data/db`, and `..data`
+ * links to the directory of one complete set. A reader that opens it once keeps that set.
  */
 export const CURRENT_SET = '..data'
 /** A file or link has this name before it takes the place of another one. */
@@ -24,7 +24,10 @@ export interface TaskSets {
   readonly owner: FileOwner
   names: ReadonlySet<string>
   current: string
-  /** Former sets without values: their files lead to the current ones. They are used again, so that whoever still has one open finds everything in it. */
+  /**
+   * Former sets without values. Their files link to the current ones. They are reused, so that a reader that still has
+   * one open finds all files in it.
+   */
   readonly free: string[]
   /** Former sets whose files lead to the current ones, and whose values are kept under reserved names. */
   readonly redirected: Set<string>
@@ -86,7 +89,7 @@ export async function makeSets(
   return { owner, names: namesOf(files), current: FIRST_SET, free: [], redirected: new Set(), count: 1 }
 }
 
-/** Writes a set that nobody is led to yet. */
+/** Writes a set that no link points to yet. */
 async function fill(path: string, owner: FileOwner, files: readonly SecretFile[], mayGoOn: () => void): Promise<void> {
   await changing(path, owner, async (set) => {
     await inTurns(files, mayGoOn, (file) => {
@@ -222,7 +225,8 @@ export async function exchangeSets(
     for (const name of gone) remove(`${task}/${name}`)
   })
   await change.catch((error: unknown) => {
-    // The new set is there. What failed after it is done again by the next exchange, or by whoever wipes the directory.
+    // The new set is in place. The next exchange, or the wiping of the directory, repeats the steps that failed after
+    // that.
     if (sets.current === former) throw error
   })
   return former

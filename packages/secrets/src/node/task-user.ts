@@ -32,8 +32,9 @@ export function allocateTaskUser(taken: ReadonlySet<number>, range: UserRange = 
 }
 
 /**
- * A number for one task and no other, drawn from 147 million: neither another worker of the machine nor a later task has it, so that
- * nobody finds the processes or files of this one open. {@link startTask} ends whatever still runs under it when the task has ended.
+ * Picks a random user id for one task, out of 147 million. No other worker on the machine and no later task has it, so
+ * none can access this task's processes or files. When the task has ended, {@link startTask} ends whatever still runs
+ * under this id.
  */
 export function drawTaskUser(): number {
   return DRAWN_RANGE.first + randomInt(DRAWN_RANGE.count)

@@ -119,7 +119,10 @@ function mountAt(
     open = false
     for (const one of descriptors) closeSync(one)
   }
-  /** Makes a root anew that somebody has removed, as systemd does at the logout of an ordinary user with whatever that user has in /dev/shm. */
+  /**
+   * Recreates a root directory that was removed. When an ordinary user logs out, systemd removes all of that user's
+   * files in /dev/shm.
+   */
   const restoreRoot = (): void => {
     if (fstatSync(descriptor).nlink > 0 && (anchor !== root || isThere(root))) return
     // The former one stays open: deliveries that are under way go by its number.
@@ -282,7 +285,8 @@ export function openTmpfsMount(root: string, options?: TmpfsMountOptions): Excha
 }
 
 /**
- * Opens a delivery root in an ordinary directory, to develop on systems that have none which is known to be memory alone. **Danger**: somebody who gets the disk can read the files, also after they were removed.
+ * Opens a delivery root in an ordinary directory, to develop on systems that have none which is known to be memory
+ * alone. **Danger**: an attacker who gets the disk can read the files, also after they were removed.
  *
  * @throws {@link SecretsError} `MOUNT_FAILED` when what lies there cannot be removed.
  */

@@ -3,8 +3,9 @@ import { findProgram } from './system-programs.ts'
 import { isDrawn } from './task-user.ts'
 
 /**
- * Waits until it is told, or this process is gone, becomes the task's user, and ends whatever it then may signal. The kernel does that at one go, so that nobody
- * escapes by making new processes, and protects all other users' processes. No user of the system or a person has so high a number.
+ * This script waits until it is told to go on, or until this process has gone. It then becomes the task's user, and
+ * kills every process that it may signal. The kernel does that in one step, so no process escapes by forking, and the
+ * processes of other users are protected. No system user or person has such a high user id.
  */
 const SCRIPT = `test "$2" -ge 2000000000 || exit 1
 ${WATCH}

@@ -21,7 +21,7 @@ const ZEROS = new Uint8Array(65_536)
 /** Of `blocks` in what stat(2) says. */
 const BLOCK_BYTES = 512
 
-// Neither a link nor a pipe that somebody left in the place of a file may lead or hold us up.
+// A link or a pipe that was put in the place of a file must not redirect or block us.
 const OPEN_FOR_WIPING = constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 const OPEN_DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
@@ -38,12 +38,13 @@ function openAnyway(path: string, flags: number, mode: 0o600 | 0o700): number {
 }
 
 /**
- * Overwrites the pages in place: whoever still has the file open or mapped sees zeros from here on.
+ * Overwrites the pages in place: a process that still has the file open or mapped sees zeros from here on.
  *
- * Its owner may have made it as long as it likes, without any memory behind it. Zeros must not fill that memory, and a file of ours is no
- * longer than a secret: the rest is given back, and so is all of a file with gaps.
+ * Its owner may have made it as long as it likes, without any memory behind it. Zeros must not fill that memory, and a
+ * file of ours is no longer than a secret: the rest is given back, and so is all of a file with gaps.
  *
- * @param options - `device`: where it has to lie. `away` takes the file out of sight, once it can be overwritten and before it is.
+ * @param options - `device`: where it has to lie. `away` takes the file out of sight, once it can be overwritten and
+ * before it is.
  */
 export function overwrite(
   path: string,
@@ -66,7 +67,7 @@ export function overwrite(
   }
 }
 
-/** Takes a directory back from whoever it was given to, so that nobody else can put anything into it from here on. */
+/** Takes ownership of a directory back, so that no other user can add anything to it. */
 function reclaim(descriptor: number): void {
   const uid = process.geteuid?.() ?? -1
   if (fstatSync(descriptor).uid !== uid) fchownSync(descriptor, uid, -1)

@@ -135,7 +135,7 @@ export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   ),
   /** Any part of a URL. What it writes stands for itself in the other formats, too. */
   url: by((byte) => (UNRESERVED.has(byte) ? undefined : `%${hex(byte, 2)}`), '', byteAt),
-  /** As it is: whoever sets the value decides what the file says. */
+  /** No escaping. The author of the value then controls what the file says. */
   none: (value, write) => {
     write(value)
     return null

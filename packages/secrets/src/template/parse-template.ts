@@ -78,10 +78,12 @@ function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'perce
 /**
  * Reads the text of a configuration file in which values of secrets stand as `{{ FILE }}`, by the names of their files.
  *
- * Each value is escaped for what surrounds it: `{{ FILE }}` between quotes or without them gives the same value to whoever reads the file.
+ * Each value is escaped for what surrounds it: `{{ FILE }}` between quotes or without them gives the same value to the
+ * program that reads the file.
  * `{{ FILE | url }}` makes the value a part of a URL, also within a text of another format. Nothing else is evaluated.
  *
- * @throws {@link SecretsError} `TEMPLATE_INVALID`, with the line, when the text is not in its format or a value cannot stand where it is to.
+ * @throws {@link SecretsError} `TEMPLATE_INVALID`, with the line, when the text is not in its format or a value cannot
+ * stand where it is to.
  */
 export async function parseTemplate(text: string, format: TemplateFormat): Promise<Template> {
   if (text === '' || utf8Length(text) > MAX_TEMPLATE_BYTES) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)

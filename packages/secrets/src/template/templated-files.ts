@@ -19,7 +19,7 @@ const isPart = (part: unknown): part is string | Placeholder => {
 }
 
 /**
- * Templates by the names of their files, from JSON that somebody else has sent.
+ * Templates by the names of their files, from JSON that another process has sent.
  *
  * @throws {@link SecretsError} `TEMPLATE_INVALID` for anything else.
  */

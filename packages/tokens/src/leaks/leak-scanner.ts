@@ -43,8 +43,8 @@ export function createLeakScanner(): LeakScanner {
 
   const push = (chunk: string): readonly Leak[] => {
     const text = carry + chunk
-    // Found once and then moved along: searched anew for each leak, a long line full of leaks would take quadratic time.
-    // The carry may hold line ends that were counted for a leak behind them.
+    // The line end is found once and then advanced. A new search for each leak would take quadratic time on a long line
+    // full of leaks. The carry may hold line ends that were counted for a leak behind them.
     let lineEnd = text.indexOf('\n', Math.max(0, lineOffset - carryOffset))
     const countLines = (until: number): void => {
       while (lineEnd >= 0 && lineEnd < until) {

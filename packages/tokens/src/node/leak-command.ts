@@ -90,7 +90,7 @@ export async function runLeakCommand(
     else if (!options.signal.aborted) throw error
     unread += 1
   }
-  if (leaks > 0) complain(`${leaks} found; take them out, and rotate each that anybody else may have seen`)
+  if (leaks > 0) complain(`${leaks} found; take them out, and rotate each that others may have seen`)
   return leaks > 0 ? 1 : unread > 0 ? 2 : 0
 }
 

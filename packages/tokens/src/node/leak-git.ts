@@ -8,7 +8,10 @@ import { type FileFinding, leaksInName } from './leak-finding.ts'
 import { pointedAt } from './leak-pointer.ts'
 
 const MAX_WORDS = 2000
-/** Its words are shown as they are and compared with nothing, but everybody can look up the English ones. Content that is not here is not fetched. */
+/**
+ * Git's messages are only shown, never parsed. They are in English, so that users can search for them. Missing content
+ * is not fetched.
+ */
 const environment = (): NodeJS.ProcessEnv => ({ ...process.env, LC_ALL: 'C', GIT_NO_LAZY_FETCH: '1' })
 
 /** Git did not do what it was asked; the message is what it said. */

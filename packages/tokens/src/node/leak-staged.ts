@@ -4,7 +4,7 @@ const SUBMODULE_MODE = '160000'
 // `:<old mode> <new mode> <old object> <new object> <status>`, then the path, each ended by a zero byte.
 const STAGED = /^:[0-7]{6} ([0-7]{6}) [0-9a-f]+ ([0-9a-f]+) [A-Z][0-9]*$/
 const LIST_STAGED = [
-  // The configuration of whoever commits must not hide a file from the list.
+  // The user's git configuration must not hide a file from the list.
   ...['-c', 'diff.relative=false', '-c', 'diff.ignoreSubmodules=none'],
   ...[
     'diff',

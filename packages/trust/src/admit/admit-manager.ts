@@ -5,7 +5,8 @@ import { signedWorkOf } from './signed-work.ts'
 /**
  * Whether the operators have signed for a manager.
  *
- * Where the policy names managers, it may believe these, and none at all once the policy has expired. A node that has verified nothing cannot know, and believes nobody.
+ * If the policy names managers, only these are accepted, and none once the policy has expired. A node that has verified
+ * no metadata accepts no manager.
  *
  * @param key - SHA-256 (hex, lower case) of the manager's public key, a SubjectPublicKeyInfo in DER.
  */

@@ -113,7 +113,7 @@ function* wrongFiles(files: Readonly<Record<string, string>>, { files: signed }:
 
 /** The roles among a rule's signers that vouch for the same content, the one that decides first and those that agree with it. */
 function agreeing(found: readonly SignedTarget[], { signers }: Rule, top: string): readonly SignedTarget[] {
-  // Further down somebody else could have made a role of that name.
+  // Further down the delegation tree, another signer could have created a role with the same name.
   const entitled = found.filter(
     ({ role, delegator }) => signers.includes(role) && (delegator === null || delegator === top),
   )

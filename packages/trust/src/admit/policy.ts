@@ -6,7 +6,10 @@ import { type Permissions, readPermissions } from './statement.ts'
 /** Which signed work may run. The first rule whose names fit decides; what no rule fits does not run. */
 export interface Policy {
   readonly rules: readonly Rule[]
-  /** The managers that nodes believe, by the SHA-256 (hex) of their public keys. Without it they believe whoever the CA has made one. */
+  /**
+   * The managers that nodes trust, by the SHA-256 (hex) of their public keys. Without it, they trust every manager that
+   * the CA has certified.
+   */
   readonly managers?: readonly string[]
 }
 
@@ -39,7 +42,7 @@ export const POLICY_NAME = 'policy'
 /** Whether a signer is a key. A role has no line breaks. */
 export const isPem = (signer: string): boolean => signer.includes('-----BEGIN ')
 
-/** A private key in a policy would be everybody's. */
+/** A policy is public, so a private key in it would be exposed. */
 const isPrivate = (signer: string): boolean =>
   isPem(signer) && !/^[^]*-----BEGIN (PUBLIC KEY|CERTIFICATE)-----(?![^]*PRIVATE)/.test(signer)
 

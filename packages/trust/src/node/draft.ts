@@ -28,7 +28,7 @@ export const fileOf: (unfinished: Unfinished) => Uint8Array = remembering(({ bod
   writeJson(jsonOf({ signatures: [...signatures].map(([keyid, sig]) => ({ keyid, sig })), signed: body })),
 )
 
-/** Names exactly what would be signed, whoever has signed it already. */
+/** Returns an id for exactly the content that would be signed, regardless of its current signatures. */
 export function draftId(draft: Draft): string {
   const bodies = [...draft].map(([role, { body }]) => [role, body] as const)
   return createHash('sha256')

@@ -157,7 +157,7 @@ export function factsOf(draft: Draft, published: Publication | null): DraftFacts
     const lacks = signersOf(role, draft, published).map((each) => each.threshold - countSigners(metadata, each))
     const before = role === 'root' ? published?.root.bytes : published?.files.get(role)
     const changes = changesOf(before === undefined ? null : bodyOf(before), unfinished.body)
-    // Nobody can sign a file that no role leads to.
+    // A file that no role delegates to cannot be signed.
     return { role, changes, missing: lacks.length === 0 ? 1 : Math.max(0, ...lacks) }
   })
   return { id: draftId(draft), roles }

@@ -24,7 +24,7 @@ async function answerTo(
   const realm = members.get('realm') ?? ''
   if (!/^bearer\b/i.test(challenge) || !URL.canParse(realm)) return null
   const url = new URL(realm)
-  // Nobody shall get a password in the clear that was sent under TLS so far.
+  // Never send a password in the clear that has been sent over TLS so far.
   if (url.protocol !== 'https:' && url.protocol !== asked.protocol) return null
   for (const name of ['service', 'scope']) if (members.has(name)) url.searchParams.set(name, members.get(name) ?? '')
   const headers = credentials === undefined ? {} : { authorization: basic(credentials) }

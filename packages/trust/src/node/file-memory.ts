@@ -10,7 +10,8 @@ const failed = (cause: unknown): TrustError =>
   new TrustError('STATE_FAILED', 'the file of what was seen cannot be read or written; see the cause', { cause })
 
 /**
- * Keeps what a node has seen of a repository in one file of mode 0600. Its directory must exist, and nobody else may write there.
+ * Keeps what a node has seen of a repository in one file of mode 0600. Its directory must exist, and no other user may
+ * write there.
  *
  * @returns The memory; both of its methods reject with `STATE_FAILED`.
  */

@@ -52,7 +52,8 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
 /**
  * Opens a repository that {@link createPublisher} made, here or on another operator's machine.
  *
- * @param options - `root` is needed the first time on another machine: the root, from whoever made the repository.
+ * @param options - `root` is needed the first time on another machine: the root, from the operator who created the
+ * repository.
  * @throws {@link TrustError} `STATE_LOST` if there is none.
  */
 export async function openPublisher(options: PublisherOptions & { readonly root?: Uint8Array }): Promise<Publisher> {

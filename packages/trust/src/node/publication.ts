@@ -76,7 +76,7 @@ export async function writePublication(
   await write('timestamp.json', next.files.get('timestamp') ?? new Uint8Array(0))
   const { root, bytes } = next.root
   if (before?.root !== next.root) await write(dialect.fileName('root', root.version), bytes)
-  // Also when somebody was stopped between the two names of a root.
+  // This also repairs a publication that was interrupted between writing the two names of a root.
   const named = await readBounded(join(directory, dialect.fileName('root', null)), MAX_ROOT_BYTES)
   if (named === null || !Buffer.from(named).equals(bytes)) await write(dialect.fileName('root', null), bytes)
 

@@ -43,7 +43,8 @@ const TOP_ROLES: readonly TopRole[] = ['root', 'timestamp', 'snapshot', 'targets
 /** Options of {@link createPublisher} and {@link openPublisher}. */
 export interface PublisherOptions {
   /**
-   * `public` in it is for everybody, `keys` for this operator alone. Work that waits for other operators' signatures lies in `draft`: take that and
+   * Its folder `public` can be published, and `keys` is for this operator only. Work that waits for other operators'
+   * signatures lies in `draft`: take that and
    * `public` to them.
    */
   readonly directory: string

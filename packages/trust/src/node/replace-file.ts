@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { replaceAtomically, systemFileSteps } from '@leastwise/base/node'
 
-/** For the owner alone, or for everybody to read. */
+/** Readable by the owner only, or by all users. */
 type Mode = 0o600 | 0o644
 
 /** Gives a file new content in one step, durable before it resolves. The temporary file goes also when that fails. */

@@ -6,7 +6,7 @@ import { systemKeys } from './system-keys.ts'
 
 /** Options of {@link systemTrust}. */
 export interface SystemTrustOptions {
-  /** Where the node keeps what it has seen. The directory must exist, and nobody else may write there. */
+  /** Where the node keeps what it has seen. The directory must exist, and no other user may write there. */
   readonly file: string
   readonly source: MetadataSource
   /** `tuf` unless the source is a Docker Notary server. */

@@ -39,7 +39,10 @@ interface Place {
   readonly size: number
 }
 
-/** Every ordinary file by its name. Of several with one name the last one counts, as for whoever unpacks it. */
+/**
+ * Lists all regular files by name. If several have the same name, the last one is used, as when the archive is
+ * unpacked.
+ */
 async function list(file: FileHandle): Promise<ReadonlyMap<string, Place>> {
   const files = new Map<string, Place>()
   let given: string | null = null

@@ -40,7 +40,7 @@ export interface SignedTarget extends Target {
 export function checkInstant({ checked, expires }: Repository, now: number): void {
   if (now < checked - CLOCK_TOLERANCE_MS)
     throw new TrustError('CLOCK_SET_BACK', 'the clock shows less than when metadata was checked last; set it right')
-  if (!(now < expires)) throw new TrustError('METADATA_EXPIRED', 'metadata has expired; publish it anew, then refresh')
+  if (!(now < expires)) throw new TrustError('METADATA_EXPIRED', 'metadata has expired; publish it again, then refresh')
 }
 
 /**
@@ -62,9 +62,9 @@ export function findTarget(repository: Repository, name: string, now: number): r
       seen.add(delegation.role)
       const fault = typeof next === 'string' ? next : now < next.metadata.expires ? null : 'METADATA_EXPIRED'
       if (fault !== null) {
-        // Whoever comes later must not decide in the place of a role that was made to fail.
+        // A later role must not decide in the place of a role that an attacker may have caused to fail.
         if (found.length > 0) return true
-        throw new TrustError(fault, 'a role that decides about this name is refused; its signers must publish it anew')
+        throw new TrustError(fault, 'a role that decides about this name is refused; its signers must publish it again')
       }
       if (search(next as Role, role) || delegation.terminating) return true
     }

@@ -44,7 +44,7 @@ export function decodeSeen(bytes: Uint8Array): Seen {
       files: new Map([...files.keys()].map((role) => [role, encoder.encode(textIn(files, role))])),
     }
   } catch (error) {
-    const message = 'what was seen of the repository cannot be read; restore it, or pin the root anew by hand'
+    const message = 'what was seen of the repository cannot be read; restore it, or pin the root again by hand'
     throw new TrustError('STATE_DAMAGED', message, { cause: error })
   }
 }

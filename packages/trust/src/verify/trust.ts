@@ -55,9 +55,10 @@ async function handedOver(root: Uint8Array | string, source: MetadataSource, { f
 }
 
 /**
- * Begins to trust a repository, by a root that came from its operators, and from nobody else.
+ * Begins to trust a repository, by a root that came directly from its operators.
  *
- * @param root - The file `root.json`, for which no source is asked yet; or its SHA-256 in hex, by which it is known at the source.
+ * @param root - The file `root.json`, for which no source is asked yet; or its SHA-256 in hex, by which it is known at
+ * the source.
  * @throws {@link TrustError} `STATE_EXISTS` if the memory holds something; the codes of a root that is refused.
  */
 export async function createTrust(root: Uint8Array | string, parts: TrustParts): Promise<Trust> {
@@ -78,7 +79,7 @@ export async function createTrust(root: Uint8Array | string, parts: TrustParts):
 export async function openTrust(parts: TrustParts): Promise<Trust> {
   const bytes = await parts.memory.load()
   if (bytes === null) {
-    const message = 'what this node had seen of the repository is gone; restore it, or pin the root anew by hand'
+    const message = 'what this node had seen of the repository is gone; restore it, or pin the root again by hand'
     throw new TrustError('STATE_LOST', message)
   }
   const dialect = dialectOf(parts.dialect, parts.keys, parts.digest)
@@ -97,7 +98,7 @@ function rootOf({ root }: Seen, dialect: Dialect): KnownRoot {
   try {
     return readPinnedRoot(root, dialect)
   } catch (error) {
-    throw new TrustError('STATE_DAMAGED', 'the root that this node had kept is damaged; pin it anew by hand', {
+    throw new TrustError('STATE_DAMAGED', 'the root that this node had kept is damaged; pin it again by hand', {
       cause: error,
     })
   }
@@ -147,7 +148,7 @@ function trustOver(begun: Known, repository: Repository | null, parts: OpenedPar
   const walk = async (): Promise<void> => {
     for await (const next of walkRoots(known.root.root, { dialect, source })) {
       const [before, after] = [known.root.root.roles, next.root.roles]
-      // Whoever had such a key could have given versions that nothing honest reaches again.
+      // The holder of such a key could have published version numbers that honest metadata never reaches.
       const forgets = hasLostKey(before.timestamp, after.timestamp) || hasLostKey(before.snapshot, after.snapshot)
       await save({ ...known, root: next, versions: forgets ? new Map() : known.versions })
       current = await verifyKept(known, parts)

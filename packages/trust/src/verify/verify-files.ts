@@ -27,7 +27,10 @@ export interface VerifiedFiles {
   readonly files: ReadonlyMap<string, Uint8Array>
 }
 
-/** What the signers of a delegated role can cause. It costs them their own part of the names, and nobody else's. */
+/**
+ * The errors that the signers of a delegated role can cause. They affect only the names that are delegated to that
+ * role.
+ */
 const FAULTS_OF_SIGNERS: ReadonlySet<string> = new Set<TrustErrorCode>([
   'METADATA_MALFORMED',
   'METADATA_TOO_LARGE',
@@ -83,7 +86,7 @@ export async function verifyFiles(checks: FileChecks): Promise<VerifiedFiles> {
   }
   const checkExpiry = (role: string, { expires }: Metadata): void => {
     if (now !== null && !(now < expires))
-      throw refuse('METADATA_EXPIRED', role, 'has expired; publish it anew, or look whether the source is kept back')
+      throw refuse('METADATA_EXPIRED', role, 'has expired; publish it again, or look whether the source is kept back')
   }
 
   const timestamp = await load('timestamp', null, MAX_TIMESTAMP_BYTES, dialect.readTimestamp)

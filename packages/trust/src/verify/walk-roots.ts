@@ -20,7 +20,7 @@ export function readPinnedRoot(bytes: Uint8Array, dialect: Dialect): KnownRoot {
     throw new TrustError('METADATA_TOO_LARGE', `root has over ${MAX_ROOT_BYTES} bytes; give the right file`)
   const root = dialect.readRoot(bytes)
   if (!isSignedBy(root, root.roles.root))
-    throw new TrustError('METADATA_UNSIGNED', 'root is not signed by enough of its own keys; get it anew')
+    throw new TrustError('METADATA_UNSIGNED', 'root is not signed by enough of its own keys; get it again')
   return { root, bytes: new Uint8Array(bytes) }
 }
 

@@ -5,10 +5,11 @@ import { issueRequest } from './issue-chunk.ts'
 import { errorOf } from './issue-message.ts'
 import type { IssueQueue } from './issue-queue.ts'
 
-// One after the other they find their code in the processor's caches, and their answers leave together, which wakes whoever waits for them once. With
-// more, others wait longer for this thread, and it has nothing to do while those who were answered ask again.
+// Requests that run back to back find their code in the processor's caches. Their answers leave together, which wakes
+// the waiting callers only once. With a larger number, other work waits longer for this thread, and the thread is idle
+// while the answered callers send new requests.
 const MOST_IN_TURN = 8
-// A key that takes long to sign, or is far away, keeps nobody else waiting.
+// Limits the time of a turn, so that a slow or remote key does not delay other work.
 const TURN_MS = 2
 
 async function resultOf(authority: Authority, request: BatchRequest, share: Share): Promise<BatchResult> {

@@ -1,11 +1,11 @@
 import { type Share, settle } from './batch.ts'
 
-/** Requests that nobody works on yet, of any number of batches. */
+/** The requests, of any number of batches, that are not being processed yet. */
 export interface IssueQueue {
   /** How many requests wait. */
   readonly size: number
   readonly add: (share: Share) => void
-  /** Back to the front, when whoever worked on them is gone. */
+  /** Returns requests to the front of the queue, when the worker that processed them has gone. */
   readonly putBack: (shares: readonly Share[]) => void
   /** The next requests, at most so many; batches that were called off are settled on the way. */
   readonly take: (most: number) => readonly Share[]

@@ -25,8 +25,8 @@ export interface Pkcs11Options {
   /** At least one of its members; all that are given must match, and exactly one token must. */
   readonly token: TokenChoice
   /**
-   * The user PIN, or a function that asks for it. A function is asked again when a lost session is opened anew, so that the PIN need not
-   * stay in memory; it must not wait for the token itself.
+   * The user PIN, or a function that asks for it. A function is asked again when a lost session is reopened, so that
+   * the PIN need not stay in memory; it must not wait for the token itself.
    */
   readonly pin: PinSource
 }
@@ -67,7 +67,7 @@ export interface TokenWrappingKey {
   }
 }
 
-/** An open token. Whatever it is asked waits its turn; a session that is lost is opened anew once for each request. */
+/** An open token. Requests run one at a time. A lost session is reopened once for each request. */
 export interface Pkcs11Token extends AsyncDisposable {
   readonly label: string
   readonly serialNumber: string
@@ -175,7 +175,9 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
   const openWrappingKey = async (choice: TokenKeyChoice): Promise<TokenWrappingKey> =>
     wrappingKeyOf(turns, await open('wrapping', choice))
 
-  /** Makes a key in one turn, so that nobody takes the label in between; gives its id. */
+  /**
+   * Creates a key and returns its id. It does so in one turn, so that no other request can take the label in between.
+   */
   const create = async (
     algorithm: { readonly name: string; readonly label: string; readonly [parameter: string]: string | number },
     usages: readonly string[],

@@ -6,7 +6,7 @@ import type { P11Library, P11Package, P11Slot } from './p11-shape.ts'
 /** How the optional package is loaded; a test puts its own in this place. */
 export type LoadP11 = () => Promise<P11Package>
 
-// By name, so that whoever has no HSM needs neither the package nor its types.
+// Loaded by name, so that users without an HSM need neither the package nor its types.
 const PACKAGE = 'node-webcrypto-p11'
 const ITS_LIBRARY_LOADER = 'graphene-pk11'
 
@@ -47,7 +47,8 @@ function withLocks({ Crypto }: P11Package): P11Package {
 /** No machine has more readers; it only bounds a search. */
 const MAX_SLOTS = 64
 
-// A library is initialized once for the whole process, and finalizing it would end the sessions of everybody in it. So it is kept, and never finalized.
+// A library is initialized once for the whole process, and finalizing it would end all its sessions. So it is kept, and
+// never finalized.
 const libraries = new WeakMap<P11Package, Map<string, P11Library>>()
 
 /** One path for one library, so that two spellings are not taken for two libraries. A bare name is left for the system to find. */
@@ -90,7 +91,10 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
     : tokenFailure(last)
 }
 
-/** The slots that hold a token, of a library that is loaded when it is needed first and initialized again if somebody finalized it. */
+/**
+ * Returns the slots that hold a token. The library is loaded on first use, and initialized again if other code has
+ * finalized it.
+ */
 export function slotsOf(p11: P11Package, name: string): readonly P11Slot[] {
   const known = libraries.get(p11) ?? new Map<string, P11Library>()
   libraries.set(p11, known)

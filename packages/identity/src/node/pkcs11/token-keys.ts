@@ -12,7 +12,7 @@ export interface TokenKeyFacts {
   readonly kind: TokenKeyKind
   /** False when the token promises never to give the key out. */
   readonly extractable: boolean
-  /** True when the token made the key itself and it was never extractable: nobody has a copy. */
+  /** True if the token generated the key itself and the key was never extractable, so no copy exists. */
   readonly bornInside: boolean
 }
 
@@ -115,7 +115,7 @@ export async function publicHalfOf(crypto: P11Crypto, privateKey: P11Key): Promi
   return new Uint8Array(await crypto.subtle.exportKey('spki', half))
 }
 
-/** Refuses a second key of one label: later, nobody could tell which is meant. */
+/** Refuses a second key with the same label, because the label would then be ambiguous. */
 export async function checkLabelFree(crypto: P11Crypto, label: string): Promise<void> {
   if ((await allKeys(crypto)).some(({ algorithm }) => algorithm.label === label))
     throw hsmError('HSM_KEY_EXISTS', 'token has a key of this label; open it, or choose another label')

@@ -83,9 +83,9 @@ function login(session: P11Session, pin: string, time: LoginTime): void {
   } catch (error) {
     if (time === 'again' && isLoggedIn(error)) return
     session.close()
-    // The login is the whole process's: what somebody else logged in to does not say whether this PIN is right.
+    // A login applies to the whole process. A login by other code does not show whether this PIN is right.
     if (isLoggedIn(error))
-      throw hsmError('HSM_BUSY', 'somebody in this process is logged in to the token; use what he opened')
+      throw hsmError('HSM_BUSY', 'other code in this process is logged in to the token; use the token that it opened')
     if (isPinRefused(error)) {
       throw hsmError(
         'HSM_PIN_REFUSED',

@@ -11,7 +11,10 @@ import {
   type TokenChoice,
 } from './token-session.ts'
 
-/** The PIN, or who asks for it. It is asked for when the token is opened, and again when a lost session is opened anew. */
+/**
+ * The PIN, or a function that asks for it. The function is called when the token is opened, and when a lost session is
+ * reopened.
+ */
 export type PinSource = string | (() => string | Promise<string>)
 
 export interface TokenParts {
@@ -57,7 +60,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
   const choice: TokenChoice = { label, serialNumber }
   const session = (found: FoundToken, text: string, time: LoginTime): P11Crypto =>
     openSession(p11, found, { pin: text, time })
-  // Taken before anybody is asked for the PIN, which may be a while.
+  // Reserved before the PIN is requested, which may take a while.
   taken.add(name)
   let crypto: P11Crypto | null
   try {
@@ -115,7 +118,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
       await inTurn(() => {
         if (closed) return
         closed = true
-        ended = hsmError('HSM_CLOSED', 'token was closed; open it anew')
+        ended = hsmError('HSM_CLOSED', 'token was closed; open it again')
         if (crypto !== null) closeSession(crypto)
         crypto = null
         taken.delete(name)

@@ -40,7 +40,7 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
   // Emitted while `secureConnection` is: the session is that of the latest socket, which it hides behind a proxy.
   const onSession = (session: ServerHttp2Session): void => {
     session.prependListener('stream', (stream, headers) => {
-      // A client may reset any stream. Told to nobody, that would end the process.
+      // A client may reset any stream. Without a listener, that error would end the process.
       stream.on('error', () => undefined)
       mendHost(headers, ':authority')
     })

@@ -61,8 +61,9 @@ function lookIn(ms: number): void {
 }
 
 /**
- * Ends a connection, with all that is under way on it, when the certificate of its peer has ended: whoever holds the key of that certificate is nobody from then on.
- * Called again, the newer certificate and clock count, and the first plan stays.
+ * Closes a connection, with all its open requests, when the peer's certificate expires. The holder of that
+ * certificate's key has no identity from then on. A second call replaces the expiry and the clock, but keeps the first
+ * plan.
  */
 export function endWithCertificate(socket: TLSSocket, notAfter: number, now: () => number, plan?: EndingPlan): void {
   if (socket.destroyed) return

@@ -19,9 +19,9 @@ export interface ManagerTrust {
    * a SPIFFE ID, which meets those of other trust domains.
    */
   readonly clusterId?: ClusterId
-  /** Those who were evicted are managers no more, and their intermediates vouch for nobody. */
+  /** Evicted managers are refused, and so are the certificates that their intermediates have issued. */
   readonly evictions?: Pick<HeldEvictions, 'view'>
-  /** What else is asked about whoever proves to be a manager; what it throws ends the connection. */
+  /** A further check of a verified manager. If it throws, the connection is closed. */
   readonly authorize?: LeafAuthorizer
 }
 
@@ -55,18 +55,18 @@ export function managerBehind(
     now,
     verifier: systemVerifier,
     isRevokedIssuer: listedIssuers(from),
-    clusterId: clusterId ?? parseNodeSubject(leaf?.subject ?? NOBODY).clusterId,
+    clusterId: clusterId ?? parseNodeSubject(leaf?.subject ?? EMPTY_NAME).clusterId,
   })
   allowRoles(role)(peer)
   // The lists come from managers: without one that is believed no newer list would come.
   notEvicted({ ...from, whenStale: 'pass' })(peer)
-  // There is one: an empty chain has proven nobody.
+  // The leaf exists here, because an empty chain fails verification.
   const refusal = authorize === undefined || leaf === undefined ? undefined : refusalBy(authorize, peer, leaf)
   if (refusal !== undefined) throw refusal
   return peer
 }
 
-const NOBODY = { der: new Uint8Array(0), attributes: [] }
+const EMPTY_NAME = { der: new Uint8Array(0), attributes: [] }
 
 /** The names that say what a node is. */
 const ROLES: ReadonlyMap<string, Role> = new Map([
@@ -77,7 +77,7 @@ const ROLES: ReadonlyMap<string, Role> = new Map([
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gu
 
-/** The roots in a text which TLS has taken; one that we cannot read vouches for nobody. */
+/** Returns the roots in a bundle that TLS has accepted. A root that we cannot parse is not trusted. */
 function rootsIn(trustBundle: string): readonly Certificate[] {
   return (trustBundle.match(CERTIFICATE) ?? []).flatMap((pem) => {
     try {
@@ -101,8 +101,9 @@ function ownCluster(certificateChain: string): ClusterId | null {
 }
 
 /**
- * The last question of a client's handshake. A name that TLS finds in a certificate proves little: whoever may issue for workers can put
- * `swarm-manager` where no constraint on names looks. So whoever answers to the name of a role has to have it by our own verification. Other names are for TLS alone.
+ * Creates the last check of a client's handshake. A name that TLS finds in a certificate proves little: an issuer for
+ * workers can put `swarm-manager` where name constraints do not apply. So a server that answers to the name of a role
+ * must have that role by our own verification. Only TLS checks other names.
  */
 export function managerCheck(
   { trustBundle, certificateChain }: { readonly trustBundle: string; readonly certificateChain: string | null },

@@ -9,8 +9,9 @@ const forget = (): void => {
 }
 
 /**
- * What the peer of a connection has shown, with its issuers: an empty object for nothing, and nothing at all once the connection is gone. Node reads all of it
- * anew at each question, which takes longer than to judge it; several ask when a connection opens, one after the other.
+ * Returns the certificate that the peer has presented, with its issuers. The result is an empty object if there is
+ * none, and no object once the connection has closed. It is cached briefly: Node parses the whole chain on each call,
+ * which takes longer than verifying it, and several callers need it when a connection opens.
  */
 export function shownBy(socket: TLSSocket): Shown {
   if (latest?.socket === socket && !socket.destroyed) return latest.certificate

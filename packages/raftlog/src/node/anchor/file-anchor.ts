@@ -5,8 +5,8 @@ import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { headFile } from './head-file.ts'
 
 /**
- * An anchor in a file of mode 0600, on another disk or on a share of another machine. Somebody who can put back the disk of the log must not be able to
- * put back this file.
+ * An anchor in a file of mode 0600, on another disk or on a share of another machine. An attacker who can roll back the
+ * disk of the log must not be able to roll back this file.
  *
  * @param path - Its directory must exist.
  * @returns The anchor; also refuses with `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL` or `LOG_FAILED`.

@@ -31,8 +31,9 @@ const run = promisify(execFile)
  * tpm2_nvincrement 0x1500020
  * ```
  *
- * Whoever may use the TPM may count; that makes a good log look rolled back, and never an old one good. A counter that is
- * removed and defined anew goes on above the highest value that any counter of the chip ever had.
+ * Any user of the TPM can increment the counter. That makes a good log look rolled back, but never an old log look
+ * good. A counter that is removed and defined again continues above the highest value that any counter of the chip ever
+ * had.
  *
  * @returns The counter; refuses with `ANCHOR_UNREACHABLE` if it cannot be read or counted.
  * @throws RangeError if the handle is not one of the TPM's non-volatile memory.

@@ -27,7 +27,7 @@ export interface AgeWrapperOptions {
   readonly load?: () => Promise<AgeLibrary>
 }
 
-// Not known when this is compiled: whoever does without the library does without its types as well.
+// Hidden from the compiler, so that users without the library do not need its types.
 const LIBRARY = ['age', 'encryption'].join('-')
 
 // Recipients of ML-KEM, alone or with a P-256 key in hardware.
@@ -47,16 +47,17 @@ async function load(): Promise<AgeLibrary> {
 }
 
 /**
- * Wraps the key of a backup for age recipients, so that a machine can make backups which it cannot open itself. It needs the
- * optional peer dependency `age-encryption`, which is loaded when it is first used.
+ * Wraps the key of a backup for age recipients, so that a machine can make backups which it cannot open itself. It
+ * needs the optional peer dependency `age-encryption`, which is loaded when it is first used.
  *
- * It is no lock for a log, unless it has a passphrase: recipients are public, so anybody could make up a log for them.
+ * It is no lock for a log, unless it has a passphrase: recipients are public, so an attacker could forge a log for
+ * them.
  *
  * What is wrapped is an age file of its own (age-encryption.org/v1) that holds nothing but the key.
  *
  * @returns The wrapper. `unwrap` gives null for what none of the identities opens; `wrap` and `unwrap` refuse with
- * `KEEPER_UNREACHABLE` if the library is not installed, `wrap` with `KEEPER_REFUSED` if a recipient is not one, or if some are
- * post-quantum and others are not.
+ * `KEEPER_UNREACHABLE` if the library is not installed, `wrap` with `KEEPER_REFUSED` if a recipient is not one, or if
+ * some are post-quantum and others are not.
  * @throws RangeError if there is neither a recipient, an identity nor a passphrase, or a passphrase beside recipients.
  */
 export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {

@@ -14,7 +14,7 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
 /**
  * Makes a log out of a backup, in a directory that is absent or empty; see `restoreBackup` for what holds meanwhile.
  *
- * - **Always give the digest** with age. Recipients are public, so anybody can make a backup for them.
+ * - **Always give the digest** with age. Recipients are public, so an attacker can forge a backup for them.
  * - **A restored Raft node** has forgotten its votes. Let it join as a new member, unless you restore the whole
  *   cluster.
  * - **The anchor** of the original refuses the restored log, until you accept it by its epoch.

@@ -83,8 +83,9 @@ async function proveHealthy(call: KmsCall): Promise<void> {
  *
  * @returns The wrapper. `unwrap` gives null for what this service did not wrap: when the form is another one, when the
  * plug-in says "invalid argument" or "not found", and when what it gives does not open it. Both reject with
- * {@link RaftLogError} `KEEPER_UNREACHABLE` (nobody listens, no answer in time), `KEEPER_REFUSED` (it said no, or that it is
- * not healthy), `KEEPER_ANSWER_INVALID` (no gRPC, not this API, not what it had encrypted), and `wrap` also with
+ * {@link RaftLogError} `KEEPER_UNREACHABLE` (no plug-in listens, no answer in time), `KEEPER_REFUSED` (it said no, or
+ * that it is not healthy), `KEEPER_ANSWER_INVALID` (no gRPC, not this API, not what it had encrypted), and `wrap` also
+ * with
  * `KEEPER_WRAPPING_TOO_LARGE`.
  * @throws TypeError or RangeError if an option is out of its bounds.
  * @see Kubernetes, `k8s.io/kms/apis/v2`

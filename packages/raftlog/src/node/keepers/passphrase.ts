@@ -35,7 +35,7 @@ export interface PassphraseWrapperOptions {
   readonly [allowWeakScryptCost]?: true
 }
 
-// No passphrase that anybody types is longer; what is longer is a file that was given by mistake.
+// No typed passphrase is longer. A longer one is a file that was passed by mistake.
 const MAX_PASSPHRASE_BYTES = 1024
 const KEY_BYTES = 32
 const LONE_SURROGATE = /\p{Surrogate}/u
@@ -76,11 +76,11 @@ async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uin
 /**
  * Wraps under a passphrase, stretched with scrypt (RFC 7914); its cost and salt are stored with what it wraps.
  *
- * Whoever has a copy of the disk can try passphrases on it, each try at this cost. So take one that a machine chose: six
- * words of a list of 7776, or 16 random letters. Nothing here measures it.
+ * An attacker with a copy of the disk can try passphrases on it, each try at this cost. So take one that a machine
+ * chose: six words of a list of 7776, or 16 random letters. Nothing here measures it.
  *
- * The stretched key of the salt in use stays in memory beside the passphrase, so that a rotation does not stretch it anew
- * for every key. The id is always `passphrase`: one derived from it would be something to try guesses on.
+ * The stretched key of the salt in use stays in memory beside the passphrase, so that a rotation does not stretch it
+ * again for every key. The id is always `passphrase`: one derived from it would be something to try guesses on.
  *
  * @param passphrase - 1 to 1024 bytes of UTF-8 in normal form C; other forms are brought into it.
  * @returns The wrapper. `unwrap` gives null for another passphrase, for damage and for a cost out of bounds alike, and

@@ -32,7 +32,10 @@ const NOTATION_JSON = 'application/jose+json'
 /** Says whether a key made one signature. */
 type Check = (key: ImageKey) => boolean
 
-/** The objects of a list in a file; none if it has no such list. Anybody who may push can spoil such a file. */
+/**
+ * Returns the objects of a list in a file, or none if it has no such list. Any user who may push can corrupt such a
+ * file.
+ */
 function objectsIn(file: Uint8Array, name: string): readonly JsonObject[] {
   try {
     return listIn(readObject(file).members, name).filter(isObject).slice(0, MAX_SIGNATURES)
