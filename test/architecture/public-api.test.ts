@@ -34,7 +34,7 @@ const surfaces = (): Readonly<Record<string, Surface>> =>
   Object.fromEntries(ENTRY_POINTS.map(({ specifier, source }) => [specifier, surface(source)]))
 
 describe('the public surface', () => {
-  it(`is what ${PIN} says (UPDATE_API=1 writes it anew, for review)`, () => {
+  it(`is what ${PIN} says (UPDATE_API=1 rewrites it, for review)`, () => {
     const now = surfaces()
     if (process.env['UPDATE_API'] === '1') writeFileSync(join(ROOT, PIN), `${JSON.stringify(now, null, 2)}\n`)
     expect(has(PIN)).toBe(true)

@@ -65,7 +65,7 @@ describe('member', () => {
     }).toThrowCode('PEER_WRONG_ROLE')
   })
 
-  it('reads the membership anew for each decision', () => {
+  it('reads the current membership for each decision', () => {
     let state = [admit, record].reduce(
       (each, command) => membership.decide(each, command).reduce(membership.evolve, each),
       membership.initial,

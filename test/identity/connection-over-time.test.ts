@@ -5,7 +5,7 @@ import { dial, identityOf, listen } from './tls-support.ts'
 
 const HOUR_MS = 3_600_000
 
-it('a peer that was proven is nobody any more once its certificate has ended, on the same connection', async () => {
+it('a verified peer is refused on the same connection once its certificate has expired', async () => {
   const cluster = await testCluster()
   const { clusterId, now } = cluster
   const [manager, worker] = [await cluster.issue({ role: 'manager' }), await cluster.issue({ lifetimeMs: HOUR_MS })]

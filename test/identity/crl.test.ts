@@ -63,7 +63,7 @@ it('is a CRL of version 2 as the library reads it, signed by its issuer', async 
   expect(crl.entries).toBe(3)
 })
 
-it('lists what its issuer issued, or what nobody knows the issuer of; each once, nothing that has ended, and no nodes', async () => {
+it('lists each certificate of its own or an unknown issuer once, without expired entries or nodes', async () => {
   const crl = await createCrl(
     cluster.authority,
     [

@@ -134,7 +134,7 @@ describe('on eviction', () => {
     expect(registry.size).toBe(0)
   })
 
-  it('cached decisions are dropped, before anybody is asked again', () => {
+  it('cached decisions are dropped before the peers are checked again', () => {
     let book = evictionBook.initial
     const cache = createDecisionCache<true>({ max: 10, ttlMs: DAY_MS, clock: { now: () => now } })
     const judge = notEvicted({ readView: () => viewOf(book), now: () => now, whenStale: 'refuse' })

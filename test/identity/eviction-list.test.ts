@@ -88,7 +88,7 @@ describe('a signed list', () => {
     expect(await unsigned()).toEqual([])
   })
 
-  it('of anybody else is worth nothing', async () => {
+  it('of any other signer is refused', async () => {
     const refused = async (bytes: Uint8Array, view?: EvictionView): Promise<void> => {
       await expect(verify(bytes, view)).rejects.toThrowCode('EVICTION_LIST_UNTRUSTED')
     }
@@ -243,7 +243,7 @@ describe('what a peer has heard', () => {
     const view = withEvictionList(noEvictions, listOf(3, [node(1)]))
     for (const old of [listOf(2, []), delta(1, 2)])
       expect(() => withEvictionList(view, old)).toThrowCode('EVICTION_LIST_ROLLED_BACK')
-    // A whole list takes nobody back either.
+    // A complete list does not undo an eviction either.
     expect(isNodeEvicted(withEvictionList(view, listOf(4, [])).set, testNodeId(1), now)).toBe(true)
   })
 

@@ -78,7 +78,7 @@ async function listsOf(now: EvictionBook, known: number, { signed, later }: Publ
     for await (const piece of publisher.lists(known, { signal: stop.signal })) came.push(piece)
   })()
   over.catch(() => undefined)
-  // Whoever sleeps has given all that he has.
+  // A sleeping publisher has sent all that it has.
   while (clock.sleepers() === 0) await clock.advance(0)
   stop.abort()
   return came
@@ -151,7 +151,7 @@ describe('a list that is too large for one piece', () => {
     expect(holder.view.set).toEqual(last.set)
   })
 
-  it('that is interrupted anywhere changes nothing, asks nobody anew and is not kept', async () => {
+  it('that is interrupted at any point changes nothing, triggers no recheck and is not saved', async () => {
     const { holder, saved, asked } = holding()
     await giveAll(holder.intake(), await listsOf(bookWith(evictionBook.initial, ofNode(victim(MANY), START)), 0))
     const { view } = holder

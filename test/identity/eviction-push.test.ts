@@ -116,7 +116,7 @@ function listening(publisher: ReturnType<typeof publisherOf>, known = 0) {
 }
 
 describe('a publisher of evictions', () => {
-  it('gives a peer what it lacks at once, then what is new, and nobody more than that', async () => {
+  it('sends each peer only what it lacks at once, and then each change', async () => {
     evict(1, 2)
     const publisher = publisherOf()
     const fresh = listening(publisher)
@@ -236,7 +236,7 @@ describe('a publisher of evictions', () => {
     expect(await read(ahead.came[0])).toMatchObject({ base: 1, sequence: 3 })
   })
 
-  it('signs anew for everybody when the manager has another certificate', async () => {
+  it('signs a new list for all peers when the manager has another certificate', async () => {
     evict(1)
     const publisher = publisherOf()
     const peer = listening(publisher)
@@ -254,7 +254,7 @@ describe('a publisher of evictions', () => {
     await clock.advance(0)
     await holder.take(peer.came[2]!, { roots: roots(), now: clock.now() })
     expect(isNodeEvicted(holder.view.set, manager.nodeId, clock.now())).toBe(true)
-    // What the first one signed is worth nothing to whoever has heard of its eviction.
+    // A peer that knows of the first manager's eviction refuses the lists that it signed.
     await expect(held(holder.view).take(peer.came[0]!, { roots: roots(), now: clock.now() })).rejects.toThrowCode(
       'EVICTION_LIST_UNTRUSTED',
     )
@@ -349,7 +349,7 @@ describe('a manager that lies', () => {
     return peer.came[0]!
   }
 
-  it('can evict whom it likes, and can let nobody in again', async () => {
+  it('can evict any node, but cannot undo an eviction', async () => {
     evict(1)
     const honest = await firstList()
     const holder = held()
@@ -428,7 +428,7 @@ describe('what a node holds', () => {
   }
   const trust = () => ({ roots: roots(), now: clock.now() })
 
-  it('acts first and is kept then; a disk that fails keeps nobody in', async () => {
+  it('is applied before it is saved, so a failing disk does not delay an eviction', async () => {
     evict(1)
     const [list] = await lists(0)
     const order: string[] = []
@@ -454,7 +454,7 @@ describe('what a node holds', () => {
     expect(order).toHaveLength(2)
   })
 
-  it('asks nobody anew for a list without news, unless the view had ended', async () => {
+  it('triggers no recheck for an unchanged list, unless the view had expired', async () => {
     evict(1)
     const [whole, beat] = await lists(0, 1)
     const holder = held()

@@ -46,7 +46,7 @@ const add = (...evictions: readonly Eviction[]): EvictionCommand => ({ type: 'ad
 describe('who is evicted', () => {
   const { set } = apply(evictionBook.initial, add(node(1), certificate('4a01')))
 
-  it('is found by node and by serial number, and nobody else is', () => {
+  it('is found by node and by serial number, and does not match other peers', () => {
     expect(evictionHitting(set, { nodeId: testNodeId(1), serial: '77' }, NOW)).toBe('node')
     expect(evictionHitting(set, { nodeId: testNodeId(2), serial: '4a01' }, NOW)).toBe('certificate')
     expect(evictionHitting(set, { nodeId: testNodeId(2), serial: '4a02' }, NOW)).toBeNull()
@@ -55,7 +55,7 @@ describe('who is evicted', () => {
     expect(evictionHitting(emptyEvictionSet, { nodeId: testNodeId(1), serial: '4a01' }, NOW)).toBeNull()
   })
 
-  it('is so up to the full hour of the end, and then not any more, without anybody doing anything', () => {
+  it('lasts until the full hour after its end, and then expires by itself', () => {
     const odd = withEvictions(emptyEvictionSet, [node(1, END + 1000)])
     expect(isNodeEvicted(odd, testNodeId(1), END + HOUR_MS)).toBe(true)
     expect(isNodeEvicted(odd, testNodeId(1), END + HOUR_MS + 1)).toBe(false)
@@ -181,7 +181,7 @@ describe('the authorizer', () => {
     expect(judge(apply(evictionBook.initial, add(certificate('4a02'), node(2))), 'refuse')).not.toThrow()
   })
 
-  it('without fresh lists refuses everybody, if it is told so', () => {
+  it('refuses all peers without a current list, if whenStale says so', () => {
     expect(judge(evictionBook.initial, 'refuse', NOW)).not.toThrow()
     expect(judge(evictionBook.initial, 'refuse', NOW - 1)).toThrowCode('EVICTIONS_STALE')
     expect(judge(evictionBook.initial, 'pass', NOW - 1)).not.toThrow()

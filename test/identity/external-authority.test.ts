@@ -246,7 +246,7 @@ describe('a dry run', () => {
     await expect(open(http).dryRun(createNodeKey(), grantOf(), asking())).rejects.toThrowCode('ISSUED_ISSUER_UNTRUSTED')
   })
 
-  it('asks nobody for a caller who gave up', async () => {
+  it('sends no request for a caller that has aborted', async () => {
     const http = fakeServer(stock(ca))
     const reason = new Error('enough')
     const run = open(http).dryRun(createNodeKey(), grantOf(), asking({ signal: AbortSignal.abort(reason) }))

@@ -65,7 +65,7 @@ describe('an operator with an external CA', () => {
   const issued = async (bend?: Bend): Promise<Certificate> =>
     await open(server(bend)).issueOperator(csr, grant, asking())
 
-  it('gets a certificate that is an operator’s to managers, and a node’s to nobody', async () => {
+  it('gets a certificate that is accepted as an operator’s and refused as a node’s', async () => {
     const certificate = await issued()
     const against = { roots: [ca.root], now: NOW, clusterId: grant.clusterId, verifier }
     expect(verifyOperator([certificate], against)).toMatchObject(grant)
@@ -139,7 +139,7 @@ describe('an operator with an external CA', () => {
     )
   })
 
-  it('asks nobody for what cannot be: by an intermediate, for too long, beyond the root, or for another key than it has', async () => {
+  it('sends no request with an intermediate, an invalid lifetime, one beyond the root, or a forged CSR', async () => {
     const http = server()
     const under = open(http, { intermediates: [other.root] })
     await expect(under.issueOperator(csr, grant, asking())).rejects.toThrowCode('AUTHORITY_UNFIT')

@@ -69,7 +69,7 @@ describe('one stream', () => {
     expect(calls).toEqual([8])
   })
 
-  it('that was closed meanwhile is not closed again, and says so to whoever waits', async () => {
+  it('that was closed meanwhile is not closed again, and still calls the callback', async () => {
     const { calls, stream, reset } = fake()
     const heard = new Promise<void>((resolve) => {
       reset.close(8, resolve)

@@ -11,7 +11,7 @@ import { Agent, request as undiciRequest } from 'undici'
 import { Dispatcher } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { type Gate, listening, type Stack } from './hot-tls-support.ts'
 
-/** Says `hello` at once and ` bye` when the gate opens, or `ok` to whoever does not want to wait. */
+/** Says `hello` at once and ` bye` when the gate opens, or `ok` to a client that does not want to wait. */
 export interface StackKind {
   readonly name: string
   readonly serve: (hot: HotTls, gate: Gate) => Promise<number>
@@ -80,7 +80,8 @@ const serveHttps: StackKind['serve'] = async (hot, gate) => {
   const server = createHttpsServer(hot.serverOptions(['http/1.1']), (request, response) => {
     answerTo(request.url ?? '', response, gate)
   })
-  // Whoever drains waits for it where a connection is idle. Clients keep none that ends within two seconds.
+  // A drain waits for this timeout on an idle connection. Clients do not keep a connection that ends within two
+  // seconds.
   server.keepAliveTimeout = 3000
   hot.serve(server)
   return await listening(server)

@@ -53,7 +53,7 @@ function side(cluster: TestCluster, node: TestNode): Side {
   })
   const admit = (socket: TLSSocket): void => {
     const peer = peerOf(socket, { roots: [cluster.root], clusterId: cluster.clusterId, now: Date.now() })
-    if (peer === null) throw new Error('nobody was shown')
+    if (peer === null) throw new Error('the peer presented no certificate')
     registry.bind(socket, peer)
     shown.push(peer.serial)
   }

@@ -285,7 +285,7 @@ describe('draining', () => {
     expect(client.hot.connections()).toEqual({ open: 0, former: 0 })
   })
 
-  it('does not wait for a connection that was refused, or that nobody answers', async () => {
+  it('does not wait for a connection that was refused or is never answered', async () => {
     const { client } = await pair()
     const closed = createServer()
     const port = await listening(closed)

@@ -399,13 +399,13 @@ describe('issueIntermediate', () => {
       deps(NOW),
     )
 
-  it('makes none for a worker, or for somebody who is no node', async () => {
+  it('issues none for a worker, or for a certificate that is not a node’s', async () => {
     const worker = await cluster.issue({ role: 'worker' })
     await expect(ask({ manager: worker.certificate })).rejects.toThrowCode('PEER_WRONG_ROLE')
     await expect(ask({ manager: cluster.root })).rejects.toThrowCode('PEER_SUBJECT_INVALID')
   })
 
-  it('makes none without the proof that somebody holds its key', async () => {
+  it('issues none without proof of possession of its key', async () => {
     const csr = await createCsr(createNodeKey())
     const flipped = Uint8Array.from(csr.der)
     flipped[flipped.length - 1]! ^= 1

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type Batch, type BatchResult, type Share, settle } from '../../packages/identity/src/node/batch/batch.ts'
 import { createIssueQueue } from '../../packages/identity/src/node/batch/issue-queue.ts'
 
-const ERROR: BatchResult = { error: new Error('issued by nobody') }
+const ERROR: BatchResult = { error: new Error('not issued') }
 
 interface Asked {
   readonly share: Share

@@ -342,7 +342,7 @@ describe('an unsafe place', () => {
     await expect((await openKeyFile(directory)).inspect()).rejects.toThrowCode('KEY_FILE_UNSAFE')
   })
 
-  it('a file or a directory of somebody else', async () => {
+  it('a file or a directory of another user', async () => {
     const disk = memoryDisk()
     disk.put('/disk/node.key', Uint8Array.of(1), { owner: DISK_USER + 1 })
     await expect((await openKeyFile('/disk/node.key', { files: disk.files() })).inspect()).rejects.toThrowCode(

@@ -66,8 +66,8 @@ const admitted = apply(membership.initial, {
 })
 const joined = apply(admitted, answer(admitted, '01'))
 
-describe('a certificate that nobody recorded', () => {
-  it('is nobody, whatever node it names and whoever signed it, also for a renewal', () => {
+describe('a certificate that is not recorded', () => {
+  it('is refused regardless of its node and signer, also for a renewal', () => {
     for (const as of [member, mayRenew]) {
       expect(judge(joined, shown('01'), as)).not.toThrow()
       expect(judge(joined, shown('02'), as)).toThrowCode('PEER_UNKNOWN')
@@ -77,7 +77,7 @@ describe('a certificate that nobody recorded', () => {
   })
 })
 
-describe('a certificate whose fingerprint nobody has given', () => {
+describe('a certificate that is presented without a fingerprint', () => {
   it('is known by serial number and end, and by both of them', () => {
     const { fingerprint: _, ...bare } = shown('01')
     expect(judge(joined, bare)).not.toThrow()
@@ -101,7 +101,7 @@ describe('of the keys of one node', () => {
     expect(membership.decide(renewed(joined, '02', '01'), use('01'))).toEqual([])
   })
 
-  it('two cannot renew in turns: whoever renews ends what the other one has', () => {
+  it('two holders cannot renew in turns, because each renewal invalidates the other’s certificate', () => {
     const thief = renewed(joined, 'bad', '01')
     const honest = renewed(thief, '02', '01')
     expect(judge(honest, shown('bad'), mayRenew)).toThrowCode('PEER_UNKNOWN')
@@ -135,7 +135,7 @@ describe('a change of role', () => {
     expect(judge(renewed(promoted, '02', '01'), shown('02', 'manager'))).not.toThrow()
   })
 
-  it('gives nothing to whoever kept the former key, from the moment when there is a certificate for the new role', () => {
+  it('refuses the holder of the former key once a certificate for the new role exists', () => {
     const manager = renewed(promoted, '02', '01')
     expect(() => membership.decide(manager, ask('bad', '01'))).toThrowCode('PEER_ROLE_STALE')
     expect(() => membership.decide(apply(manager, use('02')), ask('bad', '01'))).toThrowCode('PEER_UNKNOWN')
@@ -146,7 +146,7 @@ describe('a change of role', () => {
 })
 
 describe('a key that lay open', () => {
-  it('ends with the first use of the next, and is evicted by number for whoever has no membership', () => {
+  it('ends with the first use of the next key, and is evicted by serial number for peers without the membership', () => {
     const both = renewed(joined, '02', '01')
     const [event] = membership.decide(both, use('02', true))
     expect(evictionsFrom(both, event!, NOW)).toMatchObject([
@@ -179,7 +179,7 @@ describe('a node that renews without end', () => {
     expect(membership.decide(many(), ask('next', last, NOW + 45 * DAY_MS))).toHaveLength(1)
     const asked = apply(many(), { type: 'request-renewal', nodeId: a })
     expect(membership.decide(asked, ask('next', last))).toHaveLength(1)
-    // A rotation asks again whoever does not show what he has got.
+    // A rotation asks a node again if it does not present the certificate that it has received.
     const before = `a${MAX_LIVE_CERTIFICATES - 1}`
     expect(() => membership.decide(asked, ask('next', before))).toThrowCode('RENEWALS_TOO_MANY')
   })
@@ -204,7 +204,7 @@ describe('a record of the first release', () => {
     cluster = await testCluster()
   })
 
-  it('knows the last certificate by its text, and another one with the same number is nobody', async () => {
+  it('recognizes the last certificate by its content, and refuses another one with the same serial number', async () => {
     const [own, forged] = [await cluster.issue({ role: 'worker' }), await cluster.issue({ role: 'worker' })]
     const { nodeId, certificateChain, certificate } = own
     const { serial, notAfter, notBefore } = certificate

@@ -46,7 +46,7 @@ describe('x509-limbo', () => {
       const limbo = LIMBO.find((each) => each.id === id)
       expect({ id, alone: limbo === undefined ? null : judge(limbo, { names: 'left' }) }).toEqual({ id, alone })
     }
-    // Nobody has asked for a name here, so that these have nothing wrong left.
+    // No name is requested here, so these cases have no remaining fault.
     const turned = idsOf(bad.filter((limbo) => judge(limbo, { names: 'left' }) === 'ok'))
     const aboutNames = /^webpki::cn::|^webpki::san::(?:mismatch-|no-san)/u
     expect(turned.filter((id) => !aboutNames.test(id))).toEqual([])

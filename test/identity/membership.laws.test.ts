@@ -73,7 +73,7 @@ const command: fc.Arbitrary<Ordered> = fc.oneof(
   fc.record({ type: fc.constant('prune' as const), now }),
 )
 
-/** Whether nobody would be left who manages. */
+/** Whether no manager would be left. */
 const isLastManager = (nodes: Oracle['nodes'], nodeId: string): boolean =>
   nodes.get(nodeId)?.role === 'manager' &&
   ![...nodes].some(([id, each]) => id !== nodeId && each.role === 'manager' && each.latest !== null)

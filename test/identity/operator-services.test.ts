@@ -19,7 +19,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { testCluster, testNodeId } from '../support/test-authority.ts'
 import { identityOf } from './tls-support.ts'
 
-it('no service for nodes hears an operator, not even those that are open to everybody', async () => {
+it('no service for nodes accepts an operator, not even an anonymous service', async () => {
   const cluster = await testCluster()
   const manager = await cluster.issue({ role: 'manager' })
   const refusals: unknown[] = []

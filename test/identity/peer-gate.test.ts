@@ -78,7 +78,7 @@ async function serviceOf(node: TestNode, options: Partial<PeerGateOptions> & { r
   const { port } = server.address() as AddressInfo
   /** One worker's own connection to the service of the other. */
   const connectAs = async (peer: TlsIdentity): Promise<TLSSocket> => await dial(port, asWorker(peer))
-  /** How it ends for a peer that is not let in: TLS is done, and then nobody is there. */
+  /** Returns the error code for a refused peer. Its TLS handshake succeeds, and then the connection closes. */
   const refused = async (peer: TlsIdentity | null): Promise<string | undefined> => {
     const options = peer === null ? { rejectUnauthorized: false, ALPNProtocols: ['h2'] } : asWorker(peer)
     const socket = await dial(port, options)
@@ -158,7 +158,7 @@ describe('two workers that talk to each other directly', () => {
     expect(await echo(await service.connectAs(c), 'hello')).toBe('hello')
   })
 
-  it('refuse and cut everybody when no list has come for too long, where that is wanted; otherwise only whom they know', async () => {
+  it('refuse and disconnect all peers on a stale list if configured so, and otherwise only evicted peers', async () => {
     const evictions = holding()
     const { evict } = pushing()
     await evictions.take(await evict(b), trust())
@@ -208,7 +208,7 @@ describe('two workers that talk to each other directly', () => {
     expect(service.gate.peers()).toEqual([])
   })
 
-  it('judge a request on an open connection anew', async () => {
+  it('check the peer again for a request on an open connection', async () => {
     const evictions = holding()
     const { evict, listFor } = pushing()
     await evictions.take(await listFor(), trust())

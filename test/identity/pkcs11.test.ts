@@ -141,7 +141,7 @@ describe('a key in a token', () => {
 })
 
 describe('a session that is lost', () => {
-  it('is opened anew, with the same key', async () => {
+  it('is reopened, with the same key', async () => {
     const { hsm, token } = await opened()
     const signer = await token.createSigner({ label: 'root' })
     hsm.closeAll()
@@ -149,7 +149,7 @@ describe('a session that is lost', () => {
     expect(await token.listKeys()).toHaveLength(1)
   })
 
-  it('is opened anew once for each request, and the next request may try again', async () => {
+  it('is reopened once for each request, and the next request may try again', async () => {
     const { hsm, token } = await opened()
     const signer = await token.createSigner({ label: 'root' })
     hsm.fail('sign', LOST, LOST)
@@ -212,7 +212,7 @@ describe('a session that is lost', () => {
     expect((await open(hsm, { pin: async () => await Promise.resolve('1234') })).label).toBe('one')
   })
 
-  it('goes on where somebody else is logged in meanwhile', async () => {
+  it('continues when other code has logged in meanwhile', async () => {
     const one = fakeToken('one')
     const { hsm, token } = await opened(one)
     const signer = await token.createSigner({ label: 'root' })
@@ -275,7 +275,7 @@ describe('opening a token', () => {
     expect((await first).label).toBe('one')
   })
 
-  it('does not take the login of somebody else for its own', async () => {
+  it('does not treat a login by other code as its own', async () => {
     await expect(open(fakeHsm(fakeToken('one', { loggedIn: true })))).rejects.toThrowCode('HSM_BUSY')
   })
 

@@ -303,7 +303,7 @@ describe('the recoveries of a cluster', () => {
     expect(recoveries.decide(set(5), { type: 'set-recovery-grace', graceMs: 5 })).toEqual([])
   })
 
-  it('with a grace of none let nobody in by a key alone', async () => {
+  it('with a grace period of zero need approval for every expired node', async () => {
     const scene = await recoveryScene()
     const held = await scene.join()
     const proven = await scene.prove(await scene.request(held), scene.cluster.now)

@@ -134,7 +134,7 @@ describe('renewals that are due', () => {
     stop()
   })
 
-  it('after a jump back never come twice, and nobody waits longer for it than by the clock', async () => {
+  it('after a jump back never come twice, and wait no longer than the clock says', async () => {
     const { schedule, clock, start, jump, batches, stop } = run()
     schedule.add(0, start + 5000)
     schedule.add(1, start + 20_000)

@@ -41,7 +41,7 @@ describe('a shorter lifetime', () => {
     expect(overlongNodes(state, { lifetimeMs: 90 * DAY_MS, now: NOW })).toEqual([])
   })
 
-  it('leaves room for an issuer whose clock is ahead, so that nobody renews in circles', () => {
+  it('allows for an issuer whose clock is ahead, so that no node renews endlessly', () => {
     const end = (ms: number): Membership => joined(membership.initial, 1, NOW + DAY_MS + ms)
     const options = { lifetimeMs: DAY_MS, now: NOW }
     expect(overlongNodes(end(SKEW_TOLERANCE_MS), options)).toEqual([])
@@ -61,7 +61,7 @@ describe('a shorter lifetime', () => {
     expect(overlongNodes(state, { lifetimeMs: 1, now: NOW })).toEqual([])
   })
 
-  it('is brought about in steps: never more under way than the window, and everybody in the end', () => {
+  it('is applied in steps of at most the window, and reaches all nodes in the end', () => {
     let state = ends(...Array.from({ length: 130 }, () => 90))
     const options = { lifetimeMs: DAY_MS, now: NOW, ...everybody }
     const asked: string[] = []

@@ -48,7 +48,7 @@ describe('while the root rotates', () => {
       new: [two, [twoByOne]],
     } as const
     const trusts = { old: [one], both: [one, two], new: [two] } as const
-    // Nobody trusts the new root alone while somebody still presents a certificate of the old one.
+    // No node trusts only the new root while another still presents a certificate of the old one.
     const kinds = [
       ['old', 'old'],
       ['old', 'both'],
@@ -99,7 +99,7 @@ describe('while the root rotates', () => {
     }
   })
 
-  it('nobody is observed without a certificate', async () => {
+  it('a peer without a certificate is not observed', async () => {
     const server = await node(two, 'manager', [twoByOne], [one, two])
     const { port, sockets } = await listen(serverContextOptions(identityOf(server)))
     const { ca, servername } = clientContextOptions(identityOf(server))

@@ -75,7 +75,7 @@ beforeAll(async () => {
   }
 })
 
-/** Whether a chain verifies for somebody with that bundle: by the real validator, once for each pair. */
+/** Whether a chain verifies against that bundle. It uses the real validator, once for each pair. */
 function verifies(chain: readonly Certificate[], bundle: string): boolean {
   const key = `${chain.map(({ serial }) => serial).join()} ${bundle}`
   const known = verdicts.get(key)
@@ -264,7 +264,7 @@ class Simulation {
         break
       case 'finish':
         if (this.order({ type: 'finish-rotation', members: this.members().map(({ nodeId }) => nodeId), now })) {
-          // What counted was real: nobody hangs on a root that has gone, or was given up.
+          // The recorded progress was real: no member depends on a root that was removed or abandoned.
           const stays = rootIdOf(parsed(founded(this.state).roots[0].certificate))
           for (const { chain } of this.members()) expect(leaves.get(stays)).toBe(chain[0])
         }

@@ -150,7 +150,7 @@ describe('a rotation', () => {
     const over = apply(finishing, { type: 'close-rotation', now: at(DEFAULT_ROTATION_POLICY.tokenOverlapMs) })
     expect(founded(over)).toMatchObject({ phase: 'stable', rotation: null, lifetimeMs: DEFAULT_LIFETIME_MS })
     expect(bundles(over)).toEqual({ members: pem.next, joining: [pem.next] })
-    // Whoever heard nothing of it for the life of his certificate still verifies the others.
+    // A node that learned nothing of the rotation still verifies the others until its certificate expires.
     expect(chain(over)).toEqual([crossNext.pem])
     expect(issuingPartsOf(founded(over), at(DEFAULT_LIFETIME_MS)).intermediates).toEqual([])
   })
@@ -447,7 +447,7 @@ describe('who is behind', () => {
     expect(evictionsDue(asked, there, late + DEFAULT_ROTATION_POLICY.retryMs)).toEqual([two])
     const again = founded(apply(asked, askedAt(late + DEFAULT_ROTATION_POLICY.retryMs)))
     expect(evictionsDue(again, there, late + DEFAULT_ROTATION_POLICY.retryMs)).toEqual([two])
-    // Going back evicts nobody.
+    // Reverting evicts no node.
     expect(evictionsDue(founded(apply(strict, abort)), list, at(10 * DAY_MS))).toEqual([])
   })
 })

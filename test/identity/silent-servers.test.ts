@@ -99,7 +99,7 @@ describe('a server that takes a connection and never finishes the handshake', ()
     patient.destroy()
   })
 
-  it('is left by hotHttp2 as soon as nobody waits for it any more', async () => {
+  it('is disconnected by hotHttp2 as soon as no request waits for it', async () => {
     const identity = hot()
     const server = createSecureServer(identity.serverOptions())
     server.on('stream', (stream) => {

@@ -138,7 +138,7 @@ describe('authorizers of spiffe ids', () => {
     expect(() => underSpiffePath(parseSpiffeId('spiffe://one.test'))).toThrow(RangeError)
   })
 
-  it('let nobody pass without an id, and stand beside the others', () => {
+  it('refuse a peer without an id, and can be combined with other authorizers', () => {
     for (const authorize of [
       inTrustDomain(parseTrustDomain('one.test')),
       allowSpiffeIds(one),

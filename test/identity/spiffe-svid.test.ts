@@ -121,7 +121,7 @@ describe('an x509-svid', () => {
     expect(() => verify([leaf])).toThrowCode('PEER_PROFILE_INVALID')
   })
 
-  it('is refused with something critical that nobody understands', async () => {
+  it('is refused with an unknown critical extension', async () => {
     const unknown = { type: '1.2.3.4', critical: true, value: Uint8Array.of(5, 0) } as const
     const leaf = await one.leaf({ names: [`${ONE}/x`], profile: [...LEAF, unknown] })
     expect(() => verify([leaf])).toThrowCode('PEER_PROFILE_INVALID')
@@ -190,7 +190,7 @@ describe('a node with a spiffe id', () => {
     expect(verifySvidSync([leaf], byDomain).spiffeId).toBe(spiffeId)
   })
 
-  it('has none as long as nobody says which trust domain the cluster is', async () => {
+  it('has none unless the trust domain of the cluster is given', async () => {
     const cluster = await testCluster({ now })
     const csr = await createCsr(createNodeKey())
     const leaf = await issueCertificate(cluster.authority, csr, { ...grant, spiffeId }, needs)

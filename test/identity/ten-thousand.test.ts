@@ -131,7 +131,7 @@ describe('of ten thousand nodes, few are looked at', () => {
     expect(next()).toHaveLength(1)
   })
 
-  it('by who asks what has changed: nobody else', () => {
+  it('by changedNodes, which compares records without reading them', () => {
     const after = withRecord(withRecord(all, counting(4711)), counting(NODES))
     const changed = looksOf(() => {
       expect([...changedNodes(all, after)].sort()).toEqual([testNodeId(4711), testNodeId(NODES)].sort())

@@ -52,7 +52,7 @@ const trustOf = (
   now,
 })
 
-/** Somebody of another cluster who means to talk to ours. */
+/** A node of another cluster that tries to connect to ours. */
 const asStranger = (trustBundle: string): ConnectionOptions =>
   clientContextOptions({ ...identityOf(stranger), trustBundle }, 'swarm-manager', { clusterId: ours.clusterId })
 
@@ -81,7 +81,7 @@ describe('who is there', () => {
     expect(await echo(client, 'hello')).toBe('hello')
   })
 
-  it('nobody, when no certificate is shown', async () => {
+  it('null, when no certificate is presented', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { client, seen } = await meet(server, anonymousContextOptions(manager.trustBundle))
     expect(peerOf(seen, trustOf(ours))).toBeNull()
@@ -167,7 +167,7 @@ describe('who is there', () => {
     expect(() => peerOf(cut.seen, trust)).toThrowCode('PEER_UNTRUSTED')
   })
 
-  it('nobody can be asked about once the connection is gone', async () => {
+  it('the peer of a closed connection cannot be read', async () => {
     const server = await listen(serverContextOptions(identityOf(manager)))
     const { seen } = await meet(server, clientContextOptions(identityOf(worker)))
     seen.destroy()

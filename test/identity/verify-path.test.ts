@@ -150,7 +150,7 @@ describe('verifyPath', () => {
       [signs, { type: '2.5.29.19', value: basicConstraints(true).value }, subjectKeyId(keyId(1))],
     ],
     ['no key identifier', [signs, basicConstraints(true)]],
-    ['the key identifier of somebody else', [signs, basicConstraints(true), ...ids(1, 2)]],
+    ['the key identifier of another key', [signs, basicConstraints(true), ...ids(1, 2)]],
     ['extended usages', [signs, basicConstraints(true), subjectKeyId(keyId(1)), extKeyUsage(SERVER, CLIENT)]],
     [
       'policy constraints',
@@ -254,7 +254,7 @@ describe('names under which a peer is met', () => {
   })
 })
 
-describe('a chain that nobody of ours has signed', () => {
+describe('a chain that none of our roots has signed', () => {
   const full = Array.from({ length: 200 }, (_, at) => `n${at}.example`)
   /** An issuer that calls itself the root, and may give no name of `full`. */
   const forged = async (): Promise<readonly Certificate[]> => {

@@ -63,7 +63,7 @@ describe('a root that the log brings', () => {
     expect(isLetIn(state, { type: 'rotation-planned', policy: policy(), at: now })).toBe(true)
   })
 
-  it('does not count when nobody has signed it, or another one, or it is another root that was signed', async () => {
+  it('is refused when it is unsigned, has another signer, or the signature is for another root', async () => {
     const state = foundedOn(one, now)
     const twin = await crossed(two, one, now)
     const named = await forge({
@@ -95,7 +95,7 @@ describe('a root that the log brings', () => {
     expect(isLetIn(state, started({ ...two, certificate: parseCertificate(renamed) }, twin.pem))).toBe(false)
     expect(isLetIn(state, { ...started(two, twin.pem), crossSigned: 7 } as never)).toBe(false)
     expect(isLetIn(state, { ...started(two, twin.pem), root: {} } as never)).toBe(false)
-    // The root that comes next vouches for nobody yet.
+    // The next root cannot sign another root yet.
     const rotating = founded(apply(state, start(two, twin, now)))
     expect(isLetIn(rotating, started(three, (await crossed(three, two, now)).pem))).toBe(false)
   })

@@ -42,7 +42,7 @@ export function checkAlways(model: Model, system: System): void {
     expect(end, 'the end of a task').toEqual(task.end)
     if (task.fate === 'evicted') expect(state, 'a task of an evicted node').not.toBeOneOf([...LIVING, 'complete'])
   }
-  expect([...listed.keys()], 'tasks that nobody created').toEqual([])
+  expect([...listed.keys()], 'tasks that were never created').toEqual([])
 }
 
 /** The laws that hold some time after the last fault, while all nodes are open and connected. */

@@ -16,7 +16,7 @@ async function two() {
     ...client,
     keepLease: async (lease, options) => {
       if (!silent.first) return await client.keepLease(lease, options)
-      throw new EtcdLogError('ETCD_UNREACHABLE', 'nobody answers')
+      throw new EtcdLogError('ETCD_UNREACHABLE', 'no member answers')
     },
   })
   const first = await createSharedLog({ ...parts('m1'), etcd: mute(etcd.connect()), clock }, call)
@@ -52,7 +52,7 @@ describe('leading background work', () => {
     await elsewhere.resign()
   })
 
-  it('is won also when nobody told that the place became free', async () => {
+  it('is won even if no watch event reports that the place became free', async () => {
     const { clock, etcd, first, turn } = await two()
     const client: EtcdClient = {
       ...etcd.connect(),
@@ -87,7 +87,7 @@ describe('leading background work', () => {
     expect(clock.sleepers()).toBe(0)
   })
 
-  it('leaves no lease behind where somebody else was quicker', async () => {
+  it('leaves no lease behind when another manager was faster', async () => {
     const { clock, etcd, first, second } = await two()
     const { parts } = testCluster()
     const own = parts('m9')
@@ -127,7 +127,7 @@ describe('leading background work', () => {
     const mute: EtcdClient = {
       ...inner,
       keepLease: async (lease, options) => {
-        if (isSilent) throw new EtcdLogError('ETCD_UNREACHABLE', 'nobody answers')
+        if (isSilent) throw new EtcdLogError('ETCD_UNREACHABLE', 'no member answers')
         return await inner.keepLease(lease, options)
       },
     }
@@ -172,7 +172,7 @@ describe('leading background work', () => {
     expect([leading.signal.aborted, asked]).toEqual([true, 0])
   })
 
-  it('is asked for anew by a machine that slept between the lease and taking the place', async () => {
+  it('is requested again by a machine that slept between getting the lease and taking the place', async () => {
     const { clock, etcd, second } = await two()
     let leases = 0
     const inner = etcd.connect()

@@ -39,7 +39,7 @@ export function faultyClient(inner: EtcdClient, fate: () => Fate, pause: () => P
             throw silent()
           case 'late':
           case 'before the next': {
-            // Whoever sent it hears nothing, and cannot call it back.
+            // The sender gets no answer, and cannot cancel the request.
             const { signal } = new AbortController()
             const waiting = chosen === 'late' ? late : due
             waiting.push(async () => await inner.txn(request, { signal }))

@@ -103,7 +103,7 @@ describe('a sealed value', () => {
     for (let bit = 0; bit < value.length * 8; bit += 1) {
       const changed = value.slice()
       changed[bit >> 3]! ^= 1 << (bit & 7)
-      // A version that is not known is refused by whoever reads it; it opens to nothing either.
+      // The reader refuses an unknown version. Such a value does not decrypt either.
       expect(open(context, key.dek, changed), `bit ${bit}`).toBeNull()
     }
     for (let length = 0; length < value.length; length += 1)
@@ -210,7 +210,7 @@ describe('a roster', () => {
     expect(openRoster(context, encodeRoster(context, next, random), me)).toEqual(next)
   })
 
-  it('opens for nobody else', () => {
+  it('does not open for another member, key, cluster or log', () => {
     expect(() => openRoster(context, encoded, { id: 'm3', key: mine })).toThrowCode('MEMBER_UNKNOWN')
     expect(() => openRoster(context, encoded, { id: 'm2', key: mine })).toThrowCode('MEMBER_KEY_WRONG')
     expect(() => openRoster({ ...context, clusterId: 'cluster-2' }, encoded, me)).toThrowCode('ROSTER_NOT_AUTHENTIC')
@@ -240,7 +240,7 @@ describe('a roster', () => {
     )
   })
 
-  it('cannot have a member added by somebody who does not hold the data key', () => {
+  it('cannot have a member added by an attacker without the data key', () => {
     // He can make boxes, since public keys are public, and he can copy what stands there.
     const forger = createMemberKey(random)
     const strange = dataKey(random.bytes(32), suite)

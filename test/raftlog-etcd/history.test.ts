@@ -49,7 +49,7 @@ describe('the checker of histories', () => {
     expect(violations([append('a', 1, 9, 1), append('b', 1, 9, 2)], ['b', 'a'])).toHaveLength(2)
   })
 
-  it('catches an entry that was refused, and one that nobody appended', () => {
+  it('catches an entry that was refused, and one that was never appended', () => {
     const refused: Call = { kind: 'append', value: 'x', invoked: 1, returned: 2, outcome: 'failed' }
     expect(violations([refused], ['x'])).toEqual(['x was refused and is in the log'])
     expect(violations([refused], [])).toEqual([])
@@ -62,7 +62,7 @@ describe('the checker of histories', () => {
     expect(violations([before, unknown], ['a'])).toEqual([])
     expect(violations([before, unknown], ['a', 'u'])).toEqual([])
     expect(violations([append('a', 1, 2, 2), unknown], ['u', 'a'])).toHaveLength(1)
-    // Long after everybody gave it up.
+    // Long after all callers gave up on it.
     expect(violations([append('a', 8, 9, 1), unknown], ['a', 'u'])).toEqual([])
   })
 

@@ -4,7 +4,7 @@ export interface AppendCall {
   readonly value: string
   readonly invoked: number
   readonly returned: number
-  /** `ok`: acknowledged, at `index`. `failed`: refused, nothing was appended. `unknown`: nobody said. */
+  /** `ok`: acknowledged, at `index`. `failed`: refused, nothing was appended. `unknown`: no answer came. */
   readonly outcome: 'ok' | 'failed' | 'unknown'
   readonly index?: number
 }
@@ -60,7 +60,7 @@ export function violations(calls: readonly Call[], final: readonly string[]): re
     if (call.outcome === 'ok' && index !== undefined && index !== call.index)
       wrong.push(`${call.value} is not where it was acknowledged`)
     if (index === undefined) continue
-    // Where nobody said that it was done, it may have been done at any later moment.
+    // An append without an acknowledgement may have happened at any later moment.
     const returned = call.outcome === 'ok' ? call.returned : Number.POSITIVE_INFINITY
     placed.push({ what: call.value, place: 2 * index, invoked: call.invoked, returned })
   }

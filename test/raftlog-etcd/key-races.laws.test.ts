@@ -118,7 +118,7 @@ async function play(work: readonly (readonly Work[])[], turns: readonly number[]
     }),
   )
   for (const { arrive } of managers) await arrive()
-  // Whatever was cut short is finished by whoever comes next.
+  // The next manager finishes any interrupted work.
   const last = host(first, control.signal)
   await first.rotateDek({ snapshot: last.snapshot })
   const end = (await first.refresh()).index

@@ -87,7 +87,7 @@ describe('managers that change the data key while others work', () => {
   })
 })
 
-describe('a chunk of a snapshot that arrives when nobody waits for it any more', () => {
+describe('a chunk of a snapshot that arrives after its writer has given up', () => {
   /** Two managers; what the second one sends first is lost, and arrives when it is told to. */
   async function withLateChunk() {
     const cluster = testCluster()

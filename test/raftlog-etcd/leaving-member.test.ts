@@ -10,7 +10,7 @@ const ROUNDS = 30
 // WatchResponse: revision 1 of the store, at which key `a` was put.
 const CHANGE = Buffer.from('0a0218015a0712050a01611801', 'hex')
 
-// As whoever follows the log does: when a read fails, the watch beside it is given up.
+// This client acts like a follower of the log: when a read fails, it cancels the watch beside it.
 const CLIENT = `
   import { etcdClient } from '@leastwise/raftlog-etcd/node'
   const { endpoint, tls, rounds } = JSON.parse(process.env.LEASTWISE_TOLD)

@@ -134,7 +134,7 @@ describe('the members of a log', () => {
     await first.membership.become(fresh)
     await first.membership.remove('m1', { snapshot })
     expect(first.membership.members.map(({ id }) => id)).toEqual(['m2', 'm3', 'm1.2'])
-    // Somebody else changes the data key: only the new box opens it.
+    // Another manager changes the data key, so only the new box opens it.
     const second = await cluster.open('m2')
     await second.rotateDek({ snapshot })
     await first.append([utf8('b')])
@@ -260,7 +260,7 @@ describe('a pin', () => {
     await expect(first.refresh()).rejects.toThrowCode('LOG_ROLLED_BACK')
   })
 
-  it('shows a log that somebody made up, with boxes that open', async () => {
+  it('detects a forged log whose boxes open', async () => {
     const { cluster, first, client } = await three()
     const { pin } = first.membership
     await client.txn({ compare: [], success: [{ kind: 'delete', key: '/', end: '0' }] }, call)
@@ -283,7 +283,7 @@ describe('a pin', () => {
       const all = (await forger.etcd.connect().range({ key: '/', end: '0' }, call)).kvs
       for (const { key, value } of all) await client.txn({ compare: [], success: [{ kind: 'put', key, value }] }, call)
       await expect(second.refresh(), `generation ${generation}`).rejects.toThrowCode('ROSTER_NOT_AUTHENTIC')
-      // It seals nothing under the key of somebody else.
+      // It seals nothing under the attacker's key.
       await expect(second.append([utf8('MARKED')])).rejects.toThrow()
       expect(second.membership.pin).toEqual(first.membership.pin)
       await fake.rotateDek({ snapshot })
@@ -316,7 +316,7 @@ describe('a remembered head', () => {
     await client.txn({ compare: [], success: [{ kind: 'delete', key: '/', end: '0' }] }, call)
     for (const { key, value } of copy) await client.txn({ compare: [], success: [{ kind: 'put', key, value }] }, call)
     await expect(cluster.open('m2', { remembered })).rejects.toThrowCode('LOG_ROLLED_BACK')
-    // Somebody who does not look goes on from there; the other way then shows in the entry itself.
+    // A manager without a remembered head continues from there. The fork then shows in the entry itself.
     const other = await cluster.open('m2')
     for (const each of [['x', 'y'], ['z'], ['w']]) await other.append(each.map(utf8))
     await expect(cluster.open('m2', { remembered })).rejects.toThrowCode('LOG_ROLLED_BACK')

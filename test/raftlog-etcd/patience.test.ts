@@ -20,7 +20,7 @@ describe('patience', () => {
     expect(waiting).toBe(1)
   })
 
-  it('gives what came while nobody waited, and what comes', async () => {
+  it('returns a result that arrives during a wait, and again on later waits', async () => {
     let come: (value: string) => void = () => undefined
     const work = new Promise<string>((resolve) => {
       come = resolve
@@ -33,7 +33,7 @@ describe('patience', () => {
     expect(await wait(LONG)).toBe('news')
   })
 
-  it('fails as that fails, and not before somebody waits', async () => {
+  it('rejects with the error of the work, but only when it is awaited', async () => {
     const failure = new Error('broken off')
     const wait = patienceFor(Promise.reject(failure))
     await new Promise((resolve) => setImmediate(resolve))

@@ -63,7 +63,7 @@ describe('several managers on one log', () => {
     expect(await readAll(second)).toEqual(['1:1:a', '2:1:b', '3:1:c', '4:1:d'])
   })
 
-  it('read what was acknowledged to anybody before', async () => {
+  it('read every append that was acknowledged to any handle before', async () => {
     const { first, second } = await pair(testCluster())
     await first.append([utf8('a')])
     expect(await readAll(second)).toEqual(['1:1:a'])
@@ -194,7 +194,7 @@ describe('an append whose answer is lost', () => {
     expect(await readAll(other)).toEqual(['1:1:a'])
   })
 
-  it('is a conflict if somebody else came first', async () => {
+  it('is a conflict if another manager appended first', async () => {
     const { log, other, arrive } = await through(['request lost'])
     const waiting = log.append([utf8('mine')])
     await other.append([utf8('theirs')])
@@ -235,7 +235,7 @@ describe('an append whose answer is lost', () => {
   })
 })
 
-describe('whoever can write to etcd and holds no key', () => {
+describe('an attacker who can write to etcd and holds no key', () => {
   const filled = async () => {
     const cluster = testCluster()
     const log = await cluster.create()

@@ -86,7 +86,7 @@ describe('an older copy of the disk', () => {
     await expect(openOn(torn, { anchoring })).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('is refused where a log is to be created anew', async () => {
+  it('is refused when a new log is to be created', async () => {
     const { log, anchoring } = await copiedLog()
     await log.close()
     const refusal = await refusalOf(createOn(crashDisk(), { anchoring }))
@@ -552,7 +552,7 @@ describe('an anchor in a file', () => {
     symlinkSync(path, join(directory, 'link'))
     await expect(fileAnchor(join(directory, 'link')).read()).rejects.toThrowCode('DIRECTORY_UNSAFE')
     await expect(fileAnchor(directory).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
-    // Nobody writes into it, and whoever waits for that waits for ever.
+    // The pipe has no writer, so a blocking reader would wait forever.
     expect(spawnSync('mkfifo', [join(directory, 'pipe')]).status).toBe(0)
     await expect(fileAnchor(join(directory, 'pipe')).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
     writeFileSync(join(directory, 'large'), new Uint8Array(5000))

@@ -46,7 +46,7 @@ describe('age recipients', () => {
     await expect(verifyBackup(inPieces(bytes), { suite, wrapper: stranger })).rejects.toThrowCode('KEYS_WRONG')
   })
 
-  it('let anybody make up a backup, which only the noted digest tells from the genuine one', async () => {
+  it('allow a forged backup, which only the noted digest distinguishes from the genuine one', async () => {
     const identity = await generateX25519Identity()
     const recipients = [await identityToRecipient(identity)]
     const mine = ageWrapper({ identities: [identity] })
@@ -122,7 +122,7 @@ describe('age recipients', () => {
 })
 
 describe('a log whose lock is public', () => {
-  /** What version 0.1 let everybody make: the same wrapper, without a word about it. */
+  /** A wrapper as version 0.1 allowed it: the same one, but not marked as public. */
   const quiet = ({ id, wrap, unwrap }: KeyWrapper): KeyWrapper => ({ id, wrap, unwrap })
   const unlockKey = (): KeyWrapper => unlockKeyWrapper(KEY, systemRandom)
   const snapshot = (atLeast: bigint) => ({ index: atLeast, term: 1n, data: utf8('state') })

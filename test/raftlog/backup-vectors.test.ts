@@ -18,7 +18,7 @@ const FILE = join(import.meta.dirname, '../vectors/raftlog/backup.json')
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 const unhex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, 'hex'))
 
-/** Bytes 01 02 03 …, so that the vectors can be made again by anybody. */
+/** Bytes 01 02 03 …, so that the vectors can be reproduced. */
 function countingRandom(): RandomSource {
   let next = 0
   return { bytes: (length) => Uint8Array.from({ length }, () => (next += 1) & 0xff) }

@@ -187,7 +187,7 @@ describe('a backup', () => {
     await log.close()
   })
 
-  it('is refused to whoever has no lock for it, or too much to give along', async () => {
+  it('is refused without a lock, or with invalid ids or companions', async () => {
     const log = memoryLog()
     await expect(backupOf(log, { wrapper: clearWrapper })).rejects.toThrow(TypeError)
     const one = { name: 'a', bytes: new Uint8Array(0) }
@@ -304,7 +304,7 @@ describe('verifying a backup', () => {
   it('names the term that it ends with, and no other', async () => {
     const log = memoryLog()
     await log.append([utf8('a')], { term: 2n })
-    // Whoever has the key could make such a one; a log of it would not be the one that it names.
+    // A holder of the key could create such a backup. The restored log would not be the one that it names.
     const { bytes } = await backupOf({ ...log, lastIndex: 1n, state: null, termAt: async () => 3n })
     expect(await codeOf(verifyBackup(inPieces(bytes), { suite, wrapper: backupKey }))).toBe('BACKUP_MALFORMED')
     expect(await codeOf(restoreOn(crashDisk(), bytes))).toBe('BACKUP_MALFORMED')

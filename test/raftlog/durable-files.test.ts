@@ -37,7 +37,7 @@ describe('a backup file', () => {
 })
 
 describe('the lock of a directory', () => {
-  it('that somebody else has by now is left to him', async () => {
+  it('that another process holds by now is not released', async () => {
     const directory = tempDir()
     const { release } = await lockDirectory(directory)
     const path = join(directory, 'LOCK')
@@ -56,7 +56,7 @@ describe('the lock of a directory', () => {
     const directory = tempDir()
     const path = join(directory, 'LOCK')
     const { release } = await lockDirectory(directory)
-    // As seen in the other container: nobody has that number there.
+    // As seen from another container, where no process has that pid.
     const mine = readFileSync(path, 'utf8')
     writeFileSync(path, mine.replace(/^\d+/, '999999999').replace(/\S+\s*$/, 'pid:[1]\n'))
     await expect(lockDirectory(directory)).rejects.toThrowCode('LOG_BUSY')
@@ -94,7 +94,7 @@ describe('the lock of a directory', () => {
 describe('a segment whose flush failed', () => {
   const LONG_AGO = new Date(0)
 
-  it('is written anew by whoever opens the log next, and only then', async () => {
+  it('is rewritten when the log is next opened, and only then', async () => {
     const directory = tempDir()
     const path = join(directory, 'segment')
     const isWrittenAnew = async (): Promise<boolean> => {

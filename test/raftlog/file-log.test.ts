@@ -120,7 +120,7 @@ describe('a log in a directory', () => {
     await (await openLog(options)).close()
     writeFileSync(lock, `${process.ppid}  ${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} y\n`)
     await expect(openLog(options)).rejects.toThrowCode('LOG_BUSY')
-    // The same number in an earlier life of the machine, or started at another moment, is somebody else.
+    // The same pid from an earlier boot, or with another start time, is a different process.
     writeFileSync(lock, `${process.ppid}  another-boot y\n`)
     await (await openLog(options)).close()
     writeFileSync(lock, `${process.pid} 1  y\n`)

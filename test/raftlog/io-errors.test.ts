@@ -143,7 +143,7 @@ describe.each([
         throw new Error(`call ${nth + 1}, ${name}`, { cause: error })
       }
     }
-    // Where nothing was changed that anybody could find, there is no need to stop.
+    // If nothing visible was changed, the log need not stop.
     expect(goneOn).toBeGreaterThan(0)
   })
 })

@@ -154,14 +154,14 @@ describe('a log with several keepers', () => {
     await plugIn.close()
     await expect(openOn(disk, { wrapper: anyOf([service]) })).rejects.toThrowCode('KEEPER_UNREACHABLE')
     const opened = await openOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
-    // The service would be out, and nobody would know.
+    // Otherwise the service would be dropped unnoticed.
     await expect(opened.rewrap(anyOf([service, unlock(1)]))).rejects.toThrowCode('KEEPER_UNREACHABLE')
     await opened.close()
     const after = await openOn(disk, { wrapper: anyOf([passphrase('one')]) })
     await after.close()
   })
 
-  it('takes in and leaves out a keeper by wrapping anew', async () => {
+  it('adds and removes a keeper by rewrapping', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: anyOf([unlock(1), unlock(2)]) })
     await log.append([utf8('entry')])
@@ -175,7 +175,7 @@ describe('a log with several keepers', () => {
     }
   })
 
-  it('has a socket path that nobody listens at', async () => {
+  it('has a socket path on which no plug-in listens', async () => {
     const service = kmsWrapper({ socketPath: `${tempDir()}/absent.sock` })
     await expect(createOn(crashDisk(), { wrapper: service })).rejects.toThrowCode('KEEPER_UNREACHABLE')
   })

@@ -60,13 +60,13 @@ describe('a passphrase', () => {
     expect((await wrapper.wrap(KEY)).subarray(8, 40)).not.toEqual(wrapped.subarray(8, 40))
   })
 
-  it('opens nothing of a cost that somebody made weak, unless that is allowed', async () => {
+  it('opens nothing that was wrapped with a weak cost, unless that is allowed', async () => {
     const wrapped = await weak(MARK).wrap(KEY)
     expect(await passphraseWrapper(MARK).unwrap(wrapped)).toBeNull()
     expect(await weak(MARK).unwrap(wrapped)).toEqual(KEY)
   })
 
-  it('never spends more than the bounds on what somebody else wrote', () => {
+  it('never exceeds the cost bounds for an untrusted header', () => {
     const head = (logN: number, r: number, p: number): Uint8Array =>
       new Uint8Array([...Buffer.from('LWKP'), 1, logN, r, p, ...new Uint8Array(100)])
     fc.assert(

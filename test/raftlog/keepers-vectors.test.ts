@@ -33,7 +33,7 @@ interface Vectors {
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 const unhex = (digits: string): Uint8Array<ArrayBuffer> => new Uint8Array(Buffer.from(digits, 'hex'))
 
-/** Bytes 01 02 03 …, so that the vectors can be made again by anybody. */
+/** Bytes 01 02 03 …, so that the vectors can be reproduced. */
 function countingRandom(): RandomSource & { readonly draws: Uint8Array[] } {
   let next = 0
   const draws: Uint8Array[] = []

@@ -88,7 +88,7 @@ describe('a key ring', () => {
     }
   })
 
-  it('in the clear is refused where a lock is expected: somebody may have put it there', async () => {
+  it('in the clear is refused where a lock is expected, because an attacker may have put it there', async () => {
     const ring = await wrapKeyring(freshKeys(), clearWrapper, suite)
     await expect(openKeyring(ring, wrapper, suite)).rejects.toThrowCode('KEYS_WRONG')
     const trusting = { id: 'trusting', wrap: clearWrapper.wrap, unwrap: clearWrapper.unwrap }

@@ -107,7 +107,7 @@ describe('reading ahead', () => {
     expect(calls).toHaveLength(4)
   })
 
-  it('leaves to the next file the memory that nobody looks at any more', async () => {
+  it('passes its unused buffer on to the next file', async () => {
     const left: SpareBuffer = { buffer: null }
     const first = readAhead(MANY, file().fill, left)
     await first.read(0, AHEAD_BYTES)

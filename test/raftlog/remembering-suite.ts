@@ -12,7 +12,7 @@ export const rememberingSuite: CipherSuite = {
     const question = [key, salt, info].reduce((text, part) => `${text}${part.length}:${inLetters(part)}`, `${length} `)
     const derived = known.get(question) ?? nodeCipherSuite.hkdf(key, salt, info, length)
     if (known.size >= MOST) known.clear()
-    // Whoever asked may wipe what he was given.
+    // The caller may wipe the result.
     known.set(question, derived.slice())
     return derived.slice()
   },

@@ -123,7 +123,7 @@ describe('rotating the data key', () => {
 describe('rotating the data key of a Raft node', () => {
   const committed = (commit: bigint) => ({ term: 1n, vote: null, commit })
 
-  it('asks for a snapshot of what is committed alone, and seals the rest anew, which can still be replaced', async () => {
+  it('asks for a snapshot of committed entries only, and reseals the rest, which can still be replaced', async () => {
     const disk = crashDisk()
     const log = await createOn(disk, { segmentBytes: 300 })
     await log.append(['a', 'b'].map(utf8), { term: 1n })
@@ -370,7 +370,7 @@ describe('creating a log', () => {
   })
 })
 
-describe('whoever copied a disk before its lock went on', () => {
+describe('an attacker who copied a disk before it was locked', () => {
   /** Keeps every ring that ever stood on the disk. */
   const watched = (disk: CrashDisk) => {
     const rings: Uint8Array[] = []

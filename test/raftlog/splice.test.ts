@@ -273,7 +273,7 @@ describe('a segment that replaces entries', () => {
     const disk = await replaced()
     const copy = copyOf(disk)
     const bytes = bytesOf(disk, name(2)).slice()
-    // The last frame of segment 2 holds an entry that nobody reads any more.
+    // The last frame of segment 2 holds an entry that is no longer read.
     bytes[bytes.length - 20]! ^= 1
     copy.put(name(2), bytes)
     await expect(openOn(copy)).rejects.toThrowCode('RECORD_NOT_AUTHENTIC')

@@ -138,7 +138,7 @@ describe('leastwise-log inspect', () => {
     }
   })
 
-  it('waits for whoever reads what it prints', async () => {
+  it('waits for the reader of its output', async () => {
     await make(clearWrapper)
     let [waiting, most] = [0, 0]
     const out = async (): Promise<void> => {

@@ -111,7 +111,7 @@ describe('a repair', () => {
     expect(report).toMatchObject({ log: { firstIndex: 1n, lastIndex: 3n }, lost: [{ from: 4n, to: 6n }] })
   })
 
-  it('without the last segment says that nobody knows how much is lost', async () => {
+  it('without the last segment reports that the amount of lost data is unknown', async () => {
     const { report } = await repairOn(headless(await threeSegments(), segment(3)))
     expect(report).toMatchObject({ log: { lastIndex: 6n }, lost: [{ from: 7n, to: null }] })
   })

@@ -33,7 +33,7 @@ interface Vector {
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 const unhex = (digits: string): Uint8Array => new Uint8Array(Buffer.from(digits, 'hex'))
 
-/** Bytes 01 02 03 …, so that the vectors can be made again by anybody. */
+/** Bytes 01 02 03 …, so that the vectors can be reproduced. */
 function countingRandom(): RandomSource {
   let next = 0
   return { bytes: (length) => Uint8Array.from({ length }, () => (next += 1) & 0xff) }
@@ -330,7 +330,7 @@ describe('the recorded follower', () => {
     const seen = new Map<bigint, string>()
     let state: string | null = null
     for (const segment of segments) {
-      // A restart begins the log anew; any other segment replaces what is there from its first index on.
+      // A restart starts the log again; any other segment replaces what is there from its first index on.
       for (const index of [...seen.keys()]) if (segment.kind === 3 || index >= segment.first) seen.delete(index)
       for (const line of segment.lines) seen.set(BigInt(line.split(':')[0]!), line)
       state = segment.state ?? state

@@ -203,7 +203,7 @@ describe('a segment that is written over an older one', () => {
     await log.close()
   })
 
-  it('is not begun over what somebody reads', async () => {
+  it('does not reuse a file that is being read', async () => {
     const disk = crashDisk({ stepBytes: STEP_BYTES })
     const log = await createOn(disk, { segmentBytes: 400 })
     for (let nth = 1; nth <= 12; nth += 1) await log.append([utf8(`entry ${nth} ${'.'.repeat(60)}`)])

@@ -72,7 +72,7 @@ export function fetchList(sim: Sim, node: SimNode): Promise<void> | undefined {
   const { book } = sim.replica.state()
   const list = whole.get(sim)
   if (list?.sequence === book.sequence && sim.now - list.at <= DAY_MS) return list.receive(node)
-  // Before the first manager has a certificate there is nobody to sign, and nobody evicted.
+  // Before the first manager has a certificate, there is no signer and no evicted node.
   return sim.nodes[0]!.held === null ? undefined : signWhole(sim, node)
 }
 
@@ -92,7 +92,7 @@ export async function prolong(sim: Sim): Promise<void> {
   }
 }
 
-/** Evicts nodes in one entry of the journal, and pushes what is new to everybody with a session. */
+/** Evicts nodes in one entry of the journal, and pushes what is new to all nodes with a session. */
 export async function evictMany(sim: Sim, nodeIds: readonly string[], reason: string): Promise<void> {
   const { now, replica } = sim
   const victims = nodeIds.map((nodeId) => sim.byId.get(nodeId)!)
@@ -139,7 +139,7 @@ export function judged(
   let peers = 0
   let agreed = 0
   for (const { life, held, view, nodeId } of sim.nodes) {
-    // Who has joined this moment has heard of nothing yet, and lets nobody in.
+    // A node that has just joined has no list yet, and refuses all peers.
     if (life !== 'up' || held === null || nodeId === peer.nodeId || view === noEvictions) continue
     const judge = notEvicted({ readView: () => view, now: () => sim.now, whenStale: 'refuse' })
     const verdict =

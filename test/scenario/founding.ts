@@ -15,7 +15,7 @@ import { simulationVerifier } from './stand-in.ts'
 import { createTrustLaw } from './trust-law.ts'
 import { replace } from './workers.ts'
 
-/** The world on its first day: a root, and nobody there. */
+/** The world on its first day: a root, and no nodes. */
 export async function found(): Promise<Sim> {
   const requests = await createRequests()
   const verifier = simulationVerifier(requests.proven)

@@ -38,7 +38,7 @@ export async function createRequests(): Promise<Requests> {
     of: (node, key) => pool[(node + key) % KEYS]!,
     named: (pem) => {
       const request = named.get(pem)
-      if (request === undefined) throw new Error('a request that nobody made')
+      if (request === undefined) throw new Error('an unknown request')
       return request
     },
     proven: new Set(pool.map(({ csr }) => csr)),

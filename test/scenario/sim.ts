@@ -51,7 +51,7 @@ export interface SimNode {
 
 /** The part of the leading manager that a crash takes away. */
 export interface Leader {
-  /** Grows with each crash: what was under way before belongs to nobody. */
+  /** Grows with each crash. Work that started before a crash is discarded. */
   boot: number
   up: boolean
   /** How many certificates it can sign in a second. */
@@ -87,7 +87,7 @@ export interface CrashFacts {
   readonly converged: number
   readonly sinceSnapshot: number
   readonly rebuiltSame: boolean
-  /** Requests that were being signed, and nodes that were seen, known to nobody after it. */
+  /** The requests that were being signed, and the nodes that were seen, which the crash has lost. */
   readonly lost: number
 }
 

@@ -9,8 +9,9 @@ const standIn = (publicKey: Uint8Array, data: Uint8Array): Uint8Array<ArrayBuffe
   new Uint8Array(hash('sha256', Buffer.concat([publicKey, data]), 'buffer'))
 
 /**
- * Signs for the simulation where P-256 would take too long: a hash over the public key and what is signed. Everybody can make one, so it
- * proves nothing outside of this test; but it tells one signer and one text from another as a signature does.
+ * Signs for the simulation where P-256 would take too long: a hash over the public key and what is signed. It needs no
+ * private key, so it proves nothing outside of this test; but it tells one signer and one text from another as a
+ * signature does.
  */
 export const standInSigner = ({ keyType, publicKey }: Signer): Signer => ({
   keyType,

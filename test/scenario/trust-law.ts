@@ -30,7 +30,7 @@ export interface TrustLaw {
   readonly enter: (chain: ChainKind, bundle: BundleKind) => void
   /** A node has these no more. */
   readonly leave: (chain: ChainKind, bundle: BundleKind) => void
-  /** Time has passed: each pair is verified anew. */
+  /** Time has passed: each pair is verified again. */
   readonly renew: () => void
   readonly facts: () => {
     readonly steps: number

@@ -78,7 +78,7 @@ describe('a year of ten thousand nodes', () => {
     expect(evictions.filter(({ phase }) => phase === 'reissuing').length).toBeGreaterThanOrEqual(5)
   })
 
-  it('a machine that slept trusts nobody by an old list, and knows all evictions a second after it is back', () => {
+  it('a machine that slept trusts no peer by an old list, and knows all evictions a second after it is back', () => {
     const { stale, current, caughtUp } = sim.facts.wakes
     expect(stale).toBeGreaterThanOrEqual(2 * SLEEPERS)
     expect(caughtUp).toBe(stale + current)
@@ -120,7 +120,7 @@ describe('a year of ten thousand nodes', () => {
     expect(real + standIn).toBe(sum(sim.curve.between(START, END, DAY_MS, CAUSES)))
   })
 
-  it('looks like the picture in the docs (vitest -u draws it anew)', async () => {
+  it('looks like the picture in the docs (vitest -u redraws it)', async () => {
     const path = fileURLToPath(new URL('load.svg', import.meta.url))
     await expect(loadPicture(sim, START, END)).toMatchFileSnapshot(path)
   })

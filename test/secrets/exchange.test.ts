@@ -100,7 +100,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
       const { root, mount } = opened()
       const task = join(root, 't1')
       await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
-      // Whoever has opened a set goes on in it.
+      // A reader that has opened a set keeps reading from it.
       const set = real.openSync(join(task, '..data'), 'r')
       const held = real.openSync(join(task, 'both'), 'r')
       let isFormer = false
@@ -187,7 +187,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(readdirSync(first).sort()).toEqual(['added', 'both', 'open'])
   })
 
-  it('are seen by whoever watches the directory at once, and by whoever watches a file or a set when the former ones are wiped', async () => {
+  it('are seen at once by a watcher of the directory, and by a watcher of a file or set when the old ones are wiped', async () => {
     const { root, mount } = opened()
     await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
     const task = join(root, 't1')
@@ -221,7 +221,7 @@ describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (s
     expect(await mount.list()).toEqual(['t1'])
   })
 
-  it('go nowhere else when whoever may write there puts a link in the place of their directory', async () => {
+  it('are not redirected when a user with write access replaces their directory with a link', async () => {
     const [{ root, mount }, outside] = [opened(), tempDir()]
     const many = filesOf(Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`f${at}`, 'x'])))
     const swapping = async (path: string, act: () => Promise<unknown>): Promise<void> => {

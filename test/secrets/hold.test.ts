@@ -139,7 +139,7 @@ describe('a hold', () => {
     await expect(read('t1', 's1')).rejects.toThrowCode('SECRET_UNKNOWN')
   })
 
-  it('wipes all but the listed when a stream opens anew', () => {
+  it('wipes all but the listed secrets when a new stream opens', () => {
     const { hold, open, zeros } = watched()
     open(...put(secret('s1'), secret('s2'), task('t1', 's1'), task('t2', 's2')))
     open(...put(secret('s2'), task('t2', 's2')))

@@ -18,7 +18,7 @@ interface Fake {
 
 const OWN = { pid: 100, users: [1000] }
 
-/** A machine of made-up processes; whoever is told to end is gone when it has no more lives. */
+/** A machine with fake processes. A process that is signaled ends when it has no lives left. */
 function machine(table: Map<number, Fake>, own = OWN) {
   const signals: [number, string][] = []
   const processes: Processes = {
@@ -66,13 +66,13 @@ describe('endProcessesOf', () => {
   it.each([
     ...[0, 1, -1, 999, 1000, 65_534, 1_900_000_000, 2_000_299_999, 2_147_300_000, 2 ** 32 - 1],
     ...[Number.NaN, Number.POSITIVE_INFINITY, 2_000_300_005.5],
-  ])('signals nobody for %d, which no task can have', async (uid) => {
+  ])('signals no process for the uid %d, which no task can have', async (uid) => {
     const { processes, signals } = machine(new Map([[300, { uid }]]))
     await expect(endProcessesOf(processes, uid)).rejects.toThrow(RangeError)
     expect(signals).toEqual([])
   })
 
-  it('signals nobody when the user is that of the worker itself', async () => {
+  it('signals no process when the user is that of the worker itself', async () => {
     const { processes, signals } = machine(new Map([[300, { uid: task }]]), { pid: 100, users: [0, task] })
     await expect(endProcessesOf(processes, task)).rejects.toThrow(RangeError)
     expect(signals).toEqual([])

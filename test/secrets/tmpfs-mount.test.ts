@@ -219,7 +219,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect([statSync(join(root, 't1')).mode & 0o7777, lookAt(root, 't1')?.get('a')?.mode]).toEqual([0o755, 0o777])
     })
 
-    it('shows zeros to whoever still has the file open', async () => {
+    it('shows zeros to a process that still has the file open', async () => {
       const root = freshRoot()
       const mount = open(root)
       await mount.place('t1', OWN, [file('a', 'x'.repeat(200_000))], { signal })
@@ -261,7 +261,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
         await mount.place('t1', OWN, [file('held', 'x'), file('free', 'free')], { signal })
         await mount.place('t2', OWN, [file('a', 'x')], { signal })
         const reading = openSync(join(root, 't1', 'free'), 'r')
-        // F_SETLEASE with F_RDLCK: whoever opens the file for writing has to wait.
+        // F_SETLEASE with F_RDLCK: a process that opens the file for writing has to wait.
         const holder = spawn(
           'perl',
           [
@@ -320,7 +320,7 @@ describe.skipIf(missing !== null)(`on real tmpfs${missing === null ? '' : ` (ski
       expect([readdirSync(root), readdirSync(join(parent, 'moved'))]).toEqual([[], ['t1']])
     })
 
-    it('makes its root anew when somebody has emptied shared memory, as systemd does at a logout', async () => {
+    it('recreates its root after shared memory was emptied, as systemd does at a logout', async () => {
       const root = freshRoot()
       const mount = open(root)
       await mount.place('t1', OWN, [file('a', 'alpha')], { signal })

@@ -10,7 +10,7 @@ describe('the command that ends a user', () => {
     },
   )
 
-  it('becomes the user before it signals anybody', () => {
+  it('becomes the user before it signals any process', () => {
     const [program, args] = userEndCommand(2_000_300_005, '/usr/bin/setpriv', '/bin/sh')
     expect([program, args.slice(2)]).toEqual(['/bin/sh', ['sh', '/usr/bin/setpriv', '2000300005', '/bin/sh']])
     const [, steps = ''] = args

@@ -53,7 +53,7 @@ export interface StartOptions {
   readonly secretReports?: SecretReportsPort
   /** Reads what tasks print; nodes are asked for nothing without it. */
   readonly logs?: LogBroker
-  /** More calls, which everybody may make. */
+  /** More methods, which any caller may call. */
   readonly openRoutes?: (router: ConnectRouter) => void
   /** Serves on a server of `node:http2`, as hosts may, too. */
   readonly isHttp2?: boolean

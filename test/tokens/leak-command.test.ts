@@ -16,7 +16,7 @@ const hasGit = spawnSync('git', ['--version']).status === 0
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'
 const signal = new AbortController().signal
-/** As anybody can compute it: `printf %s TOKEN | sha256sum | cut -c 1-32`. */
+/** The same as `printf %s TOKEN | sha256sum | cut -c 1-32`. */
 const fingerprintOf = (secret: string): string => createHash('sha256').update(secret).digest('hex').slice(0, 32)
 
 interface Ran {
@@ -25,7 +25,7 @@ interface Ran {
   readonly err: string
 }
 
-/** Nobody's configuration and no hook that these tests themselves run in. */
+/** An environment without git configuration, and without the variables of a hook that runs these tests. */
 const PLAIN_ENV: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_'))),
   GIT_CONFIG_GLOBAL: '/dev/null',
@@ -78,7 +78,7 @@ describe('leastwise-scan-leaks', () => {
     expect(run(dir, ['a b.txt'])).toEqual({
       status: 1,
       out: `a b.txt:2:4: join-token ${HINT}\na b.txt:3:1: unlock-key\n`,
-      err: 'leastwise-scan-leaks: 2 found; take them out, and rotate each that anybody else may have seen\n',
+      err: 'leastwise-scan-leaks: 2 found; take them out, and rotate each that others may have seen\n',
     })
   })
 
@@ -449,7 +449,7 @@ describe('leastwise-scan-leaks in a pipe', () => {
     expect(run(tempDir(), ['/dev/fd/77'])).toMatchObject({ status: 2, out: '' })
   })
 
-  it('says the same when nobody reads its output', () => {
+  it('has the same exit code when its output is not read', () => {
     const dir = tempDir()
     writeFileSync(join(dir, 'file'), MARKED_KEY)
     const unheard = (path: string): number | null =>

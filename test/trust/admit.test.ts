@@ -104,7 +104,7 @@ describe('a task', () => {
     expect(reasons(admit(signed, image('job:1', { command: ['/bin/job'] }), ZONE, NOW))).toEqual(['NOT_SIGNED job:1'])
   })
 
-  it('has what was signed, and nothing of a kind that nobody thought of', async () => {
+  it('gets only what was signed, and nothing of an unknown kind', async () => {
     const may = { secrets: ['db-*'], mounts: ['/srv/*'] }
     const signed = await repository({ job: work({ may }) })
     const wanting = (wants: Task['wants']): readonly string[] =>
@@ -176,7 +176,7 @@ describe('a rule of the policy', () => {
     expect(reasons(admit(signed, image('app:1'), ZONE, NOW))).toEqual(['SIGNED_TOO_LONG_AGO app:1'])
   })
 
-  it('lets nobody prolong an age by a date that is still to come', async () => {
+  it('refuses a signing date in the future, which would extend the maximum age', async () => {
     const policy = { rules: [{ signers: ['targets'], maxAgeMs: DAY }] }
     const signed = await repository({ job: work({ signed: NOW + 9 * DAY }) }, { policy })
     expect(reasons(admit(signed, program('/bin/job'), ZONE, NOW))).toEqual(['SIGNED_IN_FUTURE job'])

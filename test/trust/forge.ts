@@ -57,7 +57,7 @@ export function keyOf(
 export interface TestRole {
   keys: readonly TestKey[]
   threshold: number
-  /** Whoever signs really; the keys themselves unless a test says otherwise. */
+  /** The keys that actually sign. Default: the role's own keys. */
   signers?: readonly TestKey[]
   version: number
   expires: number
@@ -84,7 +84,7 @@ export interface Forge {
   readonly damage: Map<string, (text: string) => string>
   /** What lies at the source. */
   readonly files: Map<string, string>
-  /** Writes every file anew. */
+  /** Rewrites every file. */
   readonly publish: () => void
   /** The first root, as operators hand it over. */
   readonly pinned: () => Uint8Array

@@ -210,7 +210,7 @@ describe('an operator', () => {
 })
 
 describe('two operators on different machines', () => {
-  /** Carries what is for everybody, and what waits, from one machine to the other. */
+  /** Copies the folders `public` and `draft` from one machine to the other. */
   async function carry(from: string, to: string): Promise<void> {
     const { cp, rm } = await import('node:fs/promises')
     for (const part of ['public', 'draft']) {
@@ -267,7 +267,7 @@ describe('two operators on different machines', () => {
     expect(findTarget(await trust.refresh(), 'greet', Date.now())).toHaveLength(1)
   })
 
-  it('are not made to publish a file that somebody put among the others', async () => {
+  it('do not publish a file that an attacker has added to the draft', async () => {
     const directory = tempDir()
     const publisher = await createPublisher(options(directory))
     const targets = await readFile(join(directory, 'public', '1.targets.json'))

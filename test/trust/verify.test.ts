@@ -346,7 +346,7 @@ describe.each(['tuf', 'notary'] as const)('a repository in the dialect of %s', (
       ['expired', { expires: NOW }, 'METADATA_EXPIRED'],
       ['signed by too few', { threshold: 2 }, 'DELEGATION_REFUSED'],
     ] as const)(
-      'lets nobody decide in the place of a role that is %s, and the others go on',
+      'lets no other role decide in the place of a role that is %s, and the others still work',
       async (_, changes, code) => {
         const made = forge(dialect)
         const broken = team(dialect, 'a', { ...changes, paths: dialect === 'tuf' ? ['team-a*'] : ['team-a'] })

@@ -26,10 +26,10 @@ async function input() {
 
 if (existsSync(fileURLToPath(built))) {
   const { runLogCommand } = await import(built.href)
-  // Whoever reads the report may have seen enough and gone: no reason for a stack trace, and none for success.
+  // The reader may close the pipe early. That needs no stack trace, but it is not a success either.
   process.stdout.on('error', () => process.exit(2))
   const world = {
-    // What nobody has read yet, as in a pager, waits where it comes from.
+    // While output is unread, as in a pager, no more of it is produced.
     out: async (text) => {
       if (!process.stdout.write(text)) await once(process.stdout, 'drain')
     },

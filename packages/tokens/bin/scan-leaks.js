@@ -11,7 +11,7 @@ if (process.features.inspector && !process.execArgv.some((word) => /^--inspect(-
 const built = new URL('../dist/node/leak-command.js', import.meta.url)
 if (existsSync(fileURLToPath(built))) {
   const { runLeakCommand } = await import(built.href)
-  // Whoever reads the report may have seen enough and gone: the search ends, and its exit code still says what was found.
+  // The reader may close the pipe early. The search then ends, and its exit code still says what was found.
   const gone = new AbortController()
   process.stdout.on('error', () => gone.abort())
   process.stderr.on('error', () => undefined)

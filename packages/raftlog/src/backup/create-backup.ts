@@ -57,7 +57,8 @@ const GATHERED_BYTES = 256 * 1024
 function checkOptions({ clusterId, logId, wrapper, companions = [] }: BackupOptions): void {
   if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
   if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
-  if (isClear(wrapper.id)) throw new TypeError('a backup must have a lock; the clear wrapper would leave it open to any reader')
+  if (isClear(wrapper.id))
+    throw new TypeError('a backup must have a lock; the clear wrapper would leave it open to any reader')
   if (companions.length > MAX_COMPANIONS) throw new RangeError(`companions must be at most ${MAX_COMPANIONS}`)
   if (new Set(companions.map(({ name }) => name)).size !== companions.length) {
     throw new RangeError('names of companions must differ')

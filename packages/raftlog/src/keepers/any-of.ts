@@ -76,7 +76,8 @@ export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
   const all = [...wrappers]
   if (all.length === 0 || all.length > MAX_WRAPPERS) throw new RangeError(`wrappers must be 1 to ${MAX_WRAPPERS}`)
   for (const { id } of all) {
-    if (isClear(id)) throw new TypeError('a wrapper must have a lock; the clear wrapper would leave the keys open to any reader')
+    if (isClear(id))
+      throw new TypeError('a wrapper must have a lock; the clear wrapper would leave the keys open to any reader')
     if (!ID.test(id)) throw new RangeError('id of a wrapper must be 1 to 128 visible ASCII characters')
   }
   const ids = new TextEncoder().encode(
