@@ -21,6 +21,7 @@ const INNER = [
     'At',
     'CommandOf',
     'Connection',
+    'EvictionAnswer',
     'GrpcCall',
     'GrpcServer',
     'GrpcServerModule',

@@ -30,12 +30,14 @@ const names = readdirSync(join(root, 'packages')).filter((name) => name !== 'bas
 const sections = names.map((name) => {
   const source = readFileSync(join(root, 'packages', name, 'src/errors.ts'), 'utf8')
   const [, list, codes] = /export const (\w+_ERROR_CODES) = \[\n(.*?)\] as const/s.exec(source)
-  const rows = [...codes.matchAll(ROW)].map(([, meaning, cause, remedy, code]) => [
-    `\`${code}\``,
-    ...[meaning, cause, remedy].map((text) => text.replaceAll('|', '\\|')),
-  ])
+  const rows = [...codes.replaceAll(/(?<=^ {2}\/\/.*)\n {2}\/\//gm, '').matchAll(ROW)].map(
+    ([, meaning, cause, remedy, code]) => [
+      `\`${code}\``,
+      ...[meaning, cause, remedy].map((text) => text.replaceAll('|', '\\|')),
+    ],
+  )
   if (rows.length !== codes.match(/^ {2}'/gm).length)
-    throw new Error(`${name}: give each error code a comment of one line, "Meaning. Cause: … Remedy: …"`)
+    throw new Error(`${name}: give each error code a comment, "Meaning. Cause: … Remedy: …"`)
   const [, thrown] = /export class (\w+)/.exec(source)
   return `## ${name}\n\n\`${thrown}\`, all in \`${list}\`:\n\n${table(['code', 'meaning', 'likely cause', 'what to do'], rows)}\n`
 })

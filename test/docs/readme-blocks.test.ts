@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -20,7 +20,7 @@ interface Example extends Block {
   readonly file: string
 }
 
-const examples: readonly Example[] = EXECUTED['ts']!.flatMap((page) =>
+const inPages: readonly Example[] = EXECUTED['ts']!.flatMap((page) =>
   blocks(readFileSync(join(ROOT, page), 'utf8'))
     .filter(({ language }) => language === 'ts')
     .map((block) => ({
@@ -30,6 +30,40 @@ const examples: readonly Example[] = EXECUTED['ts']!.flatMap((page) =>
       file: join(DIR, `${page.replaceAll(/[^a-z]+/gi, '-')}-${block.line}.ts`),
     })),
 )
+
+/** Gives the example of a method what it takes for granted: `assert`, an open `manager`, and a `node` if it names one. */
+function withCluster(text: string): string {
+  if (/ = await open(Manager|Journal)\(/.test(text)) return `import assert from 'node:assert/strict'\n${text}`
+  const hasNode = /\bnode\./.test(text) && !text.includes('const node')
+  return [
+    "import assert from 'node:assert/strict'",
+    "import * as leastwise from 'leastwise'",
+    "const manager = await leastwise.openManager({ directory: 'manager', listen: '127.0.0.1:0' })",
+    hasNode ? "const joining = await manager.tokens.create({ role: 'worker' })" : '',
+    hasNode
+      ? "const node = await leastwise.openNode({ directory: 'node', managers: [manager.address], token: joining.token })"
+      : '',
+    text,
+    hasNode ? 'await node.close()' : '',
+    'await manager.close()',
+  ].join('\n')
+}
+
+const SOURCE = 'packages/cluster/src'
+const inComments: readonly Example[] = readdirSync(join(ROOT, SOURCE), { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.ts'))
+  .flatMap((name) => {
+    const source = readFileSync(join(ROOT, SOURCE, name), 'utf8')
+    if (!source.includes('@example')) return []
+    return blocks(source.replaceAll(/^ +\* ?/gm, '')).map((block) => ({
+      ...block,
+      text: withCluster(block.text),
+      page: `${SOURCE}/${name}`,
+      title: `${SOURCE}/${name}:${block.line}`,
+      file: join(DIR, `${name.replaceAll(/[^a-z]+/gi, '-')}-${block.line}.ts`),
+    }))
+  })
+const examples = [...inPages, ...inComments]
 const executed = examples.filter(({ flags }) => !flags.includes('no-run'))
 
 beforeAll(() => {
@@ -51,7 +85,15 @@ afterAll(() => {
   rmSync(DIR, { recursive: true, force: true })
 })
 
-describe('the examples in the READMEs', () => {
+describe('the examples in the manual and in doc comments', () => {
+  it.each([
+    ...['openManager', 'openNode', 'openJournal', 'connectManager', 'restoreManager', 'tokens.create', 'nodes.evict'],
+    ...['secrets.create', 'secrets.update', 'secrets.rotate', 'tasks.create', 'root.rotate', 'manager.status'],
+  ])('a doc comment has an example of %s', (call) => {
+    const lines = inComments.flatMap(({ text }) => text.split('\n')).filter((line) => !line.includes('leastwise.'))
+    expect(lines.some((line) => line.includes(`${call}(`) && !line.includes('joining'))).toBe(true)
+  })
+
   it.each(EXECUTED['ts']!.filter((page) => page.startsWith('packages/')))(
     '%s has at least one that is executed',
     (page) => {

@@ -133,7 +133,7 @@ describe("the manager's methods", () => {
     await manager.tasks.ended((await create('db')).id)
     expect(seen).toEqual(['heron', 'egret'])
     await expect(create({ name: 'db', version: 3 })).rejects.toMatchObject({ code: 'SECRET_VERSION_UNKNOWN' })
-    for (const odd of [{ name: 'db' }, { name: 'db', version: '1' }, { name: 'db', version: 1, uid: 0 }, null])
+    for (const odd of [{ name: 'db' }, { name: 'db', version: '1' }, { name: 'db', version: 1, owner: 0 }, null])
       await expect(create(odd)).rejects.toThrow('tasks.create: secrets is an object; give names by files')
     await node.close()
     await manager.close()

@@ -148,7 +148,7 @@ describe('stored forms of own state', () => {
 it.each([
   [{ version: 0 }, /version is zero/],
   [{ decide: undefined }, /decide is undefined/],
-  [{ migrate: 'later' }, /migrate is a text/],
+  [{ migrate: 'later' }, /migrate is a string/],
   [{ previous: { initial: [], evolve: push } }, /previous has to have a lower version/],
   [{ initial: new URL('https://example.org') }, /initial: URL cannot be kept/],
 ])('a manager does not open with a decider that has %o', async (wrong, message) => {

@@ -255,7 +255,7 @@ describe('leastwise and a manager', () => {
       ['ca issuers', 'No manager issues'],
       ['node evictions', 'No node and no certificate is refused.'],
       ['node waiting', 'No node waits'],
-      ['operator ls', 'Nobody has'],
+      ['operator ls', 'There are no operators'],
       ['secret ls', 'leastwise secret create'],
       ['task ls', 'leastwise task run'],
       ['token ls', 'leastwise token create'],

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/client.ts'
+import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
 import { type Outcome, operate, withOptions } from './operator-command.ts'
 
 /** The real command, in processes of its own: what these tests look at is what an operator would see. */

@@ -63,7 +63,7 @@ const OPTIONS = {
   migrate: 'a function?',
   previous: 'an object?',
   recover: 'a function?',
-  unlockKey: 'a text or bytes?',
+  unlockKey: 'a string or bytes?',
   version: 'a whole number from 1 up?',
 } as const
 const OWNER = 'journal'
@@ -180,7 +180,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
         return append(event)
       },
       lock: async (next) => {
-        const wrapper = wrapperFor(knownOptions('journal.lock', next, { unlockKey: 'a text or bytes' }).unlockKey)
+        const wrapper = wrapperFor(knownOptions('journal.lock', next, { unlockKey: 'a string or bytes' }).unlockKey)
         wrapper.forget()
         await log.lock(wrapper, { snapshot: store.snapshot })
       },

@@ -6,12 +6,12 @@ import type { EventStream } from '../events/event-stream.ts'
 import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
 import { resolveManagerOptions } from '../manager/startup/manager-settings.ts'
 import type { Serving } from '../manager/startup/serving.ts'
-import { startManager } from '../manager/startup/start-manager.ts'
+import { type RunningManager, startManager } from '../manager/startup/start-manager.ts'
 import { foundedCluster } from '../manager/state/founded-cluster.ts'
+import { type ManagerCalls, managerCalls } from '../operator/manager-calls.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
-import { type ManagerCalls, managerCalls } from './manager-calls.ts'
 import { type Deciders, decidersOf, stateCalls } from './state-calls.ts'
 
 type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
@@ -45,6 +45,11 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   ) => Promise<StateOf<States[Name]>>
   /** Resolves when `state` and all lists show everything that any manager had acknowledged before the call. It rejects if the log cannot be reached. */
   readonly sync: () => Promise<void>
+  /**
+   * Resolves when the manager was closed. It rejects with the error if the manager stopped by itself: after it was
+   * removed or demoted, for instance.
+   */
+  readonly closed: Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -75,19 +80,21 @@ export async function openManager<
 /** A manager as a host has it, on one that serves. The signal ends what waits. */
 export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
   { store, operations, clock, services, events, address, clusterId, nodeId }: Serving,
-  {
-    deciders,
-    signal,
-    close,
-  }: { readonly deciders: Deciders; readonly signal: AbortSignal; readonly close: () => Promise<void> },
+  { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: Deciders },
 ): Manager<States> {
   const closed = createSharedAbort()
   signal.addEventListener('abort', () => {
     closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
   })
   const own = stateCalls(deciders, { store, events, closed: closed.signal })
+  const end = ended.then((failure) => {
+    if (failure !== null) throw failure
+  })
+  // A program need not wait for it.
+  end.catch(() => undefined)
   return {
-    ...managerCalls({ store, operations, clock, closed: closed.signal }),
+    ...managerCalls(operations.caller(closed.signal), { clock, closed: closed.signal }),
+    closed: end,
     id: nodeId,
     clusterId,
     address,

@@ -1,5 +1,8 @@
+import type { ReceiptsCheck } from '../contract/receipt.ts'
 import type { ManagerOptions } from '../manager/startup/manager-options.ts'
+import type { Restored, RestoreOptions } from '../manager/startup/restore.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
+import { checkArgument, knownOptions, noneUndefined } from '../system/options.ts'
 import type { NodeOptions } from '../worker/node-options.ts'
 import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
@@ -17,6 +20,15 @@ import type { Node } from './open-node.ts'
  * @throws ClusterError `ALREADY_RUNNING` if it is open already, `NOT_LOCKED` if a key is given for a manager that is
  * not locked, `ADDRESS_REFUSED` and the like.
  * @throws TypeError for an option that does not exist.
+ *
+ * @example
+ * ```ts
+ * import { openManager } from 'leastwise'
+ *
+ * const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+ * assert.equal(manager.nodes.list().length, 1)
+ * await manager.close()
+ * ```
  */
 export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
@@ -32,6 +44,16 @@ export async function openManager<
  * @throws ClusterError `TOKEN_NEEDED` if the token is missing the first time, `ALREADY_RUNNING` if it is open already.
  * @throws SwarmError `MANAGER_UNREACHABLE`, `MANAGER_UNTRUSTED`, `JOIN_TOKEN_REJECTED` and the like when joining fails.
  * @throws TypeError for an option that does not exist.
+ *
+ * @example
+ * ```ts
+ * import { openNode } from 'leastwise'
+ *
+ * const { token } = await manager.tokens.create({ role: 'worker' })
+ * const node = await openNode({ directory: 'node', managers: [manager.address], token })
+ * assert.equal(node.clusterId, manager.clusterId)
+ * await node.close()
+ * ```
  */
 export async function openNode(options: NodeOptions): Promise<Node> {
   const nodes = await import('./open-node.ts')
@@ -47,8 +69,61 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  * stored event, `NOT_LOCKED` if a key is given for a journal that is not locked, `DATA_DIRECTORY_OPEN` and the like if
  * the directory is not safe.
  * @throws TypeError for an option that does not exist, and for a state that is not plain data.
+ *
+ * @example
+ * ```ts
+ * import { openJournal } from 'leastwise'
+ *
+ * const journal = await openJournal({ directory: 'journal', initial: 0, evolve: (sum, add: number) => sum + add })
+ * await journal.append(5)
+ * assert.equal(journal.state, 5)
+ * await journal.close()
+ * ```
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
   const journals = await import('./journal.ts')
   return await journals.openJournal(options)
+}
+
+/**
+ * Restores a manager from a backup. It verifies the whole backup first. Then open the manager with the same unlock key.
+ *
+ * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd holds a cluster.
+ * @throws RaftLogError if the backup is damaged, or does not match the unlock key or the digest.
+ *
+ * @example
+ * ```ts
+ * import { createUnlockKey, restoreManager } from 'leastwise'
+ *
+ * const unlockKey = createUnlockKey()
+ * await manager.autolock.on({ unlockKey })
+ * const { file, digest } = await manager.backup('manager.backup')
+ * const { nodeId } = await restoreManager({ file, digest, unlockKey, directory: 'restored' })
+ * assert.equal(nodeId, manager.id)
+ * ```
+ */
+export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+  const restoring = await import('../manager/startup/restore.ts')
+  return await restoring.restoreManager(options)
+}
+
+/**
+ * Verifies what `secrets.signedReceipts` gave. It needs no manager.
+ *
+ * @param options - `trustBundle` is PEM of the cluster's root. `after` is the `hash` of an earlier check, which this
+ * history has to contain.
+ * @throws ClusterError `RECEIPTS_ALTERED`
+ */
+export async function verifyReceipts(
+  receipts: string,
+  options: { readonly trustBundle: string; readonly after?: string },
+): Promise<ReceiptsCheck> {
+  checkArgument('verifyReceipts', 'receipts', receipts, 'a string')
+  const { trustBundle, after } = knownOptions('verifyReceipts', options, {
+    after: 'a string?',
+    trustBundle: 'a string',
+  })
+  noneUndefined('verifyReceipts', options)
+  const { checkReceipts } = await import('../manager/secrets/receipts-file.ts')
+  return await checkReceipts(receipts, trustBundle, after)
 }

@@ -68,7 +68,7 @@ export async function runWithSecrets(
   // Node's own error would quote the string, which may be a secret.
   if (Object.entries(env).some((variable) => variable.join().includes('\0')))
     throw new TypeError('runWithSecrets: env cannot have a zero byte')
-  checkArgument('runWithSecrets', 'secrets', secrets, 'texts or bytes by names')
+  checkArgument('runWithSecrets', 'secrets', secrets, 'strings or bytes by names')
   const values = new Map(Object.entries(secrets).map(([name, value]) => [name, Buffer.from(value)] as const))
   const references = [...values.keys()].map((name) => ({
     secretId: name,

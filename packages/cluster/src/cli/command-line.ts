@@ -1,9 +1,8 @@
 import type { Writable } from 'node:stream'
-import { setTimeout as pause } from 'node:timers/promises'
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import type { CommandName } from '../contract/command-name.ts'
 import { ClusterError, codeOf, publicFace } from '../errors.ts'
-import { callManager, followManager, listFromManager, RefusedError } from '../operator/client.ts'
+import { callManager, followManager, listFromManager, onceStarted, RefusedError } from '../operator/client.ts'
 import type { RemoteManager } from '../operator/remote-manager.ts'
 import { json, onOneLine, print, readable, traceOf } from '../system/print.ts'
 import { operatorCommands } from './commands/commands.ts'
@@ -88,24 +87,6 @@ function commandFirst(args: readonly string[]): readonly string[] {
   while (own[at]?.startsWith('--') === true && own[at] !== '--help')
     at += Object.keys(targetOptions).some((name) => own[at] === `--${name}`) ? 2 : 1
   return at >= own.length ? args : [...own.slice(at), ...own.slice(0, at), ...args.slice(own.length)]
-}
-
-/** The longest wait for a manager to start. Meanwhile it answers `STARTING` and does nothing. */
-const START_MS = 10_000
-const AGAIN_MS = 100
-
-/** Asks again while the manager is starting. */
-async function onceStarted(ask: () => Promise<void>): Promise<void> {
-  const until = Date.now() + START_MS
-  for (;;) {
-    try {
-      await ask()
-      return
-    } catch (error) {
-      if (codeOf(error) !== 'STARTING' || Date.now() > until) throw error
-    }
-    await pause(AGAIN_MS)
-  }
 }
 
 async function runOperator(

@@ -1,6 +1,7 @@
 import type { RotationPlan } from '@leastwise/identity'
 import type { Reach, SecretVersion } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
+import type { Condition } from './condition.ts'
 
 /** What a manager answers to its operator. Instants are epoch milliseconds; no secret value is ever among them. */
 
@@ -11,6 +12,22 @@ export interface StatusAnswer {
   readonly nodeId: string
   readonly address: string
   readonly pid: number
+}
+
+/** The state of a manager and of its cluster. A locked manager knows only its own state. */
+export interface ManagerStatus extends StatusAnswer {
+  /** The release of this manager. A manager before release 0.3 leaves it out. */
+  readonly version?: string
+  /** True while there is a condition. */
+  readonly degraded?: boolean
+  /** What does not work at present. */
+  readonly conditions?: readonly Condition[]
+  readonly cluster?: OverviewAnswer
+}
+
+/** Names what was removed. */
+export interface Removed {
+  readonly id: string
 }
 
 /** Something that an operator should look at. */
@@ -368,4 +385,15 @@ export interface VersionHolders extends SecretVersion {
   readonly held: readonly string[]
   /** Of those that have it and whose program was told. */
   readonly taken: readonly string[]
+}
+
+/** A line that a task has printed. */
+export interface TaskLine {
+  readonly stream: 'stderr' | 'stdout'
+  /** Epoch milliseconds. */
+  readonly at: number
+  /** The line with its line feed. A line of more than 16 KiB comes in parts. */
+  readonly text: string
+  /** Output before this line is no longer stored. */
+  readonly missed?: true
 }

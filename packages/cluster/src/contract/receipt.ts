@@ -30,3 +30,31 @@ export const NO_CHAIN: string = '0'.repeat(64)
 /** The hash over everything up to a receipt, in hexadecimal, made from the one before it and the receipt as a line of JSON. */
 export const chainedHash = (before: string, line: string): string =>
   Buffer.from(systemDigest.sha256(Buffer.from(`${before}\n${line}`))).toString('hex')
+
+/** The first line of a file of receipts. */
+export interface ReceiptsHead {
+  readonly clusterId: string
+  /** The number of the first receipt. */
+  readonly first: number
+  /** The hash of the chain before it, in hexadecimal. */
+  readonly before: string
+}
+
+/** The last line of a file of receipts. */
+export interface ReceiptsSeal {
+  readonly signedAt: number
+  /** The number of the last receipt. */
+  readonly last: number
+  /** The hash of the chain up to it, in hexadecimal. */
+  readonly hash: string
+  /** The signature by the manager's node key, in Base64. */
+  readonly signature: string
+  /** The manager's certificates, PEM. */
+  readonly certificates: string
+}
+
+/** The verified facts of a valid file of receipts. */
+export interface ReceiptsCheck extends ReceiptsHead, Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'> {
+  /** The manager that signed the file. */
+  readonly managerId: string
+}

@@ -54,3 +54,29 @@ export interface AwaitedReader {
 export interface SecretRotation extends RotationStage {
   readonly waitsFor: readonly AwaitedReader[]
 }
+
+/** How a rotation has ended. */
+export interface RotationEnd {
+  /** The value that tasks have now. The other one is erased. */
+  readonly value: 'former' | 'new'
+  /** Ids of the tasks that have the value and did not say that they use it. Only `continue` ends with any. */
+  readonly unconfirmed: readonly string[]
+}
+
+/**
+ * How a secret is rotated.
+ *
+ * A rotation that goes back keeps that direction: another `back` waits again, and `continue` ends it with the old
+ * value. The manager's log holds step and direction, so you can repeat a command that was killed, also at another
+ * manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command prints it in its
+ * last line. If its standard input stays open, the command says after two seconds that it waits.
+ */
+export interface RotateSecret<Value extends string | Uint8Array = string> {
+  /** Makes the new value valid at its source, beside the former one. Needed until the rotation has switched; called again if it continues before that. */
+  readonly change?: (news: { readonly next: Value; readonly signal: AbortSignal }) => Promise<void>
+  /** 25 letters and digits are drawn unless given. */
+  readonly value?: Value
+  /** What to do with a rotation that has stopped. `continue` keeps its direction, also after `back`. */
+  readonly unfinished?: 'back' | 'continue'
+  readonly signal?: AbortSignal
+}

@@ -1,7 +1,8 @@
 import { type IncomingMessage, request } from 'node:http'
 import type { RequestOptions } from 'node:https'
-import { addAbortSignal } from 'node:stream'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { ListPage } from '../contract/answers.ts'
+import type { OperatorCall } from '../contract/wire-form.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { operatorSocket } from '../system/socket-paths.ts'
@@ -16,15 +17,6 @@ export class RefusedError extends Error {
     super(message)
     this.code = code
   }
-}
-
-/** One command to a manager. */
-export interface OperatorCall {
-  /** For instance `secret/create`. */
-  readonly path: string
-  readonly query?: Readonly<Record<string, string>>
-  /** JSON, or bytes that are sent unchanged. */
-  readonly body?: Uint8Array | object
 }
 
 /** A call whose answer comes part by part. */
@@ -127,7 +119,7 @@ interface Answering {
 }
 
 /** Sends `call`, and resolves when the response begins. */
-async function begin(target: string | RemoteManager, call: OperatorCall): Promise<Answering> {
+async function begin(target: string | RemoteManager, call: OperatorCall, signal?: AbortSignal): Promise<Answering> {
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
   const body = raw ? Buffer.from(call.body) : Buffer.from(JSON.stringify(call.body ?? {}))
@@ -136,6 +128,7 @@ async function begin(target: string | RemoteManager, call: OperatorCall): Promis
     const sent = send(
       {
         ...where,
+        ...(signal === undefined ? {} : { signal }),
         method: 'POST',
         path: `/${call.path}${search === '' ? '' : `?${search}`}`,
         headers: {
@@ -148,8 +141,10 @@ async function begin(target: string | RemoteManager, call: OperatorCall): Promis
       },
     )
     sent.on('error', (error) => {
-      reject(asError(failure(error)))
+      reject(asError(signal?.aborted === true ? signal.reason : failure(error)))
     })
+    // This copy of the body may hold a secret.
+    sent.once('close', () => body.fill(0))
     if (typeof target === 'string') sent.end(body)
     else
       sent.on('socket', (socket) => {
@@ -170,8 +165,17 @@ async function begin(target: string | RemoteManager, call: OperatorCall): Promis
 /** Sends `call` to the manager that runs in a data directory, or to a remote manager, and returns its answer. */
 export async function callManager<Answer>(target: string | RemoteManager, call: OperatorCall): Promise<Answer> {
   checkArgument('callManager', 'call', call, 'an object')
-  checkArgument('callManager', 'path', call.path, 'a text')
-  const { response, failure } = await begin(target, call)
+  checkArgument('callManager', 'path', call.path, 'a string')
+  return await sendCall(target, call)
+}
+
+/** Like {@link callManager}. The signal ends the wait, but the manager may still do what it was asked. */
+export async function sendCall<Answer>(
+  target: string | RemoteManager,
+  call: OperatorCall,
+  signal?: AbortSignal,
+): Promise<Answer> {
+  const { response, failure } = await begin(target, call, signal)
   const chunks: Buffer[] = []
   let size = 0
   try {
@@ -181,6 +185,7 @@ export async function callManager<Answer>(target: string | RemoteManager, call: 
       chunks.push(chunk)
     }
   } catch (error) {
+    signal?.throwIfAborted()
     throw asError(failure(error))
   }
   return readAnswer({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8') }) as Answer
@@ -192,8 +197,7 @@ export async function* followManager<Part>(
   call: OperatorCall,
   signal?: AbortSignal,
 ): AsyncGenerator<Part, void, void> {
-  const { response } = await begin(target, call)
-  if (signal !== undefined) addAbortSignal(signal, response)
+  const { response } = await begin(target, call, signal)
   const status = response.statusCode ?? 0
   let rest = ''
   try {
@@ -203,6 +207,7 @@ export async function* followManager<Part>(
       for (const text of lines) yield readAnswer({ status, text }) as Part
     }
   } catch (error) {
+    signal?.throwIfAborted()
     throw codeOf(error) === 'ECONNRESET' ? new ClusterError('MANAGER_NOT_RUNNING', 'the manager has ended') : error
   }
   // A refusal does not end with a line break.
@@ -211,10 +216,25 @@ export async function* followManager<Part>(
 
 /** Requests a list page by page, and returns all items. */
 export async function listFromManager<Item>(target: string | RemoteManager, call: ListCall): Promise<readonly Item[]> {
-  const { list, filters } = knownOptions('listFromManager', call, { filters: 'a list of texts', list: 'a text' })
+  return await readPages(
+    target,
+    knownOptions('listFromManager', call, { filters: 'a list of strings', list: 'a string' }),
+  )
+}
+
+/** Like {@link listFromManager}, with a signal that ends the wait. */
+export async function readPages<Item>(
+  target: string | RemoteManager,
+  { list, filters }: ListCall,
+  signal?: AbortSignal,
+): Promise<readonly Item[]> {
   const all: Item[] = []
   for (let after: string | null = ''; after !== null; ) {
-    const page: ListPage<Item> | readonly Item[] = await callManager(target, { path: list, body: { after, filters } })
+    const page: ListPage<Item> | readonly Item[] = await sendCall(
+      target,
+      { path: list, body: { after, filters } },
+      signal,
+    )
     if (!('next' in page)) {
       if (filters.length === 0) return page
       throw new ClusterError('USAGE', 'the manager is of an earlier version, which knows no filters')
@@ -223,4 +243,21 @@ export async function listFromManager<Item>(target: string | RemoteManager, call
     after = page.next
   }
   return all
+}
+
+/** The longest wait for a manager to start. Meanwhile it answers `STARTING` and does nothing. */
+const START_MS = 10_000
+const AGAIN_MS = 100
+
+/** Asks again while the manager is starting. */
+export async function onceStarted<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
+  const until = Date.now() + START_MS
+  for (;;) {
+    try {
+      return await ask()
+    } catch (error) {
+      if (codeOf(error) !== 'STARTING' || Date.now() > until) throw error
+    }
+    await pause(AGAIN_MS)
+  }
 }

@@ -1,15 +1,17 @@
 import type { Clock } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
-import type { SecretAnswer } from '../contract/answers.ts'
+import type { Caller, Place } from '../contract/caller.ts'
+import { followRotation, offerValue, switchValue } from '../contract/operations/secret-rotation.ts'
+import { readVersions, retireVersion, rollBackSecret } from '../contract/operations/secrets.ts'
 import {
   type AwaitedReader,
+  type RotationEnd,
   type RotationStage,
   type SecretRotation,
   stageOf,
   undoneVersion,
 } from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
-import type { OperatorCall } from './client.ts'
 
 /** The calls that a rotation makes to a manager, in this process or another. */
 export interface RotationCalls {
@@ -21,7 +23,7 @@ export interface RotationCalls {
    * Gives tasks a new value beside the one that they use. It replaces the version that was offered before. Returns the
    * new version.
    */
-  readonly offer: (value: Uint8Array, replaced: number | null) => Promise<number>
+  readonly offer: (value: string | Uint8Array, replaced: number | null) => Promise<number>
   /** Switches the tasks to the version that was offered. */
   readonly switchTo: (version: number) => Promise<void>
   /** Switches the tasks back to the value of an earlier version. Returns the version that has this value now. */
@@ -31,53 +33,33 @@ export interface RotationCalls {
 }
 
 /** Implements `RotationCalls` with the operations of a manager. */
-export function rotationCalls(
+export const rotationCalls = (
   secret: string,
-  ask: (call: OperatorCall) => Promise<unknown>,
-  follow: (call: OperatorCall, signal: AbortSignal) => AsyncIterable<unknown>,
-): RotationCalls {
-  const tell = async (call: OperatorCall): Promise<void> => {
-    await ask(call)
-  }
-  return {
-    versions: async () => (await ask({ path: 'secret/versions', body: { secret } })) as readonly SecretVersion[],
-    follow: (signal) =>
-      follow({ path: 'secret/rotation', body: { secret } }, signal) as AsyncIterable<SecretRotation | null>,
-    offer: async (value, replaced) => {
-      const query = { secret, ...(replaced === null ? {} : { replaced: String(replaced) }) }
-      return ((await ask({ path: 'secret/offer', query, body: value })) as { readonly version: number }).version
-    },
-    switchTo: async (version) => {
-      await tell({ path: 'secret/switch', body: { secret, version } })
-    },
-    backTo: async (version) => {
-      const answer = await ask({ path: 'secret/rollback', body: { secret, to: version } })
-      return (answer as SecretAnswer).valueVersion
-    },
-    withdraw: async (version) => {
-      await tell({ path: 'secret/retire', body: { secret, version } })
-    },
-  }
-}
+  { call, follow }: Pick<Caller<Place>, 'call' | 'follow'>,
+): RotationCalls => ({
+  versions: async () => await call(readVersions, { secret }),
+  follow: (signal) => follow(followRotation, { secret }, { signal }),
+  offer: async (value, replaced) =>
+    (await call(offerValue, { secret, value }, replaced === null ? {} : { replaced })).version,
+  switchTo: async (version) => {
+    await call(switchValue, { secret, version })
+  },
+  backTo: async (to) => (await call(rollBackSecret, { secret, to })).valueVersion,
+  withdraw: async (version) => {
+    await call(retireVersion, { secret, version })
+  },
+})
 
 export interface RotateOptions {
   /**
    * Gives the new value, and the function that makes it valid at its source beside the former one. Called once, and
    * only by a rotation that has to offer a value. If it rejects, nothing has changed.
    */
-  readonly prepare: () => Promise<{ readonly value: Uint8Array; readonly change: () => Promise<void> }>
+  readonly prepare: () => Promise<{ readonly value: string | Uint8Array; readonly change: () => Promise<void> }>
   /** For a rotation that has stopped: continue in its direction, or go back to the former value. */
   readonly unfinished: 'back' | 'continue' | null
   readonly clock: Pick<Clock, 'sleep'>
   readonly signal: AbortSignal
-}
-
-/** How a rotation has ended. */
-export interface RotationEnd {
-  /** The value that tasks have now. The other one is erased. */
-  readonly value: 'former' | 'new'
-  /** Ids of the tasks that have the value and did not say that they use it. Only `continue` ends with any. */
-  readonly unconfirmed: readonly string[]
 }
 
 /** A step fails when no task makes progress for this long. */

@@ -184,7 +184,7 @@ export function createServiceClients(
     },
     grpcChannel: (grpc, options) => {
       checkMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
-      const names = { target: 'a text', channel: 'an object?', ...NAMES } as const
+      const names = { target: 'a string', channel: 'an object?', ...NAMES } as const
       const { target, channel = {}, ...callee } = knownOptions<Target & AnyCallee>('tls.grpcChannel', options, names)
       const { hot, servername } = callerOf('tls.grpcChannel', callee)
       return hotGrpcChannel(hot, grpc, { target, channel, servername })
@@ -192,4 +192,4 @@ export function createServiceClients(
   }
 }
 
-const NAMES = { role: "'worker' or 'manager'?", zone: 'a text?' } as const
+const NAMES = { role: "'worker' or 'manager'?", zone: 'a string?' } as const

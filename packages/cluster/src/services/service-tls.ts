@@ -75,7 +75,7 @@ export function createServiceTls(
   const own = {
     // The certificate is added by `serve`, so a server without that call accepts no caller.
     serverOptions: (protocols: readonly AlpnProtocol[] = OVER_HTTPS): TlsOptions => {
-      checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of texts')
+      checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of strings')
       return {
         requestCert: true,
         rejectUnauthorized: false,

@@ -55,7 +55,7 @@ async function decrypt(file: Secret, identities: readonly string[]): Promise<Err
 export function ageSource(options: AgeSourceOptions): ReadingSource {
   const { directory, identityFile } = knownOptions('ageSource', options, {
     directory: 'the path of a directory',
-    identityFile: 'a text',
+    identityFile: 'a string',
   })
   const readGroup = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
     const files = await readFilesAtOnce(directory, paths, { maxBytes: MAX_FILE_BYTES, signal })

@@ -86,12 +86,12 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     tokenFile,
     ...given
   } = knownOptions('vaultSource', options, {
-    address: 'a text',
-    mount: 'a text?',
-    namespace: 'a text?',
-    serverRoots: 'a text?',
-    token: 'a text?',
-    tokenFile: 'a text?',
+    address: 'a string',
+    mount: 'a string?',
+    namespace: 'a string?',
+    serverRoots: 'a string?',
+    token: 'a string?',
+    tokenFile: 'a string?',
   })
   if (token !== undefined && tokenFile !== undefined) throw new TypeError('vaultSource takes token or tokenFile')
   const address = parseVaultAddress(given.address)

@@ -2,8 +2,8 @@ import { isUint8Array } from 'node:util/types'
 
 type Check = (value: unknown) => boolean
 
-const isText = (value: unknown): value is string => typeof value === 'string'
-const isBytes = (value: unknown): boolean => isText(value) || isUint8Array(value)
+const isString = (value: unknown): value is string => typeof value === 'string'
+const isBytes = (value: unknown): boolean => isString(value) || isUint8Array(value)
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !isUint8Array(value)
 
@@ -24,54 +24,77 @@ function isJson(value: unknown): boolean {
   }
 }
 
-/** Whether the value is a secret's name, or a name with a version. */
-const isSecretMeant = (value: unknown): boolean =>
-  isText(value) ||
-  (isObject(value) &&
-    Object.keys(value).sort().join() === 'name,version' &&
-    isText((value as { readonly name?: unknown }).name) &&
-    Number.isSafeInteger((value as { readonly version?: unknown }).version))
+const isWholeNumber = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
+const isFilled = (value: unknown): value is string => isString(value) && value !== ''
+const isPath = (value: unknown): boolean => isFilled(value) && !value.includes('\0')
+
+const FILE_DETAILS = ['gid', 'mode', 'uid', 'version']
+
+/** Whether the value is a secret's name, or a name with a version, an owner or a mode. */
+function isSecretFile(value: unknown): boolean {
+  if (!isObject(value)) return isString(value)
+  const { name, ...details } = value as Readonly<Record<string, unknown>>
+  const given = Object.entries(details)
+  return (
+    isString(name) &&
+    given.length > 0 &&
+    given.every(([key, one]) => FILE_DETAILS.includes(key) && Number.isSafeInteger(one))
+  )
+}
+
+/** Whether the value is a template's text, or its text with a format. */
+function isTemplate(value: unknown): boolean {
+  if (!isRecordOf(value, isString)) return isString(value)
+  return ['text', 'format,text'].includes(
+    Object.keys(value as object)
+      .sort()
+      .join(),
+  )
+}
 
 /** The checks for values. Each key is the wording that the error message uses. */
 const WANTED = {
   anything: () => true,
   'a function': (value) => typeof value === 'function',
-  'a list of texts': (value) => Array.isArray(value) && value.every(isText),
-  'a name or id': (value) => isText(value) && value !== '',
+  'a list of strings': (value) => Array.isArray(value) && value.every(isString),
+  'a name or id': isFilled,
   'a number': (value) => typeof value === 'number' && !Number.isNaN(value),
-  'a text': isText,
-  'a text or a list of texts': (value) => isText(value) || (Array.isArray(value) && value.every(isText)),
-  'a text or bytes': isBytes,
+  'a string': isString,
+  'a string or a list of strings': (value) => isString(value) || (Array.isArray(value) && value.every(isString)),
+  'a string or bytes': isBytes,
+  bytes: isUint8Array,
   JSON: isJson,
-  'a whole number': (value) => Number.isSafeInteger(value) && Number(value) >= 0,
+  'one value or more': (value) =>
+    isFilled(value) || (Array.isArray(value) && value.length > 0 && value.every(isFilled)),
+  'a whole number': isWholeNumber,
   'a whole number from 1 up': (value) => Number.isSafeInteger(value) && Number(value) >= 1,
-  'an address { host, port }': (value) => isObject(value) && 'host' in value && 'port' in value && isText(value.host),
+  'an address { host, port }': (value) => isObject(value) && 'host' in value && 'port' in value && isString(value.host),
   'an AbortSignal': (value) => value instanceof AbortSignal,
-  'an id': (value) => isText(value) && value !== '',
+  'an id': isFilled,
   'an object': isObject,
-  "names by files, such as { password: 'db-password' }": (value) => isRecordOf(value, isSecretMeant),
-  'texts by names': (value) => isRecordOf(value, isText),
-  'texts by names, or { text, format }': (value) =>
-    isRecordOf(
-      value,
-      (one) => isText(one) || (isRecordOf(one, isText) && 'text' in Object(one) && 'format' in Object(one)),
-    ),
-  'texts or bytes by names': (value) => isRecordOf(value, isBytes),
-  'the path of a directory': (value) => isText(value) && value !== '' && !value.includes('\0'),
+  "names by files, such as { password: 'db-password' }": (value) => isRecordOf(value, isSecretFile),
+  'strings by names': (value) => isRecordOf(value, isString),
+  'strings by names, or { text, format }': (value) => isRecordOf(value, isTemplate),
+  'strings or bytes by names': (value) => isRecordOf(value, isBytes),
+  'the path of a directory': isPath,
+  'the path of a file': isPath,
   'true or false': (value) => typeof value === 'boolean',
   "'continue' or 'back'": (value) => value === 'continue' || value === 'back',
   "'root' or 'intermediate'": (value) => value === 'root' || value === 'intermediate',
   "'worker' or 'manager'": (value) => value === 'worker' || value === 'manager',
 } satisfies Readonly<Record<string, Check>>
 
-type Wanted = keyof typeof WANTED
+/** The expected type of a value, in the words of an error message. */
+export type Wanted = keyof typeof WANTED
+
+export const isWanted = (value: unknown, wanted: Wanted): boolean => WANTED[wanted](value)
 
 /** Describes the type of a value. The value itself is left out, since it may be a secret. */
 function kindOf(value: unknown): string {
   if (value === undefined || value === null || Number.isNaN(value)) return String(value)
   if (isUint8Array(value)) return 'bytes'
   if (Array.isArray(value)) return 'a list'
-  if (isText(value)) return value === '' ? 'an empty text' : 'a text'
+  if (isString(value)) return value === '' ? 'an empty string' : 'a string'
   if (typeof value === 'number')
     return value === 0 ? 'zero' : value < 0 ? 'a negative number' : Number.isInteger(value) ? 'a number' : 'a fraction'
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`
@@ -80,8 +103,8 @@ function kindOf(value: unknown): string {
 /** @throws TypeError that names the call and the argument, and says what is expected. */
 export function checkArgument(call: string, name: string, value: unknown, wanted: Wanted): void {
   if (WANTED[wanted](value)) return
-  const isOneOf = wanted.startsWith("'") && isText(value)
-  throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another text' : kindOf(value)}; give ${wanted}`)
+  const isOneOf = wanted.startsWith("'") && isString(value)
+  throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another string' : kindOf(value)}; give ${wanted}`)
 }
 
 /** @throws TypeError if an object from the caller, such as a module, lacks the property that is needed. */

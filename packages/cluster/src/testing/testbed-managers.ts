@@ -4,7 +4,7 @@ import { asKeysError, type Manager, managerOf } from '../api/open-manager.ts'
 import type { openManager } from '../api/opening.ts'
 import { decidersOf } from '../api/state-calls.ts'
 import type { ManagerAnnouncement } from '../contract/events.ts'
-import { codeOf } from '../errors.ts'
+import { asError, codeOf } from '../errors.ts'
 import { createEventStream } from '../events/event-stream.ts'
 import type { KeyOutside, LocalRootSigner } from '../manager/ports/root-signer.ts'
 import { publicMetadata } from '../manager/server/public-metadata.ts'
@@ -60,7 +60,12 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
     const stopped = new AbortController()
     let rootSigner: LocalRootSigner | null = null
     let serving: Serving | null = null
-    let ended: Promise<void> | null = null
+    let closing: Promise<void> | null = null
+    let failure: Error | null = null
+    let tellEnd = (_: Error | null): void => undefined
+    const ended = new Promise<Error | null>((resolve) => {
+      tellEnd = resolve
+    })
     const end = async (): Promise<void> => {
       stopped.abort()
       signal.removeEventListener('abort', stop)
@@ -70,11 +75,12 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
       } finally {
         events.close()
         leave()
+        tellEnd(failure)
       }
     }
     const close = async (): Promise<void> => {
-      ended ??= end()
-      await ended
+      closing ??= end()
+      await closing
     }
     const stop = (): void => {
       close().catch(() => undefined)
@@ -93,6 +99,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
         openDoor: network.doorFor(advertise),
         ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
         fail: (error) => {
+          failure ??= asError(error)
           events.announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
           stop()
         },
@@ -104,10 +111,15 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
       const sleep: Clock['sleep'] = async (...given) => {
         await keepAlive(clock.sleep(...given))
       }
-      return managerOf(
+      const manager = managerOf<States>(
         { ...serving, clock: { now: serving.clock.now, sleep } },
-        { deciders, signal: stopped.signal, close },
+        { deciders, signal: stopped.signal, close, ended },
       )
+      const { ended: taskEnded } = manager.tasks
+      const wait: typeof taskEnded = async (...given) =>
+        await (given[1]?.lostAfterMs === undefined ? taskEnded(...given) : keepAlive(taskEnded(...given)))
+      Object.assign(manager.tasks, { ended: wait })
+      return manager
     } catch (error) {
       await close()
       throw asKeysError(error)

@@ -8,13 +8,13 @@ import { formatAddress } from '../system/address.ts'
 import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey, serialOf } from '../system/credentials.ts'
 import { prepareDataDirectory } from '../system/data-directory.ts'
 import { takeDirectory } from '../system/take-directory.ts'
+import type { SignedPolicy } from '../trust/node-trust.ts'
+import { linksToManagers } from '../trust/signed-managers.ts'
+import { trustMarkIn } from '../trust/trust-mark.ts'
 import { forgetEvictions, openEvictions } from './evictions.ts'
 import type { BeginTrust, NodeHome, NodeSettings } from './node-settings.ts'
 import { openDeliveryPlace, openMount } from './secrets/mount.ts'
 import { forgetTaskHistory, openTaskHistory } from './tasks/task-history.ts'
-import type { SignedPolicy } from './trust/node-trust.ts'
-import { linksToManagers } from './trust/signed-managers.ts'
-import { trustMarkIn } from './trust/trust-mark.ts'
 
 const addressesOf = ([first, ...others]: NodeSettings['managers']): readonly [string, ...string[]] => [
   formatAddress(first),

@@ -1,9 +1,7 @@
-import type { MetadataSource } from '@leastwise/trust'
 import type { NodeEvent } from '../contract/events.ts'
-import { isFingerprint } from '../system/key-fingerprint.ts'
 import { knownOptions } from '../system/options.ts'
+import { isTrust, type NodeTrust } from '../trust/node-trust.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
-import type { NodeTrust } from './trust/node-trust.ts'
 
 /**
  * Options of {@link openNode}.
@@ -47,25 +45,16 @@ export interface NodeOptions {
 const OPTIONS = {
   directory: 'the path of a directory',
   managers: 'anything',
-  name: 'a text?',
+  name: 'a string?',
   onEvent: 'a function?',
-  share: 'a list of texts?',
+  share: 'a list of strings?',
   signal: 'an AbortSignal?',
-  token: 'a text or bytes?',
+  token: 'a string or bytes?',
   trust: 'anything?',
 } as const
 
 /** Printable, and no longer than a DNS name. */
 const NAME = /^\P{C}{1,253}$/u
-
-const isSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
-
-/** Validates `trust` before the node joins and spends its token. JavaScript callers can pass any value. */
-const isTrust = (trust: Partial<NodeTrust> | null): boolean => {
-  const { root, memory, source } = trust ?? {}
-  const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))
-  return isRoot && typeof memory?.load === 'function' && (source === undefined || isSource(source))
-}
 
 /** Validates the names and types of the options that a program passes to `openNode`, and returns them. */
 export function validateNodeOptions(options: NodeOptions): NodeOptions {

@@ -8,14 +8,14 @@ import { ClusterError } from '../errors.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import { type Address, formatAddress, parseAddress } from '../system/address.ts'
 import { typedCredential } from '../system/typed-text.ts'
+import type { AskManagers } from '../trust/manager-source.ts'
+import type { NodeTrust, SignedPolicy } from '../trust/node-trust.ts'
+import type { TrustMark } from '../trust/trust-mark.ts'
 import type { NodeOptions } from './node-options.ts'
 import type { DeliveryPlace } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 import type { TaskHandler } from './tasks/task-handler.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
-import type { AskManagers } from './trust/manager-source.ts'
-import type { NodeTrust, SignedPolicy } from './trust/node-trust.ts'
-import type { TrustMark } from './trust/trust-mark.ts'
 
 /** A node that has its identity. */
 export interface JoinedNode {

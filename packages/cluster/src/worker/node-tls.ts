@@ -4,8 +4,8 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import type { AnnounceNode } from '../contract/events.ts'
 import { type Door, trustOfConnection } from '../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
-import type { SignedPolicy } from './trust/node-trust.ts'
-import { signedManagers } from './trust/signed-managers.ts'
+import type { SignedPolicy } from '../trust/node-trust.ts'
+import { signedManagers } from '../trust/signed-managers.ts'
 
 /** The TLS of a node. It relies on the data that managers have pushed, and never queries them. */
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {

@@ -8,6 +8,8 @@ import { serveNodes } from '../services/service.ts'
 import { formatAddress } from '../system/address.ts'
 import { describeSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
+import { beginTrust } from '../trust/node-trust.ts'
+import { linksToManagers } from '../trust/signed-managers.ts'
 import { announcementOf } from './agent-announcement.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
@@ -15,8 +17,6 @@ import { createNodeTls } from './node-tls.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
 import { admissionBy } from './trust/admission.ts'
-import { beginTrust } from './trust/node-trust.ts'
-import { linksToManagers } from './trust/signed-managers.ts'
 
 export const thrownOut = (): SwarmError =>
   new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')

@@ -5,6 +5,7 @@ import { createMemberKey } from '@leastwise/raftlog-etcd'
 import { createId, hashPublicKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
+import { demoteNode } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
@@ -14,6 +15,7 @@ import type { OperationContext } from '../../../../packages/cluster/src/manager/
 import { roleOperations } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
+import { callerOf } from '../../support/handler-caller.ts'
 
 it('a demoted manager loses access to the shared log, and is not readmitted with its old certificate', async () => {
   const at = Date.now()
@@ -69,8 +71,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
     recheck: () => 0,
     connectionsOf: () => 0,
   } as unknown as OperationContext
-  const request = { body: () => ({ node: other }) } as never
-  await roleOperations(context)['node/demote']?.(request)
+  await callerOf(roleOperations(context)).call(demoteNode, { id: other })
   expect(members()).toEqual(['m1'])
   await expect(enter(2, 400)).rejects.toThrowCode('ADMISSION_REFUSED')
   expect(members()).toEqual(['m1'])

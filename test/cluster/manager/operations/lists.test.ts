@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ListPage } from '../../../../packages/cluster/src/contract/answers.ts'
-import type { OperatorRequest } from '../../../../packages/cluster/src/contract/operator-request.ts'
+import { listNodes } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
+import { decodeRequest } from '../../../../packages/cluster/src/contract/wire-form.ts'
 import { answerList, type Listing, placeInTime } from '../../../../packages/cluster/src/manager/operations/lists.ts'
 
 interface Item {
@@ -11,11 +12,6 @@ interface Item {
 }
 const MIB = 1024 * 1024
 
-const asked = (body: object | null): OperatorRequest => ({
-  query: new URLSearchParams(),
-  bytes: body === null ? new Uint8Array() : new TextEncoder().encode(JSON.stringify(body)),
-  body: () => (body ?? {}) as Readonly<Record<string, unknown>>,
-})
 const listOf = (items: readonly Item[]): Listing<Item, Item> => ({
   items,
   keyOf: ({ at, id }) => placeInTime(at, id),
@@ -31,7 +27,7 @@ describe('a list for an operator', () => {
     const items = Array.from({ length: 30 }, (_, at) => itemOf(`i${at}`, at % 7, MIB))
     const pages: ListPage<Item>[] = []
     for (let after: string | null = ''; after !== null; after = pages.at(-1)?.next ?? null)
-      pages.push(answerList(asked({ after }), listOf(items)) as ListPage<Item>)
+      pages.push(answerList({ after }, listOf(items)) as ListPage<Item>)
     expect(pages.map((page) => page.items.length)).toEqual([4, 4, 4, 4, 4, 4, 4, 2])
     expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
   })
@@ -46,7 +42,7 @@ describe('a list for an operator', () => {
         let turn = 0
         for (let after: string | null = ''; after !== null; turn += 1) {
           const now = turn % 2 === 0 ? stay : [...stay, ...passing]
-          const page = answerList(asked({ after }), listOf(now)) as ListPage<Item>
+          const page = answerList({ after }, listOf(now)) as ListPage<Item>
           seen.push(...page.items.map(({ id }) => id))
           after = page.next
         }
@@ -59,13 +55,13 @@ describe('a list for an operator', () => {
 
   it('comes whole if the request asks for no page, as commands of release 0.1 do', () => {
     const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
-    for (const body of [null, {}]) expect(answerList(asked(body), listOf(items))).toEqual(sorted(items))
+    expect(answerList({}, listOf(items))).toEqual(sorted(items))
   })
 
   it('has the items that match any value of a filter, and all filters', () => {
     const items = [itemOf('a', 1), itemOf('b', 2), itemOf('c', 3)]
     const idsFor = (...filters: readonly string[]): readonly string[] =>
-      (answerList(asked({ filters }), listOf(items)) as readonly Item[]).map(({ id }) => id)
+      (answerList({ filters }, listOf(items)) as readonly Item[]).map(({ id }) => id)
     expect(idsFor('id=a', 'id=c')).toEqual(['a', 'c'])
     expect(idsFor('id=a', 'id=c', 'early=3')).toEqual(['a'])
     expect(idsFor('id=')).toEqual([])
@@ -76,8 +72,9 @@ describe('a list for an operator', () => {
     ['a filter without a value', { filters: ['id'] }],
     ['the name of something every object has', { filters: ['constructor=x'] }],
     ['filters that are no list', { filters: 'id=a' }],
-    ['a place that is no text', { after: 7 }],
+    ['a place that is no string', { after: 7 }],
   ])('is refused for %s', (_what, body) => {
-    expect(() => answerList(asked(body), listOf([]))).toThrowCode('USAGE')
+    const request = { query: new URLSearchParams(), bytes: Buffer.from(JSON.stringify(body)), isLocal: true }
+    expect(() => answerList(decodeRequest(listNodes, request), listOf([]))).toThrowCode('USAGE')
   })
 })

@@ -1,10 +1,10 @@
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { requestOf } from '../../../../packages/cluster/src/api/request-here.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
 import { dropEntries } from '../../../../packages/cluster/src/manager/log/etcd/drop-entries.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
+import { dispatch } from '../../../../packages/cluster/src/manager/operations/dispatch.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { Engine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
@@ -47,10 +47,11 @@ async function start(log: SealedLog = memoryLog()) {
   const eraser = createEraser({ store, engine, ...clock, now, announce: ({ event }) => void seen.events.push(event) })
   eraser.run(stopping()).catch(() => undefined)
   const outside = createOutside({}, { store, ...clock, announce: () => undefined }, stopping())
-  const operations = secretOperations({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
+  const handlers = secretOperations({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
+  const { find } = dispatch(handlers, () => Promise.resolve())
   const write = async (path: string, value: string, query: Record<string, string>) =>
-    await operations[path]!(requestOf({}, Buffer.from(value), query))
-  const remove = async (secret: string) => await operations['secret/rm']!(requestOf({ secret }))
+    await find(path)!({ query: new URLSearchParams(query), bytes: Uint8Array.from(Buffer.from(value)), isLocal: true })
+  const remove = async (secret: string) => await write('secret/rm', JSON.stringify({ secret }), {})
   return { log, store, clock, eraser, seen, write, remove }
 }
 

@@ -2,7 +2,6 @@ import { memoryLog } from '@leastwise/raftlog'
 import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Parts } from '../../../../packages/cluster/src/contract/operator-request.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { readersOf } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
@@ -20,6 +19,7 @@ import {
 } from '../../../../packages/cluster/src/operator/rotate-secret.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+import { callerOf } from '../../support/handler-caller.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -34,19 +34,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
   const eraser = { erase: async () => undefined }
   const context = { store, now: Date.now, eraser } as unknown as Needs<'sleep'> & OperationContext
-  const operations = { ...secretOperations(context), ...rotationOperations(context) }
-  const requestOf = ({ body, query = {} }: { readonly body?: object; readonly query?: Record<string, string> }) => ({
-    query: new URLSearchParams(query),
-    bytes: body instanceof Uint8Array ? Uint8Array.from(body) : new Uint8Array(),
-    body: () => body as Readonly<Record<string, unknown>>,
-  })
-  const calls = rotationCalls(
-    'db',
-    async (call) => await operations[call.path]!(requestOf(call)),
-    async function* (call, until) {
-      yield* ((await operations[call.path]!(requestOf(call))) as Parts)(until)
-    },
-  )
+  const calls = rotationCalls('db', callerOf(secretOperations(context), rotationOperations(context)))
   const work = (async () => {
     for await (const { secrets } of store.watch({ signal })) {
       const reports = secretVersions(secrets, 's1').flatMap(({ state, valueVersion: version }) =>

@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { digestIn } from '../../../../packages/cluster/src/cli/commands/run-restore.ts'
 import type { BackupAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import { parseDigest } from '../../../../packages/cluster/src/manager/startup/restore.ts'
 import { run, Sandbox } from '../../support/cluster-processes.ts'
 
 describe('a restore that is given the digest of the backup', () => {
@@ -29,21 +29,18 @@ describe('a restore that is given the digest of the backup', () => {
     expect(existsSync(sandbox.path('swapped'))).toBe(false)
   })
 
-  const given = (options: Readonly<Record<string, string>>) => digestIn({ positionals: [], rest: [], options })
-
   it('accepts the digest in upper case, and with colons, spaces, quotes or 0x', () => {
     const hex = '0123456789abcdef'.repeat(4)
     const expected = Uint8Array.from(Buffer.from(hex, 'hex'))
     const colons = hex.match(/../g)?.join(':') ?? ''
     const pasted = [hex, hex.toUpperCase(), colons, ` ${hex}\r\n`, `"${hex}"`, `0x${hex}`, hex.replaceAll('f', 'f ')]
-    for (const digest of pasted) expect(given({ digest }), digest).toEqual(expected)
-    expect(given({})).toBeNull()
+    for (const digest of pasted) expect(parseDigest(digest), digest).toEqual(expected)
   })
 
   it.each(['', 'ab', 'x'.repeat(64), `${'a'.repeat(64)}0`])(
     'refuses a digest that was not copied whole: "%s"',
     (digest) => {
-      expect(() => given({ digest })).toThrow(expect.objectContaining({ code: 'USAGE' }))
+      expect(() => parseDigest(digest)).toThrow(expect.objectContaining({ code: 'USAGE' }))
     },
   )
 })

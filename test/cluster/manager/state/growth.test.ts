@@ -3,16 +3,17 @@ import { systemClock } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { secretVersions } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { managerCalls } from '../../../../packages/cluster/src/api/manager-calls.ts'
-import { requestOf } from '../../../../packages/cluster/src/api/request-here.ts'
-import type { Parts } from '../../../../packages/cluster/src/contract/operator-request.ts'
+import { followRotation } from '../../../../packages/cluster/src/contract/operations/secret-rotation.ts'
+import { taskCalls } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
+import { taskOperations } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
 import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
+import { callerOf } from '../../support/handler-caller.ts'
 
 const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at)
 
@@ -39,13 +40,7 @@ describe('with many tasks', () => {
           },
         }),
     }
-    const operations = { here: {}, find: () => undefined } as never
-    const { tasks } = managerCalls({
-      store: watched,
-      operations,
-      clock: systemClock,
-      closed: new AbortController().signal,
-    })
+    const tasks = taskCalls(callerOf(taskOperations({ store: watched, ...systemClock } as never)))
     const waiting = numbers(count).map(async (at) => (await tasks.ended(`t${at}`)).state)
     for (const at of numbers(count)) {
       const facts = { id: `t${at}`, nodeId: nodeId(1), exitCode: 0, message: '', now: 1 }
@@ -66,12 +61,12 @@ describe('with many tasks', () => {
     const { secrets } = await store.commit(() => [next])
     const version = secretVersions(secrets, 's1')[0]!.valueVersion
     const context = { store, ...systemClock }
-    const follow = (await rotationOperations(context)['secret/rotation']!(requestOf({ secret: 'db' }))) as Parts
+    const progress = callerOf(rotationOperations(context)).follow(followRotation, { secret: 'db' })
     const following = (async () => {
       let looks = 0
-      for await (const now of follow(new AbortController().signal)) {
+      for await (const now of progress) {
         looks += 1
-        if ((now as { readonly waitsFor: readonly unknown[] }).waitsFor.length === 0) break
+        if (now?.waitsFor.length === 0) break
       }
       return looks
     })()

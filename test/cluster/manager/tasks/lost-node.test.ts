@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { AwaitedTask } from '../../../../packages/cluster/src/contract/answers.ts'
-import { untilLost } from '../../../../packages/cluster/src/manager/tasks/lost-node.ts'
+import { untilLost } from '../../../../packages/cluster/src/manager/tasks/wait-for-end.ts'
 import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
 
 it('a manager reports a node as lost only once it can reach its log', async () => {

@@ -1,17 +1,13 @@
-import type {
-  AutolockAnswer,
-  BundleAnswer,
-  CaAnswer,
-  CrlAnswer,
-  IssuerAnswer,
-  StatusAnswer,
-} from '../../contract/answers.ts'
-import type { Condition } from '../../contract/condition.ts'
+import type { CaAnswer } from '../../contract/answers.ts'
+import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
+import { readStatus } from '../../contract/operations/health.ts'
+import { rotateAutolock, startAutolock, stopAutolock, unlockManager } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { command, durationOf, type OperatorCommand } from '../flags/command.ts'
+import type { OperatorCommand } from '../flags/command.ts'
 import { typedUnlockKey } from '../flags/unlock-key.ts'
 import { conditionInWords } from '../output/condition-in-words.ts'
+import { command, requestOf } from './define-command.ts'
 import { unpinnedNotice } from './node-commands.ts'
 
 const KEY_PLACES = {
@@ -30,7 +26,7 @@ function keyPlaceOf({ externalCa, rootKey }: CaAnswer): string {
 }
 
 /** These error codes mean that the manager left its keys unchanged, or never got the request. */
-const NOT_LOCKED_ANEW: ReadonlySet<string> = new Set([
+const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
   'ALREADY_LOCKED',
   'DATA_DIRECTORY_FOREIGN',
   'LOCKED',
@@ -43,7 +39,7 @@ const NOT_LOCKED_ANEW: ReadonlySet<string> = new Set([
 ])
 
 /** The `status` command of `leastwise-orchestrator`. */
-export const statusCommand = command<StatusAnswer & { readonly conditions?: readonly Condition[] }>({
+export const statusCommand: OperatorCommand = command(readStatus, {
   name: 'status',
   summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
   // A locked manager knows only its state.
@@ -56,7 +52,7 @@ export const statusCommand = command<StatusAnswer & { readonly conditions?: read
 })
 
 export const clusterCommands: readonly OperatorCommand[] = [
-  command<CaAnswer>({
+  command(readCa, {
     name: 'ca info',
     summary: 'show the root certificate, and how certificates are issued',
     pem: ['certificate'],
@@ -75,7 +71,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
         ca.certificate.trimEnd(),
       ].join('\n'),
   }),
-  command<readonly IssuerAnswer[]>({
+  command(listIssuers, {
     name: 'ca issuers',
     summary: 'list the managers that issue from an intermediate of their own',
     show: (issuers, { instant, list }) =>
@@ -90,31 +86,28 @@ export const clusterCommands: readonly OperatorCommand[] = [
         'No manager issues from an intermediate of its own.',
       ),
   }),
-  command<BundleAnswer>({
+  command(readBundle, {
     name: 'ca bundle',
     summary: "print the cluster's trust bundle in the format of SPIFFE",
     pem: ['bundle'],
     show: ({ bundle }) => bundle.trimEnd(),
   }),
-  command<CrlAnswer>({
+  command(signCrl, {
     name: 'cluster crl',
-    usage: 'cluster crl [--valid 1d]',
     summary: 'print refused certificates as a CRL, for other software',
-    options: { valid: { type: 'string' } },
-    ask: (given) => ({ path: 'cluster/crl', body: { lifeMs: durationOf(given, 'valid') } }),
     pem: ['pem'],
     show: ({ pem }) => pem.trimEnd(),
   }),
-  command<AutolockAnswer>({
+  command(startAutolock, {
     name: 'autolock',
     usage: 'autolock on|rotate|off',
     summary: "encrypt the manager's keys with an unlock key that it does not keep; on and rotate show the key only now",
     positionals: 1,
-    ask: async (given) => {
+    ask: async (_input, { given }) => {
       const mode = given.positionals[0]
       if (mode !== 'on' && mode !== 'off' && mode !== 'rotate')
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
-      if (mode === 'off') return { path: 'autolock/off' }
+      if (mode === 'off') return requestOf(stopAutolock, {})
       // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
       // would otherwise be lost.
       const [{ createUnlockKey, formatUnlockKey }, { systemRandom }] = await Promise.all([
@@ -122,13 +115,13 @@ export const clusterCommands: readonly OperatorCommand[] = [
         import('@leastwise/tokens/node'),
       ])
       using key = createUnlockKey(systemRandom)
-      return { path: `autolock/${mode}`, body: { unlockKey: formatUnlockKey(key) } }
+      return requestOf(mode === 'on' ? startAutolock : rotateAutolock, { unlockKey: formatUnlockKey(key) })
     },
     notice: unpinnedNotice,
     showUnsure: ({ body }, code) => {
       const made =
         body instanceof Uint8Array ? null : ((body as { readonly unlockKey?: string } | undefined)?.unlockKey ?? null)
-      return made === null || (code !== null && NOT_LOCKED_ANEW.has(code))
+      return made === null || (code !== null && CODES_WITHOUT_NEW_KEY.has(code))
         ? null
         : `${made}\n\nThe manager may have taken this unlock key before that: keep it until ca info and a restart show whether it did.`
     },
@@ -141,11 +134,11 @@ export const clusterCommands: readonly OperatorCommand[] = [
               : `\n\nThe former keys could not be replaced completely yet (${lock.oldKeyStays}). The manager tries again, and reports it in its events.`
           }`,
   }),
-  command<StatusAnswer>({
+  command(unlockManager, {
     name: 'unlock',
     usage: 'unlock < UNLOCK-KEY',
     summary: 'give a locked manager its unlock key, on standard input',
-    ask: async (_given, readInput) => ({ path: 'unlock', body: await typedUnlockKey(readInput) }),
+    ask: async (_input, { readInput }) => requestOf(unlockManager, { unlockKey: await typedUnlockKey(readInput) }),
     show: (status) => `unlocked, ${status.state}`,
   }),
 ]

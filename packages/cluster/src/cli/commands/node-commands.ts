@@ -1,6 +1,16 @@
-import type { EvictionsAnswer, NodeAnswer, RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
+import type { RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
 import type { CommandName } from '../../contract/command-name.ts'
-import { command, filterOption, listCall, type OperatorCommand } from '../flags/command.ts'
+import { pinManagerKey } from '../../contract/operations/keys.ts'
+import {
+  demoteNode,
+  evictNode,
+  listNodes,
+  promoteNode,
+  readEvictions,
+  renewNode,
+} from '../../contract/operations/nodes.ts'
+import type { OperatorCommand } from '../flags/command.ts'
+import { command } from './define-command.ts'
 
 const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
 
@@ -11,23 +21,21 @@ export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, called: CommandNam
     : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
 
 export const nodeCommands: readonly OperatorCommand[] = [
-  command<RoleAnswer>({
+  command(promoteNode, {
     name: 'node promote',
     summary: 'make a node a manager; it gets a new certificate, and the old ones are refused',
-    argument: 'node',
     show: showRole,
     notice: (_answer, called) =>
       called === 'leastwise'
         ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
         : null,
   }),
-  command<RoleAnswer>({
+  command(demoteNode, {
     name: 'node demote',
     summary: 'make a manager a worker; it loses access to the log at once',
-    argument: 'node',
     show: showRole,
   }),
-  command<EvictionsAnswer>({
+  command(readEvictions, {
     name: 'node evictions',
     summary: 'list removed nodes and refused certificates, and until when they are remembered',
     show: ({ nodes, certificates }, { instant, list }) =>
@@ -40,12 +48,9 @@ export const nodeCommands: readonly OperatorCommand[] = [
         'No node and no certificate is refused.',
       ),
   }),
-  command<readonly NodeAnswer[]>({
+  command(listNodes, {
     name: 'node ls',
-    usage: 'node ls [--filter id|role|state|zone=VALUE ...]',
-    options: filterOption,
     summary: 'list the members of the cluster',
-    ask: (given) => listCall('node/ls', given),
     // New columns come last, since scripts read the others by position. With the serial number a line would be too wide
     // for a terminal.
     show: (nodes, { command: called, instant, list }) => {
@@ -67,22 +72,20 @@ export const nodeCommands: readonly OperatorCommand[] = [
       )
     },
   }),
-  command<{ readonly key: string }>({
+  command(pinManagerKey, {
     name: 'node pin',
     summary: "keep this manager's key when it renews its certificate, and print the fingerprint for trust managers",
     show: ({ key }) => key,
   }),
-  command<UnpinningAnswer & { readonly id: string }>({
+  command(renewNode, {
     name: 'node renew',
     summary: 'ask a node to renew its certificate now, with a new key',
-    argument: 'node',
     notice: unpinnedNotice,
     show: (asked) => asked.id,
   }),
-  command<{ readonly id: string; readonly cutSessions: number }>({
+  command(evictNode, {
     name: 'node rm',
     summary: 'remove a node: its connections are cut, and its certificate is refused from now on',
-    argument: 'node',
     show: (removed) => `${removed.id}  ${removed.cutSessions} connection(s) cut`,
   }),
 ]

@@ -1,6 +1,7 @@
-import type { OperatorAnswer, OperatorIdentityAnswer } from '../../contract/answers.ts'
+import { issuedPem, issueOperator, listOperators, removeOperator } from '../../contract/operations/operators.ts'
 import { ClusterError } from '../../errors.ts'
-import { command, durationOf, type Given, type OperatorCommand } from '../flags/command.ts'
+import type { Given, OperatorCommand } from '../flags/command.ts'
+import { command, requestOf } from './define-command.ts'
 
 async function csrOf(given: Given): Promise<string> {
   // The certificate code loads lazily, since loading it takes longer than most commands do.
@@ -11,33 +12,26 @@ async function csrOf(given: Given): Promise<string> {
 }
 
 export const identityCommands: readonly OperatorCommand[] = [
-  command<OperatorIdentityAnswer>({
+  command(issueOperator, {
     name: 'operator issue',
-    usage: 'operator issue NAME --csr FILE [--valid 8h]',
     summary: 'give a person or a tool an identity for this cluster; append what is printed to their identity file',
-    options: { csr: { type: 'string' }, valid: { type: 'string' } },
-    positionals: 1,
-    ask: async (given) => {
-      const lifetimeMs = durationOf(given, 'valid')
-      return { path: 'operator/issue', body: { name: given.positionals[0], csr: await csrOf(given), lifetimeMs } }
-    },
+    ask: async (input, { given }) => requestOf(issueOperator, { ...input, csr: await csrOf(given) }),
     pem: ['certificate', 'trustBundle', 'evictions'],
-    show: ({ certificate, trustBundle, evictions = '' }) => (certificate + trustBundle + evictions).trimEnd(),
+    show: (issued) => issuedPem(issued).trimEnd(),
   }),
-  command<readonly OperatorAnswer[]>({
+  command(listOperators, {
     name: 'operator ls',
     summary: 'list the operators',
     show: (operators, { instant, list }) =>
       list(
         ['ID', 'NAME', 'STATE', 'VALID UNTIL'],
         operators.map(({ id, name, state, notAfter }) => [id, name, state, instant(notAfter)]),
-        'Nobody has an identity of an operator. How to give one: leastwise help operator issue',
+        'There are no operators. To add one: leastwise help operator issue',
       ),
   }),
-  command<{ readonly id: string }>({
+  command(removeOperator, {
     name: 'operator rm',
     summary: 'remove an operator, at once and at every manager',
-    argument: 'operator',
     show: ({ id }) => id,
   }),
 ]

@@ -1,23 +1,18 @@
 import {
+  type ManagerStatus,
   NODE_STATES,
   type OverviewAnswer,
   type RootAnswer,
   type StatusAnswer,
   type Warning,
 } from '../../contract/answers.ts'
-import type { Condition } from '../../contract/condition.ts'
+import { readStatus } from '../../contract/operations/health.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { command, type Style } from '../flags/command.ts'
+import type { OperatorCommand, Style } from '../flags/command.ts'
 import { conditionInWords, unreachableLogInWords } from '../output/condition-in-words.ts'
 import { rootInWords } from '../output/root-in-words.ts'
 import { hostInWords, table } from '../output/table.ts'
-
-/** `cluster` is absent for a manager of an earlier release, and for a locked manager. */
-interface Answer extends StatusAnswer {
-  readonly cluster?: OverviewAnswer
-  /** Managers before release 0.3 leave it out. */
-  readonly conditions?: readonly Condition[]
-}
+import { command, requestOf } from './define-command.ts'
 
 const STATES: Readonly<Record<StatusAnswer['state'], string>> = {
   locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
@@ -76,7 +71,7 @@ const tasksOf = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
     [['all', ...tasks.map(({ count }) => String(count))]],
   )
 
-function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Style): string {
+function show({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: Style): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
   // Managers of every release report the log as a warning.
@@ -115,9 +110,9 @@ function show({ state, clusterId, cluster, conditions = [] }: Answer, style: Sty
 }
 
 /** The `status` command of `leastwise`. */
-export const overviewCommand = command<Answer>({
+export const overviewCommand: OperatorCommand = command(readStatus, {
   name: 'status',
   summary: 'show the cluster: what needs you first, then managers, workers and tasks',
-  ask: () => ({ path: 'status', body: { cluster: true } }),
+  ask: () => requestOf(readStatus, { cluster: true }),
   show,
 })

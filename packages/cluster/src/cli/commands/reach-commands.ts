@@ -1,5 +1,8 @@
-import type { BlastRadiusAnswer, SecretExplained, SecretReader } from '../../contract/answers.ts'
-import { command, type OperatorCommand } from '../flags/command.ts'
+import type { SecretReader } from '../../contract/answers.ts'
+import { findBlastRadius } from '../../contract/operations/nodes.ts'
+import { explainSecret } from '../../contract/operations/secrets.ts'
+import type { OperatorCommand } from '../flags/command.ts'
+import { command } from './define-command.ts'
 
 const readerInWords = (reader: SecretReader): string => {
   if (reader.kind === 'workers')
@@ -8,11 +11,9 @@ const readerInWords = (reader: SecretReader): string => {
 }
 
 export const reachCommands: readonly OperatorCommand[] = [
-  command<SecretExplained>({
+  command(explainSecret, {
     name: 'secret explain',
-    usage: 'secret explain NAME|ID',
     summary: 'show who can read a secret, and why',
-    argument: 'secret',
     show: ({ readers }, { list }) =>
       list(
         ['WHO', 'WHY'],
@@ -20,16 +21,9 @@ export const reachCommands: readonly OperatorCommand[] = [
         'Nobody can read it.',
       ),
   }),
-  command<BlastRadiusAnswer>({
+  command(findBlastRadius, {
     name: 'node blast-radius',
-    usage: 'node blast-radius NODE [--change]',
     summary: 'show what to change if this node was stolen; with --change, remove it and revoke tokens at once',
-    options: { change: { type: 'boolean' } },
-    positionals: 1,
-    ask: (given) => ({
-      path: 'node/blast-radius',
-      body: { node: given.positionals[0], change: given.options['change'] === true },
-    }),
     show: ({ steps }, { command: called, list }) =>
       list(
         ['WHAT', 'WHY', 'TO CHANGE IT'],

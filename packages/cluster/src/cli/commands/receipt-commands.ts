@@ -1,9 +1,13 @@
 import type { CaAnswer } from '../../contract/answers.ts'
-import type { Receipt } from '../../contract/receipt.ts'
+import type { None } from '../../contract/operation.ts'
+import { readCa } from '../../contract/operations/ca.ts'
+import { signReceipts } from '../../contract/operations/secrets.ts'
+import type { Receipt, ReceiptsCheck, ReceiptsHead, ReceiptsSeal } from '../../contract/receipt.ts'
+import { encodeRequest } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
-import type { ReceiptsCheck, ReceiptsHead, ReceiptsSeal } from '../../manager/secrets/receipts-file.ts'
 import { callManager, followManager } from '../../operator/client.ts'
-import { command, type Given, type LocalCall, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
+import { type Given, type LocalCall, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
+import { command } from './define-command.ts'
 
 type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
 
@@ -20,7 +24,7 @@ async function* checked(given: Given, file: string, target: Parameters<LocalCall
   const text = decodeText(bytesAt(file, 'the file of receipts', MAX_FILE_BYTES))
   const root =
     namedPem(given, 'root', 'certificate') ??
-    (await callManager<CaAnswer>(await target(), { path: 'ca/info' })).certificate
+    (await callManager<CaAnswer>(await target(), encodeRequest(readCa, {}))).certificate
   yield await checkReceipts(text, root, textOf(given, 'after'))
 }
 
@@ -39,19 +43,23 @@ function showReceipt(receipt: Receipt, { instant }: Style): string {
   return `${instant(at)}  ${which}  ${STATES[state]} ${who}${reason === undefined ? '' : `: ${reason}`}\n`
 }
 
-export const receiptsCommand: OperatorCommand = command<Line>({
+export const receiptsCommand: OperatorCommand = command<None, Line>(signReceipts, {
   name: 'secret receipts',
   usage: 'secret receipts [--verify FILE [--after HASH] [--root FILE]]',
   summary: 'print which task got which version of a secret; with --json as a signed file, which --verify checks',
-  options: { verify: { type: 'string' }, after: { type: 'string' }, root: { type: 'string' } },
+  flags: [
+    ['--verify FILE', 'check a file that secret receipts --json has printed'],
+    ['--after HASH', 'the hash from an earlier check, which this history has to contain'],
+    ['--root FILE', "the cluster's root certificate; the manager is asked for it unless given"],
+  ],
   isLocal: true,
-  ask: (given) => ({
+  ask: (_input, { given }) => ({
     parts: async function* (target) {
       const file = textOf(given, 'verify')
       if (file === undefined && (given.options['after'] ?? given.options['root']) !== undefined)
         throw new ClusterError('USAGE', '--after and --root belong to --verify FILE; name the file')
       yield* file === undefined
-        ? followManager(await target(), { path: 'secret/receipts' })
+        ? followManager(await target(), encodeRequest(signReceipts, {}))
         : checked(given, file, target)
     },
   }),

@@ -1,8 +1,9 @@
-import type { ApprovedAnswer, ClusterSettingsAnswer, WaitingNodeAnswer } from '../../contract/answers.ts'
+import type { ClusterSettingsAnswer } from '../../contract/answers.ts'
+import { approveNode, listWaitingNodes } from '../../contract/operations/nodes.ts'
+import { readSettings, updateSettings } from '../../contract/operations/settings.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { command, countOf, durationOf, type OperatorCommand, textOf } from '../flags/command.ts'
-
-const NO_GRACE = 'none'
+import type { OperatorCommand } from '../flags/command.ts'
+import { command } from './define-command.ts'
 
 const show = ({ nodeCertificateLifetimeMs, recoveryGraceMs, overlong, taskHistory }: ClusterSettingsAnswer): string =>
   [
@@ -11,31 +12,19 @@ const show = ({ nodeCertificateLifetimeMs, recoveryGraceMs, overlong, taskHistor
     ...(taskHistory === undefined ? [] : [`task history    ${taskHistory} ended task(s)`]),
   ].join('\n')
 
-const string = { type: 'string' } as const
-
 export const recoveryCommands: readonly OperatorCommand[] = [
-  command<ClusterSettingsAnswer>({
+  command(updateSettings, {
     name: 'cluster update',
-    usage: 'cluster update [--cert-lifetime 30d] [--recovery-grace 7d|none] [--task-history 10000]',
     summary:
       'change the lifetime of certificates, the grace period of expired nodes, and the number of ended tasks that are remembered',
-    options: { 'cert-lifetime': string, 'recovery-grace': string, 'task-history': string },
-    ask: (given) => ({
-      path: 'cluster/update',
-      body: {
-        certLifetimeMs: durationOf(given, 'cert-lifetime'),
-        recoveryGraceMs: textOf(given, 'recovery-grace') === NO_GRACE ? 0 : durationOf(given, 'recovery-grace'),
-        taskHistory: countOf(given, 'task-history'),
-      },
-    }),
     show,
   }),
-  command<ClusterSettingsAnswer>({
+  command(readSettings, {
     name: 'cluster settings',
     summary: 'show these settings',
     show,
   }),
-  command<readonly WaitingNodeAnswer[]>({
+  command(listWaitingNodes, {
     name: 'node waiting',
     summary: 'list the nodes that wait for approval: they came back too late, or two machines use their identity',
     show: (nodes, { instant, list }) =>
@@ -51,10 +40,9 @@ export const recoveryCommands: readonly OperatorCommand[] = [
         'No node waits for approval.',
       ),
   }),
-  command<ApprovedAnswer>({
+  command(approveNode, {
     name: 'node approve',
     summary: 'give a waiting node its identity again; an expired node has a day to fetch it',
-    argument: 'node',
     show: ({ id, until }, { instant }) =>
       until === null ? `${id}  approved` : `${id}  approved until ${instant(until)}`,
   }),

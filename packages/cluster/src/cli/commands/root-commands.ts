@@ -1,8 +1,10 @@
 import type { RootAnswer } from '../../contract/answers.ts'
+import { abortRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { command, durationOf, type OperatorCommand, type Style } from '../flags/command.ts'
+import type { OperatorCommand, Style } from '../flags/command.ts'
 import { rootInWords } from '../output/root-in-words.ts'
 import { table } from '../output/table.ts'
+import { command, requestOf } from './define-command.ts'
 
 /** The format that scripts of the first release read. */
 const inCodes = (root: RootAnswer): readonly string[] => [
@@ -29,39 +31,27 @@ const show = (root: RootAnswer, style: Style): string =>
   ].join('\n')
 
 export const rootCommands: readonly OperatorCommand[] = [
-  command<RootAnswer>({
+  command(rotateRoot, {
     name: 'root rotate',
     usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
     summary: 'replace the root; nodes renew by themselves, and those that do not are waited for, or removed',
-    options: {
-      exposed: { type: 'boolean' },
-      'evict-after': { type: 'string' },
-      'token-overlap': { type: 'string' },
-      'ca-cert': { type: 'string' },
-      'ca-key': { type: 'string' },
-    },
-    ask: async (given) => {
+    ask: async (input, { given }) => {
       const { ownCaOf } = await import('../flags/own-ca-flags.ts')
-      const own = ownCaOf(given)
-      return {
-        path: 'root/rotate',
-        body: {
-          ...(given.options['exposed'] === true ? { exposed: true } : {}),
-          evictAfterMs: durationOf(given, 'evict-after'),
-          tokenOverlapMs: durationOf(given, 'token-overlap'),
-          certificates: own?.certificates ?? null,
-          privateKey: own?.privateKey ? Buffer.from(own.privateKey).toString('base64') : null,
-        },
-      }
+      const { certificates, privateKey = null } = ownCaOf(given) ?? {}
+      return requestOf(rotateRoot, {
+        ...input,
+        ...(certificates === undefined ? {} : { certificates }),
+        ...(privateKey === null ? {} : { privateKey }),
+      })
     },
     show,
   }),
-  command<RootAnswer>({
+  command(readRoot, {
     name: 'root status',
     summary: 'show how far the root rotation is, how long it takes, and what holds it up',
     show,
   }),
-  command<RootAnswer>({
+  command(abortRootRotation, {
     name: 'root abort',
     summary: 'return to the old root; nodes that have renewed do it again',
     show,

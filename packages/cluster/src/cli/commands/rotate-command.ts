@@ -1,8 +1,9 @@
-import type { SecretRotation } from '../../contract/rotation-stage.ts'
+import { followRotation } from '../../contract/operations/secret-rotation.ts'
+import type { RotationEnd, SecretRotation } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
-import { callManager, followManager } from '../../operator/client.ts'
-import type { RotateOptions, RotationEnd } from '../../operator/rotate-secret.ts'
-import { command, type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'
+import type { RotateOptions } from '../../operator/rotate-secret.ts'
+import { type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'
+import { command } from './define-command.ts'
 
 /** One byte over the largest secret, so that the manager is the one to refuse it. */
 const MAX_INPUT_BYTES = 512_000
@@ -42,12 +43,14 @@ async function* rotated(
   if (script === undefined && unfinished === null)
     throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
   const manager = await target()
-  const { rotateSecret, rotationCalls } = await import('../../operator/rotate-secret.ts')
-  const [{ systemClock }, { createId }, { systemRandom }] = await Promise.all([
-    import('@leastwise/identity/node'),
-    import('@leastwise/tokens'),
-    import('@leastwise/tokens/node'),
-  ])
+  const [{ rotateSecret, rotationCalls }, { remoteCaller }, { systemClock }, { createId }, { systemRandom }] =
+    await Promise.all([
+      import('../../operator/rotate-secret.ts'),
+      import('../../operator/remote-caller.ts'),
+      import('@leastwise/identity/node'),
+      import('@leastwise/tokens'),
+      import('@leastwise/tokens/node'),
+    ])
   let value: Uint8Array = new Uint8Array()
   const prepare: RotateOptions['prepare'] = async () => {
     if (script === undefined)
@@ -65,13 +68,9 @@ async function* rotated(
       },
     }
   }
-  const calls = rotationCalls(
-    secret,
-    async (call) => await callManager(manager, call),
-    (call, signal) => followManager(manager, call, signal),
-  )
+  const { signal } = new AbortController()
+  const calls = rotationCalls(secret, remoteCaller(manager, signal))
   try {
-    const { signal } = new AbortController()
     yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
   } finally {
     value.fill(0)
@@ -90,14 +89,24 @@ function endInWords({ secret, value, unconfirmed }: Done): string {
   return `${secret} has its ${value} value, and the other one is erased\n${doubt}`
 }
 
-export const rotateCommand: OperatorCommand = command<Done | SecretRotation>({
-  name: 'secret rotate',
-  usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
-  summary: 'change a secret at its source and in every task, while all of them work',
-  options: { with: { type: 'string' }, continue: { type: 'boolean' }, back: { type: 'boolean' } },
-  positionals: 1,
-  isLocal: true,
-  ask: (given, readInput) => ({ parts: (target) => rotated(given, readInput, target) }),
-  show: (news) => ('value' in news ? endInWords(news) : progressInWords(news)),
-  to: () => 'stdout',
-})
+export const rotateCommand: OperatorCommand = command<{ readonly secret: string }, Done | SecretRotation | null>(
+  followRotation,
+  {
+    name: 'secret rotate',
+    usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
+    summary: 'change a secret at its source and in every task, while all of them work',
+    positionals: 1,
+    flags: [
+      [
+        '--with COMMAND',
+        'finds the new value in $LEASTWISE_SECRETS_DIR/next, and makes it valid at the source beside the old one',
+      ],
+      ['--continue', 'go on with a rotation that has stopped, in its direction'],
+      ['--back', 'give tasks the old value again after a rotation has stopped'],
+    ],
+    isLocal: true,
+    ask: (_input, { given, readInput }) => ({ parts: (target) => rotated(given, readInput, target) }),
+    show: (news) => (news === null ? '' : 'value' in news ? endInWords(news) : progressInWords(news)),
+    to: () => 'stdout',
+  },
+)

@@ -1,7 +1,8 @@
 import type { ParseArgsConfig } from 'node:util'
 import type { CommandName } from '../../contract/command-name.ts'
+import type { OperatorCall } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
-import type { ListCall, OperatorCall, PartsCall } from '../../operator/client.ts'
+import type { ListCall, PartsCall } from '../../operator/client.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseDuration } from '../../system/duration.ts'
 
@@ -31,12 +32,18 @@ export interface LocalCall {
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
+export type AnyCall = ListCall | LocalCall | OperatorCall | PartsCall
+
 /** One operator command: how to read it, what to ask the manager, how to show the answer. */
 export interface OperatorCommand {
   readonly name: string
   readonly usage: string
   readonly summary: string
-  readonly options?: NonNullable<ParseArgsConfig['options']>
+  /** The path of the operation that gives the command its flags. */
+  readonly path: string
+  readonly options: NonNullable<ParseArgsConfig['options']>
+  /** Each flag with its explanation. */
+  readonly help: readonly (readonly [flag: string, explanation: string])[]
   /** How many words may follow the name, exactly. */
   readonly positionals: number
   readonly takesRest?: boolean
@@ -46,7 +53,7 @@ export interface OperatorCommand {
     given: Given,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
     command: CommandName,
-  ) => ListCall | LocalCall | OperatorCall | PartsCall | Promise<OperatorCall>
+  ) => Promise<AnyCall>
   /**
    * Formats the answer, or each part of it, for people. Each string in the answer is escaped to one line first. `json`
    * prints the exact answer, indented.
@@ -68,36 +75,6 @@ export interface OperatorCommand {
    */
   readonly showUnsure?: (call: OperatorCall, code: string | null, hasBegun: boolean) => string | null
 }
-
-type Derived = 'ask' | 'positionals' | 'usage'
-
-/** A command whose answer has this type. */
-export interface CommandOf<Answer>
-  extends Omit<OperatorCommand, Derived | 'exitCode' | 'inWords' | 'notice' | 'pem' | 'show' | 'to'>,
-    Partial<Pick<OperatorCommand, Derived>> {
-  /** The request field for the one argument that follows the command's name. */
-  readonly argument?: string
-  readonly show: ((answer: Answer, style: Style) => string) | 'json'
-  readonly inWords?: (answer: Answer, style: Style) => string
-  readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
-  readonly to?: (answer: Answer) => 'stderr' | 'stdout'
-  readonly notice?: (answer: Answer, command: CommandName) => string | null
-  readonly exitCode?: (answer: Answer) => number
-}
-
-/**
- * Defines an {@link OperatorCommand} with a typed answer. By default the name gives the operation: `node rm` calls
- * `node/rm`.
- */
-export const command = <Answer>({ argument, ...spec }: CommandOf<Answer>): OperatorCommand => ({
-  usage: argument === undefined ? spec.name : `${spec.name} ${argument.toUpperCase()}`,
-  positionals: argument === undefined ? 0 : 1,
-  ask: ({ positionals: [word] }) => ({
-    path: spec.name.replace(' ', '/'),
-    ...(argument === undefined ? {} : { body: { [argument]: word } }),
-  }),
-  ...spec,
-})
 
 export const textOf = (given: Given, option: string): string | undefined => {
   const value = given.options[option]
@@ -133,8 +110,3 @@ export const listOf = (given: Given, option: string): readonly string[] => {
   const value = given.options[option]
   return value === undefined || typeof value === 'boolean' ? [] : typeof value === 'string' ? [value] : value
 }
-
-/** The `--filter` option of the commands that print lists. */
-export const filterOption = { filter: { type: 'string', multiple: true } } as const
-
-export const listCall = (list: string, given: Given): ListCall => ({ list, filters: listOf(given, 'filter') })

@@ -26,11 +26,17 @@ export async function targetOf(given: Given): Promise<string | RemoteManager> {
       throw new ClusterError('USAGE', 'a manager is named by --data or by --manager, not by both')
     const address = parseAddress(manager)
     // These modules load lazily. Most commands are local, and loading would take longer than such a command.
-    const [{ readIdentityFile }, { withSignedManagers }] = await Promise.all([
-      import('../../operator/identity-file.ts'),
-      import('./signed-managers.ts'),
+    const [{ openIdentity }, { trustGiven }] = await Promise.all([
+      import('../../operator/signed-identity.ts'),
+      import('./trust-flags.ts'),
     ])
-    return { address, identity: await withSignedManagers(readIdentityFile(identity, Date.now()), identity, given) }
+    const over = new AbortController()
+    try {
+      return { address, identity: await openIdentity(identity, trustGiven(given, over.signal), over.signal) }
+    } finally {
+      // A command is too short to need a refresh of the metadata.
+      over.abort()
+    }
   }
   if (textOf(given, 'trust-root') !== undefined || textOf(given, 'trust-source') !== undefined)
     throw new ClusterError(

@@ -3,7 +3,7 @@ import type { MetadataSource } from '@leastwise/trust'
 import { directorySource, httpSource, systemTrust } from '@leastwise/trust/node'
 import { ClusterError } from '../../errors.ts'
 import { isFingerprint } from '../../system/key-fingerprint.ts'
-import type { NodeTrust } from '../../worker/trust/node-trust.ts'
+import type { NodeTrust } from '../../trust/node-trust.ts'
 import { type Given, textOf } from './command.ts'
 import { namedBytes } from './file-flags.ts'
 

@@ -44,61 +44,6 @@ const MORE: Readonly<Record<string, string>> = {
   ].join(' '),
 }
 
-const TOKEN_OPTIONS = [
-  ['--ttl 1h', 'how long it works; an hour unless given'],
-  ['--uses N', 'for how many nodes it is; one unless given'],
-] as const
-
-/** The options of commands that ask a manager, where their usage does not explain them. */
-const OPTIONS: Readonly<Record<string, ProcessHelp['options']>> = {
-  'root rotate': [
-    ['--exposed', 'the key of the old root is known to others: cut its connections when it leaves'],
-    ['--evict-after 7d', 'remove nodes that have not renewed by then; without it they are waited for'],
-    ['--token-overlap 1d', 'how long join tokens of the old root still work'],
-    ['--ca-cert FILE', 'a root of your own'],
-    ['--ca-key FILE', 'its key'],
-  ],
-  'secret create': [
-    ['--label KEY=VALUE', 'a label; may be repeated'],
-    ['--zone ZONE', 'only tasks in this zone can have it; may be repeated'],
-    ['--service SERVICE', 'only tasks of this service can have it; may be repeated'],
-    ['--replace', 'take the place of a secret with the same name that no task uses; its limits stay'],
-    ['--from SOURCE:PATH', 'follow the value in a --secret-source of the manager'],
-  ],
-  'secret rotate': [
-    [
-      '--with COMMAND',
-      'finds the new value in $LEASTWISE_SECRETS_DIR/next, and makes it valid at the source beside the old one',
-    ],
-    ['--continue', 'go on with a rotation that has stopped, in its direction'],
-    ['--back', 'give tasks the old value again after a rotation has stopped'],
-  ],
-  'secret update': [
-    ['--keep N', 'how many former values stay for secret rollback from now on; 2 unless it was ever given'],
-    ['--expires-in 30d', 'after this time no new task gets the value'],
-  ],
-  'task run': [
-    ['--node NODE', 'the id of the node that runs it'],
-    ['--zone ZONE', 'run it on a node of this zone'],
-    ['--service SERVICE', 'the service to which the task belongs, for secrets that only some services can have'],
-    ['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none'],
-    ['--secret NAME', 'a secret for the task, as a file in the directory $LEASTWISE_SECRETS_DIR; may be repeated'],
-    ['--secret source=NAME,...', 'the same, with target=FILE, uid=N, gid=N, mode=0400 and version=N as needed'],
-    ['--stop-grace DURATION', 'the time between SIGTERM and SIGKILL when the task is stopped; 10s unless given'],
-    ['--secret-signal SIGNAL', 'tells the program of new values of its secrets, once it handles this signal'],
-    [
-      '--template source=FILE,...',
-      'a file for the task, in which {{ FILE }} stands for a secret; with target=FILE, and format=json, yaml, env, shell, ini, cnf, configparser or none, as needed',
-    ],
-    [
-      '--env NAME=VALUE',
-      'a variable, in which /run/secrets/FILE is the path of a secret; {{ FILE }} is its value, which every process of the task can then read',
-    ],
-  ],
-  'token create': [...TOKEN_OPTIONS, ['--zone NAME', 'the zone of these nodes']],
-  'token rotate': [['--overlap 10m', 'how long the older tokens still work'], ...TOKEN_OPTIONS],
-}
-
 const WIDTH = 100
 
 const linesOf = (text: string, width: number): readonly string[] =>
@@ -141,10 +86,12 @@ function grouped(commands: readonly OperatorCommand[]): readonly OperatorCommand
 
 const allOf = (command: CommandName): readonly Explained[] => [
   ...processes,
-  ...grouped(operatorCommands(command)).map(({ name, usage, summary }) => {
-    const options = command === 'leastwise' ? OPTIONS[name] : undefined
-    return { name, usage, summary, ...(options === undefined ? {} : { options }) }
-  }),
+  ...grouped(operatorCommands(command)).map(({ name, usage, summary, help }) => ({
+    name,
+    usage,
+    summary,
+    ...(command === 'leastwise' && help.length > 0 ? { options: help } : {}),
+  })),
 ]
 
 /**

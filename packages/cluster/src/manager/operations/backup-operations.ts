@@ -1,26 +1,17 @@
 import { isAbsolute } from 'node:path'
 import { createBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, systemRandom, writeBackupFile } from '@leastwise/raftlog/node'
-import type { BackupAnswer } from '../../contract/answers.ts'
-import { text } from '../../contract/fields.ts'
-import type { Operation } from '../../contract/operator-request.ts'
+import { writeBackup } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { encodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
+import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** Writes backups: one file with the log and this manager's identity, under its unlock key. */
-export function backupOperations({
-  engine,
-  eraser,
-  keys,
-  store,
-  nodeId,
-  now,
-}: OperationContext): Record<string, Operation> {
-  return {
-    'backup/create': async (request): Promise<BackupAnswer> => {
-      const file = text(request.body(), 'file')
+export function backupOperations({ engine, eraser, keys, store, nodeId, now }: OperationContext): readonly Handler[] {
+  return [
+    handle(writeBackup, async ({ file }) => {
       if (!isAbsolute(file)) throw new ClusterError('USAGE', 'name the file by its whole path')
       if (!keys.locked())
         throw new ClusterError(
@@ -31,12 +22,16 @@ export function backupOperations({
       await eraser.flush()
       const { clusterId } = foundedCluster(store.state())
       const making = createBackup(engine.source, {
-        ...{ clusterId, logId: nodeId, wrapper: keys.wrapper(), suite: nodeCipherSuite, random: systemRandom },
+        clusterId,
+        logId: nodeId,
+        wrapper: keys.wrapper(),
+        suite: nodeCipherSuite,
+        random: systemRandom,
         now: now(),
         companions: [{ name: NODE_COMPANION, bytes: encodeNode(keys.identity()) }],
       })
       const { last, digest } = await writeBackupFile(file, making)
       return { file, entries: Number(last.index), digest: Buffer.from(digest).toString('hex') }
-    },
-  }
+    }),
+  ]
 }

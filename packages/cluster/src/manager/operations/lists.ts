@@ -1,6 +1,5 @@
 import type { ListPage } from '../../contract/answers.ts'
-import { text, texts } from '../../contract/fields.ts'
-import type { OperatorRequest } from '../../contract/operator-request.ts'
+import type { ListInput } from '../../contract/operation.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** A page has this many characters, plus at most one item. */
@@ -56,20 +55,18 @@ function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readon
  * costs a single scan.
  */
 export function answerList<Item, Answer>(
-  request: OperatorRequest,
+  { after, filters: given = [] }: ListInput,
   { items, keyOf, answerOf, filters }: Listing<Item, Answer>,
 ): readonly Answer[] | ListPage<Answer> {
-  const body = request.bytes.length === 0 ? {} : request.body()
-  const isChosen = chooser(filters, 'filters' in body ? texts(body, 'filters') : [])
-  const after = 'after' in body && body['after'] !== '' ? text(body, 'after') : ''
+  const isChosen = chooser(filters, given)
   const left: { readonly key: string; readonly item: Item }[] = []
   for (const item of items) {
     if (!isChosen(item)) continue
     const key = keyOf(item)
-    if (key > after) left.push({ key, item })
+    if (key > (after ?? '')) left.push({ key, item })
   }
   left.sort((a, b) => (a.key < b.key ? -1 : 1))
-  if (!('after' in body)) return left.map(({ item }) => answerOf(item))
+  if (after === undefined) return left.map(({ item }) => answerOf(item))
   const answers: Answer[] = []
   let chars = 0
   for (const { key, item } of left) {
@@ -79,4 +76,10 @@ export function answerList<Item, Answer>(
     if (chars >= PAGE_CHARS) return { items: answers, next: key }
   }
   return { items: answers, next: null }
+}
+
+/** Answers a list that is short, and has neither filters nor pages. */
+export function wholeList<Answer>({ filters = [] }: ListInput, answers: readonly Answer[]): readonly Answer[] {
+  if (filters.length > 0) throw new ClusterError('USAGE', 'this list has no filters; leave them out')
+  return answers
 }

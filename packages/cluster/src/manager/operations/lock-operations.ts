@@ -2,18 +2,19 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers.ts'
-import type { Operation } from '../../contract/operator-request.ts'
+import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { lockWith, wrapperOf } from '../../storage/lock-wrapper.ts'
 import { unpins } from '../ca/issuing/pinned-key.ts'
+import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
  * The command line creates the key, so it has the key before the manager does. A caller that sends no key gets one only
  * in the answer. The key's bytes are wiped before any other code runs, so that no copy is made.
  */
-function newLock(given: unknown): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
-  using key = typeof given === 'string' ? parseUnlockKey(given) : createUnlockKey(systemRandom)
+function newLock(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
+  using key = given === undefined ? createUnlockKey(systemRandom) : parseUnlockKey(given)
   const wrapper = lockWith(key)
   wrapper.forget()
   return { wrapper, unlockKey: formatUnlockKey(key) }
@@ -23,15 +24,8 @@ function newLock(given: unknown): { readonly wrapper: KeyWrapper; readonly unloc
  * The autolock operations. Each key that was stored unprotected, or under a retired unlock key, is replaced and
  * invalidated: the node's key and certificate, the log's data key, and this manager's issuing key.
  */
-export function lockOperations({
-  engine,
-  keys,
-  store,
-  own,
-  identity,
-  recheck,
-}: OperationContext): Record<string, Operation> {
-  const lock = async (given: unknown, check: () => void): Promise<AutolockAnswer> => {
+export function lockOperations({ engine, keys, store, own, identity, recheck }: OperationContext): readonly Handler[] {
+  const lock = async (given: string | undefined, check: () => void): Promise<AutolockAnswer> => {
     const { wrapper, unlockKey } = newLock(given)
     return await identity.change(async ({ renew, endFormer }) => {
       // An earlier call in the queue may have changed the lock meanwhile.
@@ -51,25 +45,31 @@ export function lockOperations({
       return { autolock: true, unlockKey, ...unpinned, ...(oldKeyStays === null ? {} : { oldKeyStays }) }
     })
   }
-  return {
-    'autolock/on': async (request) =>
-      await lock(request.body()['unlockKey'], () => {
-        if (keys.locked())
-          throw new ClusterError('ALREADY_LOCKED', 'autolock is on already; autolock rotate makes a new unlock key')
-      }),
-    'autolock/rotate': async (request) => {
+  return [
+    handle(
+      startAutolock,
+      async ({ unlockKey }) =>
+        await lock(unlockKey, () => {
+          if (keys.locked())
+            throw new ClusterError('ALREADY_LOCKED', 'autolock is on already; autolock rotate makes a new unlock key')
+        }),
+    ),
+    handle(rotateAutolock, async ({ unlockKey }) => {
       const before = keys.wrapper()
-      return await lock(request.body()['unlockKey'], () => {
+      return await lock(unlockKey, () => {
         if (!keys.locked()) throw new ClusterError('NOT_LOCKED', 'autolock is off; switch it on first')
         // Two concurrent callers would each get a key, and one of the keys would open nothing.
         if (keys.wrapper() !== before)
-          throw new ClusterError('ALREADY_LOCKED', 'somebody else has changed the unlock key in this moment')
+          throw new ClusterError('ALREADY_LOCKED', 'another caller has just changed the unlock key')
       })
-    },
-    'autolock/off': async (): Promise<AutolockAnswer> =>
-      await identity.change(async () => {
-        if (keys.locked()) await engine.unlock()
-        return { autolock: false }
-      }),
-  }
+    }),
+    handle(
+      stopAutolock,
+      async () =>
+        await identity.change(async () => {
+          if (keys.locked()) await engine.unlock()
+          return { autolock: false }
+        }),
+    ),
+  ]
 }

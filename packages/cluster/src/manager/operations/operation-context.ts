@@ -7,7 +7,7 @@ import type { Outside } from '../secrets/sources/outside.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 
 /** What the operations of an unlocked manager work on. */
-export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clusterId' | 'presence' | 'sleep'> {
+export interface OperationContext extends Omit<ManagerParts, 'announce' | 'presence'> {
   /** Null when the log has the key of the root. */
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
@@ -20,6 +20,8 @@ export interface OperationContext extends Omit<ManagerParts, 'announce' | 'clust
   /** True once a write failed. */
   readonly isReadOnly: () => boolean
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
+  /** Where nodes reach this manager. */
+  readonly address: string
   /** How many connections of a node are open. */
   readonly connectionsOf: (nodeId: string) => number
 }

@@ -4,11 +4,11 @@ import {
   DEFAULT_OPERATOR_LIFETIME_MS,
   type FoundedAuthority,
   issueOperatorCertificate,
-  listOperators,
   MAX_OPERATOR_LIFETIME_MS,
   MAX_OPERATOR_NAME_LENGTH,
   type OperatorGrant,
   type OperatorRecord,
+  listOperators as operatorsIn,
   parseCertificate,
   parseClusterId,
   parseCsr,
@@ -17,9 +17,7 @@ import {
 } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
-import type { OperatorAnswer, OperatorIdentityAnswer } from '../../contract/answers.ts'
-import { text, wholeNumberOrNull } from '../../contract/fields.ts'
-import type { Operation } from '../../contract/operator-request.ts'
+import { issueOperator, listOperators, removeOperator } from '../../contract/operations/operators.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatEvictions } from '../../operator/known-evictions.ts'
 import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
@@ -27,12 +25,14 @@ import { issuerInForce, system } from '../ca/root/root-at-hand.ts'
 import type { RootSigner } from '../ports/root-signer.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
+import { type Handler, handle } from './handler.ts'
+import { wholeList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
 const MIN_PREFIX_CHARS = 4
 
 function findOperator({ operators }: ClusterState, given: string): OperatorRecord {
-  const [found, ...others] = listOperators(operators).filter(
+  const [found, ...others] = operatorsIn(operators).filter(
     ({ operatorId, name, eviction }) =>
       operatorId === given ||
       (eviction === null && (name === given || (given.length >= MIN_PREFIX_CHARS && operatorId.startsWith(given)))),
@@ -60,21 +60,18 @@ async function issue(
 }
 
 /** Identities for people and tools that connect to managers remotely. */
-export function operatorOperations({ store, now, rootSigner }: OperationContext): Record<string, Operation> {
-  return {
-    'operator/issue': async (request): Promise<OperatorIdentityAnswer> => {
-      const body = request.body()
-      const name = text(body, 'name')
+export function operatorOperations({ store, now, rootSigner }: OperationContext): readonly Handler[] {
+  return [
+    handle(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
       if (name.length > MAX_OPERATOR_NAME_LENGTH)
         throw new ClusterError('USAGE', `the name has at most ${MAX_OPERATOR_NAME_LENGTH} characters`)
-      const lifetimeMs = wholeNumberOrNull(body, 'lifetimeMs') ?? DEFAULT_OPERATOR_LIFETIME_MS
       if (lifetimeMs < 1000 || lifetimeMs > MAX_OPERATOR_LIFETIME_MS)
         throw new ClusterError('USAGE', 'an operator identity is valid for at most a day; give a shorter time')
-      const csr = parseCsr(text(body, 'csr'))
+      const csr = parseCsr(request)
       const state = store.state()
       const clusterId = parseClusterId(foundedCluster(state).clusterId)
       // An existing name gets a further certificate.
-      const known = listOperators(state.operators).find((each) => each.eviction === null && each.name === name)
+      const known = operatorsIn(state.operators).find((each) => each.eviction === null && each.name === name)
       const operatorId = known?.operatorId ?? parseNodeId(createId(systemRandom))
       const grant = { operatorId, clusterId, lifetimeMs }
       const certificate = await issue(foundedCluster(state), rootSigner, csr, grant, now())
@@ -94,18 +91,25 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
         trustBundle,
         evictions: formatEvictions(store.state().evictions, clusterId),
       }
-    },
-    'operator/ls': (): readonly OperatorAnswer[] =>
-      listOperators(store.state().operators).map(({ operatorId, name, admittedAt, certificates, eviction }) => ({
-        id: operatorId,
-        name,
-        admittedAt,
-        state:
-          eviction !== null ? 'removed' : certificates.some(({ notAfter }) => notAfter > now()) ? 'active' : 'expired',
-        notAfter: certificates.at(-1)?.notAfter ?? null,
-      })),
-    'operator/rm': async (request) => {
-      const given = text(request.body(), 'operator')
+    }),
+    handle(listOperators, (input) =>
+      wholeList(
+        input,
+        operatorsIn(store.state().operators).map(({ operatorId, name, admittedAt, certificates, eviction }) => ({
+          id: operatorId,
+          name,
+          admittedAt,
+          state:
+            eviction !== null
+              ? 'removed'
+              : certificates.some(({ notAfter }) => notAfter > now())
+                ? 'active'
+                : 'expired',
+          notAfter: certificates.at(-1)?.notAfter ?? null,
+        })),
+      ),
+    ),
+    handle(removeOperator, async ({ operator: given }) => {
       let id = ''
       await store.commit((state) => {
         const { operatorId } = findOperator(state, given)
@@ -115,6 +119,6 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
         ]
       })
       return { id }
-    },
-  }
+    }),
+  ]
 }

@@ -1,12 +1,12 @@
 import { listNodes, type Role } from '@leastwise/identity'
 import type { RoleAnswer } from '../../contract/answers.ts'
-import { text } from '../../contract/fields.ts'
-import type { Operation } from '../../contract/operator-request.ts'
+import { demoteNode, promoteNode } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
 import { rootExposedBy } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { warnNodesBelow, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
+import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
@@ -21,13 +21,13 @@ export function roleOperations({
   connectionsOf,
   engine,
   presence,
-}: OperationContext): Record<string, Operation> {
+}: OperationContext): readonly Handler[] {
   const change = async (given: string, role: Role): Promise<RoleAnswer> => {
     const { nodeId } = findNode(store.state(), given, { presence })
     if (role === 'worker') await warnNodesBelow(store, nodeId, now())
     const open = connectionsOf(nodeId)
     await store.commit((state) => [
-      ...orders(state, { nodeId, role, self, now: now() }),
+      ...roleCommands(state, { nodeId, role, self, now: now() }),
       ...(role === 'worker' ? rootExposedBy(state, nodeId, engine, now()) : []),
     ])
     // The membership watcher may have closed the connections already.
@@ -36,10 +36,10 @@ export function roleOperations({
     if (role === 'worker') await engine.expel(nodeId, { snapshot: store.snapshot })
     return { id: nodeId, role, cutSessions }
   }
-  return {
-    'node/promote': async (request) => await change(text(request.body(), 'node'), 'manager'),
-    'node/demote': async (request) => await change(text(request.body(), 'node'), 'worker'),
-  }
+  return [
+    handle(promoteNode, async ({ id }) => await change(id, 'manager')),
+    handle(demoteNode, async ({ id }) => await change(id, 'worker')),
+  ]
 }
 
 interface Change {
@@ -50,7 +50,7 @@ interface Change {
 }
 
 /** This runs on the newest state. So if two managers demote each other at once, one stays a manager. */
-function orders(state: ClusterState, { nodeId, role, self, now }: Change): readonly ClusterCommand[] {
+function roleCommands(state: ClusterState, { nodeId, role, self, now }: Change): readonly ClusterCommand[] {
   const node = findNode(state, nodeId)
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')
   if (!managers.some((each) => each.nodeId === self))

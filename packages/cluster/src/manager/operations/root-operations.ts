@@ -1,22 +1,12 @@
 import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import type { RootAnswer } from '../../contract/answers.ts'
-import { text, wholeNumberOrNull } from '../../contract/fields.ts'
-import type { Operation } from '../../contract/operator-request.ts'
-import type { OwnCa } from '../ca/root/new-root.ts'
+import { abortRootRotation, awaitRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
+import { ClusterError } from '../../errors.ts'
 import { rotationMembers } from '../ca/root/rotation-driver.ts'
 import { startRotation } from '../ca/root/start-rotation.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
+import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
-
-/** Returns the CA that came with the request; null if the cluster should create one. */
-function ownCaIn(body: Readonly<Record<string, unknown>>): OwnCa | null {
-  if ((body['certificates'] ?? null) === null) return null
-  return {
-    certificates: text(body, 'certificates'),
-    privateKey:
-      (body['privateKey'] ?? null) === null ? null : Uint8Array.from(Buffer.from(text(body, 'privateKey'), 'base64')),
-  }
-}
 
 /** Returns the progress of the root rotation. */
 export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }: OperationContext): RootAnswer {
@@ -30,29 +20,48 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
 }
 
 /** The operator's commands for the root. The manager's rotation driver does the remaining work. */
-export function rootOperations(context: OperationContext, signal: AbortSignal): Record<string, Operation> {
+export function rootOperations(context: OperationContext, signal: AbortSignal): readonly Handler[] {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => rootStatus(context)
-  return {
-    'root/status': status,
-    'root/rotate': async (request) => {
-      const body = request.body()
-      const evictAfterMs = wholeNumberOrNull(body, 'evictAfterMs')
+  return [
+    handle(readRoot, status),
+    handle(rotateRoot, async ({ exposed = false, evictAfterMs, tokenOverlapMs, certificates, privateKey }) => {
+      if (certificates === undefined && privateKey !== undefined)
+        throw new ClusterError('USAGE', 'the key of a root goes with its certificate; give both')
+      const ownCa =
+        certificates === undefined
+          ? null
+          : { certificates, privateKey: privateKey === undefined ? null : Uint8Array.from(privateKey) }
       const policy = {
         ...DEFAULT_ROTATION_POLICY,
         stragglers:
-          evictAfterMs === null ? ({ mode: 'wait' } as const) : { mode: 'evict' as const, afterMs: evictAfterMs },
-        tokenOverlapMs: wholeNumberOrNull(body, 'tokenOverlapMs') ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
-        drains: body['exposed'] !== true,
+          evictAfterMs === undefined ? ({ mode: 'wait' } as const) : { mode: 'evict' as const, afterMs: evictAfterMs },
+        tokenOverlapMs: tokenOverlapMs ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
+        drains: !exposed,
       }
       // The cluster may have been founded while the clock was ahead. Its new root must not be from the future, too.
       context.believeClock()
-      await startRotation(ownCaIn(body), policy, { store, rootSigner, now, signal })
+      await startRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()
-    },
-    'root/abort': async () => {
+    }),
+    handle(awaitRootRotation, () => {
+      const { rotation, roots } = foundedCluster(store.state())
+      const oldRoot = rotation === null || rotation.phase === 'finishing' ? null : roots[0].certificate
+      return async function* (until) {
+        for await (const state of store.watch({ signal: until })) {
+          const { rotation, roots } = foundedCluster(state)
+          if (rotation !== null && rotation.phase !== 'finishing') continue
+          if (roots[0].certificate === oldRoot)
+            throw new ClusterError('ROTATION_STOPPED', 'the root rotation was aborted, and the old root stays')
+          yield status()
+          return
+        }
+        until.throwIfAborted()
+      }
+    }),
+    handle(abortRootRotation, async () => {
       await store.commit(() => [{ part: 'authority', command: { type: 'abort-rotation', now: now() } }])
       return status()
-    },
-  }
+    }),
+  ]
 }

@@ -1,13 +1,13 @@
 import { SecretsError, secretVersions } from '@leastwise/secrets'
-import { text, wholeNumberOrNull } from '../../contract/fields.ts'
-import type { Operation, Parts } from '../../contract/operator-request.ts'
+import { followRotation, offerValue, switchValue } from '../../contract/operations/secret-rotation.ts'
 import { originOf } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
-import type { Needs } from '../ports/parts.ts'
 import { rotationOf } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findTask } from '../state/parts/task-list.ts'
+import { type Handler, handle } from './handler.ts'
+import type { OperationContext } from './operation-context.ts'
 import { findSecret } from './secret-operations.ts'
 
 type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
@@ -36,16 +36,20 @@ function checkNotPinned(state: ClusterState, id: string): void {
 }
 
 /** The operations that `rotateSecret` calls. */
-export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' | 'store'>): Record<string, Operation> {
+export function rotationOperations({
+  store,
+  now,
+  sleep,
+}: Pick<OperationContext, 'now' | 'sleep' | 'store'>): readonly Handler[] {
   const change = async (given: string, plan: (id: string, state: ClusterState) => readonly Catalogue[]) => {
     await store.commit((state) =>
       plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),
     )
     return {}
   }
-  return {
-    'secret/rotation': (request): Parts => {
-      const { id, users } = findSecret(store.state(), text(request.body(), 'secret'))
+  return [
+    handle(followRotation, ({ secret }) => {
+      const { id, users } = findSecret(store.state(), secret)
       const pauseMs = PAUSE_PER_TASK_MS * users.length
       return async function* (signal) {
         let said = ''
@@ -57,35 +61,31 @@ export function rotationOperations({ store, now, sleep }: Needs<'now' | 'sleep' 
           if (pauseMs >= 1) await sleep(pauseMs, { signal })
         }
       }
-    },
-    'secret/offer': async ({ query, bytes }) => {
-      try {
-        let version = 0
-        await change(query.get('secret') ?? '', (id, state) => {
-          checkOwnValue(findSecret(state, id))
-          checkNotPinned(state, id)
-          const offered = rotationOf(state, id)
-          // Two operators at once would each make another value valid at the source.
-          if (offered !== null && String(offered.version) !== query.get('replaced'))
-            throw new ClusterError(
-              'ROTATION_UNFINISHED',
-              'somebody else is rotating the secret; wait for the end, or look at its versions',
-            )
-          version = (secretVersions(state.secrets, id)[0]?.valueVersion ?? 0) + 1
-          const update = { type: 'update', id, value: bytes, next: true, now: now() } as const
-          return offered?.step === 'offered'
-            ? [{ type: 'retire', id, valueVersion: offered.version, now: now() }, update]
-            : [update]
-        })
-        return { version }
-      } finally {
-        bytes.fill(0)
-      }
-    },
-    'secret/switch': async (request) => {
-      const body = request.body()
-      const valueVersion = wholeNumberOrNull(body, 'version') ?? 0
-      return await change(text(body, 'secret'), (id) => [{ type: 'switch', id, valueVersion, now: now() }])
-    },
-  }
+    }),
+    handle(offerValue, async ({ secret, value, replaced }) => {
+      let version = 0
+      await change(secret, (id, state) => {
+        checkOwnValue(findSecret(state, id))
+        checkNotPinned(state, id)
+        const offered = rotationOf(state, id)
+        // Two operators at once would each make another value valid at the source.
+        if (offered !== null && offered.version !== replaced)
+          throw new ClusterError(
+            'ROTATION_UNFINISHED',
+            'another caller is rotating the secret; wait for the end, or look at its versions',
+          )
+        version = (secretVersions(state.secrets, id)[0]?.valueVersion ?? 0) + 1
+        const update = { type: 'update', id, value, next: true, now: now() } as const
+        return offered?.step === 'offered'
+          ? [{ type: 'retire', id, valueVersion: offered.version, now: now() }, update]
+          : [update]
+      })
+      return { version }
+    }),
+    handle(
+      switchValue,
+      async ({ secret, version: valueVersion }) =>
+        await change(secret, (id) => [{ type: 'switch', id, valueVersion, now: now() }]),
+    ),
+  ]
 }

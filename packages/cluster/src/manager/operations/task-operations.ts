@@ -2,9 +2,17 @@ import { nodeOf, parseZone } from '@leastwise/identity'
 import { parseService } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { AwaitedTask, TaskAnswer, TaskDetails } from '../../contract/answers.ts'
-import { text, texts, wholeNumberOrNull } from '../../contract/fields.ts'
-import type { Operation, Parts } from '../../contract/operator-request.ts'
+import type { AwaitedTask, TaskAnswer } from '../../contract/answers.ts'
+import {
+  awaitTask,
+  inspectTask,
+  listTasks,
+  readOutput,
+  removeTask,
+  runTask,
+  runTaskToItsEnd,
+  type TaskRequest,
+} from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { valuesOf } from '../../storage/shared-map.ts'
@@ -18,6 +26,8 @@ import { taskMeant } from '../tasks/find-task.ts'
 import { taskLines } from '../tasks/task-lines.ts'
 import { environmentOf, templatesOf } from '../tasks/task-templates.ts'
 import { taskToItsEnd } from '../tasks/task-to-its-end.ts'
+import { waitForEnd } from '../tasks/wait-for-end.ts'
+import { type Handler, handle, withoutLog } from './handler.ts'
 import { answerList, placeInTime } from './lists.ts'
 import { nodeStateOf } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -41,38 +51,35 @@ export const taskAnswer = (task: TaskRecord): TaskAnswer => ({
 })
 
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
-function placeOf(body: Readonly<Record<string, unknown>>, presence: OperationContext['presence']) {
-  if (body['node'] !== undefined && body['zone'] !== undefined)
+function placeOf({ nodeId, zone }: TaskRequest, presence: OperationContext['presence']) {
+  if (nodeId !== undefined && zone !== undefined)
     throw new ClusterError('USAGE', 'name the node of the task or its zone, not both')
-  if (body['node'] !== undefined) {
-    const node = text(body, 'node')
-    return (state: ClusterState): string => findNode(state, node, { role: 'worker', presence }).nodeId
-  }
-  const zone = body['zone'] === undefined ? null : parseZone(text(body, 'zone'))
-  return (state: ClusterState): string => chooseNode(state, zone, presence)
+  if (nodeId !== undefined)
+    return (state: ClusterState): string => findNode(state, nodeId, { role: 'worker', presence }).nodeId
+  const parsed = zone === undefined ? null : parseZone(zone)
+  return (state: ClusterState): string => chooseNode(state, parsed, presence)
 }
 
-export function taskOperations(context: OperationContext): Record<string, Operation> {
-  const { store, now, presence, logs, outside } = context
+export function taskOperations(context: OperationContext): readonly Handler[] {
+  const { store, now, sleep, presence, logs, outside } = context
   const awaited = (task: TaskRecord): AwaitedTask => {
     const nodeState = nodeStateOf(context, task.nodeId)
     // Without the reports of the other managers, the node may be connected to one of them.
     const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
     return { ...taskAnswer(task), ...(isAway && !hasEnded(task) ? { nodeState } : {}) }
   }
-  const run = async (body: Readonly<Record<string, unknown>>): Promise<AwaitedTask> => {
-    const references = texts(body, 'secrets').map(parseSourcedReference)
-    const command = texts(body, 'command')
-    const spec = body['spec'] === undefined ? {} : { spec: JSON.stringify(body['spec']) }
-    const service = body['service'] === undefined ? {} : { service: parseService(text(body, 'service')) }
-    const signal = body['secretSignal'] === undefined ? {} : { secretSignal: parseSignal(text(body, 'secretSignal')) }
-    const stopGraceMs = wholeNumberOrNull(body, 'stopGraceMs')
-    const grace = stopGraceMs === null ? {} : { stopGraceMs }
+  const run = async (request: TaskRequest): Promise<AwaitedTask> => {
+    const { command = [], secrets = [], stopGraceMs } = request
+    const references = secrets.map(parseSourcedReference)
+    const spec = request.spec === undefined ? {} : { spec: JSON.stringify(request.spec) }
+    const service = request.service === undefined ? {} : { service: parseService(request.service) }
+    const signal = request.secretSignal === undefined ? {} : { secretSignal: parseSignal(request.secretSignal) }
+    const grace = stopGraceMs === undefined ? {} : { stopGraceMs }
     const files = references.map(({ target }) => target)
-    const templates = await templatesOf(body['templates'], files, command)
-    const env = await environmentOf(body['env'], { secrets: files, templates: Object.keys(templates.templates ?? {}) })
+    const templates = await templatesOf(request.templates, files, command)
+    const env = await environmentOf(request.env, { secrets: files, templates: Object.keys(templates.templates ?? {}) })
     const id = createId(systemRandom)
-    const place = placeOf(body, presence)
+    const place = placeOf(request, presence)
     const plan = (state: ClusterState, own: TaskValues): readonly ClusterCommand[] => {
       const nodeId = place(state)
       const secrets: readonly TaskSecret[] = references.map((asked) => {
@@ -88,8 +95,17 @@ export function taskOperations(context: OperationContext): Record<string, Operat
           part: 'tasks',
           command: {
             type: 'run',
-            ...{ id, nodeId, command, secrets, now: now() },
-            ...{ ...spec, ...service, ...signal, ...grace, ...templates, ...env },
+            id,
+            nodeId,
+            command,
+            secrets,
+            now: now(),
+            ...spec,
+            ...service,
+            ...signal,
+            ...grace,
+            ...templates,
+            ...env,
           },
         },
       ]
@@ -101,15 +117,24 @@ export function taskOperations(context: OperationContext): Record<string, Operat
     if (task === null) throw new ClusterError('NOT_FOUND', 'the task was removed at once')
     return awaited(task)
   }
-  return {
-    'task/run': async (request) => await run(request.body()),
-    'task/run-to-its-end': async (request) => {
-      const { id } = await run(request.body())
-      const parts: Parts = (signal) => taskToItsEnd({ store, logs, now, answerOf: awaited }, id, signal)
-      return parts
-    },
-    'task/ls': (request) =>
-      answerList(request, {
+  return [
+    handle(runTask, run),
+    handle(runTaskToItsEnd, async (request) => {
+      const { id } = await run(request)
+      return (signal: AbortSignal) => taskToItsEnd({ store, logs, now, answerOf: awaited }, id, signal)
+    }),
+    withoutLog(
+      handle(
+        awaitTask,
+        ({ id, lostAfterMs }) =>
+          async function* (signal) {
+            const inspect = (): AwaitedTask => awaited(taskMeant(store.state().tasks, id))
+            yield taskAnswer(await waitForEnd({ store, clock: { now, sleep }, inspect }, { id, lostAfterMs }, signal))
+          },
+      ),
+    ),
+    handle(listTasks, (input) =>
+      answerList(input, {
         items: valuesOf(store.state().tasks.byId),
         keyOf: ({ createdAt, id }) => placeInTime(createdAt, id),
         answerOf: taskAnswer,
@@ -120,26 +145,24 @@ export function taskOperations(context: OperationContext): Record<string, Operat
           state: { values: TASK_STATES, of: ({ state }) => state },
         },
       }),
-    'task/inspect': (request): TaskDetails => {
+    ),
+    handle(inspectTask, ({ id }) => {
       const { membership, tasks } = store.state()
-      const task = taskMeant(tasks, text(request.body(), 'task'))
+      const task = taskMeant(tasks, id)
       const zone = nodeOf(membership, task.nodeId)?.zone
       const { startedAt = null, endedAt = null } = task
       return {
         ...awaited(task),
         ...(zone === undefined ? {} : { zone }),
-        ...{ startedAt, endedAt },
+        startedAt,
+        endedAt,
       }
-    },
-    'task/logs': (request) => {
-      const body = request.body()
-      const { id } = taskMeant(store.state().tasks, text(body, 'task'))
-      const follow = body['follow'] === true
-      const lines: Parts = (signal) => taskLines({ store, logs }, id, { follow, signal })
-      return lines
-    },
-    'task/rm': async (request) => {
-      const given = text(request.body(), 'task')
+    }),
+    handle(readOutput, ({ id: given, follow = false }) => {
+      const { id } = taskMeant(store.state().tasks, given)
+      return (signal: AbortSignal) => taskLines({ store, logs }, id, { follow, signal })
+    }),
+    handle(removeTask, async ({ id: given }) => {
       let id = ''
       await store.commit((state) => {
         id = taskMeant(state.tasks, given).id
@@ -149,6 +172,6 @@ export function taskOperations(context: OperationContext): Record<string, Operat
         ]
       })
       return { id }
-    },
-  }
+    }),
+  ]
 }

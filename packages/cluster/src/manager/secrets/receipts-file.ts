@@ -1,39 +1,17 @@
 import { type ClusterId, IdentityError, parseClusterId } from '@leastwise/identity'
-import { chainedHash, type Receipt } from '../../contract/receipt.ts'
+import {
+  chainedHash,
+  type Receipt,
+  type ReceiptsCheck,
+  type ReceiptsHead,
+  type ReceiptsSeal,
+} from '../../contract/receipt.ts'
 import { ClusterError } from '../../errors.ts'
 import { encodePlain } from '../../storage/plain-data.ts'
 import { json } from '../../system/print.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { managerBehind, signed } from '../keys/signed-statements.ts'
 import { type ReceiptBook, receiptsIn } from '../state/parts/receipt-book.ts'
-
-/** The first line of a file of receipts. */
-export interface ReceiptsHead {
-  readonly clusterId: string
-  /** The number of the first receipt. */
-  readonly first: number
-  /** The hash of the chain before it, in hexadecimal. */
-  readonly before: string
-}
-
-/** The last line of a file of receipts. */
-export interface ReceiptsSeal {
-  readonly signedAt: number
-  /** The number of the last receipt. */
-  readonly last: number
-  /** The hash of the chain up to it, in hexadecimal. */
-  readonly hash: string
-  /** The signature by the manager's node key, in Base64. */
-  readonly signature: string
-  /** The manager's certificates, PEM. */
-  readonly certificates: string
-}
-
-/** The verified facts of a valid file of receipts. */
-export interface ReceiptsCheck extends ReceiptsHead, Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'> {
-  /** The manager that signed the file. */
-  readonly managerId: string
-}
 
 const LABEL = 'leastwise receipts v1'
 

@@ -1,11 +1,10 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { isInParts, type Operation, type Parts } from '../../contract/operator-request.ts'
+import { isInParts, type Parts, type Responder } from '../../contract/wire-form.ts'
 import { ClusterError, publicFace } from '../../errors.ts'
 import { listenAlone } from '../../system/listen-alone.ts'
 import { traceOf } from '../../system/print.ts'
 import { operatorSocket } from '../../system/socket-paths.ts'
-import { checkFields } from './request-fields.ts'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 const MAX_BODY_BYTES = 1024 * 1024
@@ -39,16 +38,6 @@ async function readBody(request: IncomingMessage): Promise<Uint8Array> {
   return body
 }
 
-function parseBody(bytes: Uint8Array): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>
-  } catch {
-    // Falls through to the common refusal, which does not repeat the request's content.
-  }
-  throw new ClusterError('USAGE', 'the request is not a JSON object')
-}
-
 /** Sends each part as one line, no faster than the client reads. */
 async function answerInParts(response: ServerResponse, parts: Parts): Promise<void> {
   const gone = new AbortController()
@@ -70,21 +59,18 @@ async function answerInParts(response: ServerResponse, parts: Parts): Promise<vo
 export async function answerOperator(
   request: IncomingMessage,
   response: ServerResponse,
-  find: (path: string) => Operation | undefined,
+  find: (path: string) => Responder | undefined,
+  { isLocal }: { readonly isLocal: boolean },
 ): Promise<void> {
   let status = 200
   let text: string
   try {
     // Not parsed with `URL`, since the request's target may not be a valid URL.
     const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/su)
-    const operation = request.method === 'POST' ? find(path.slice(1)) : undefined
-    if (operation === undefined)
+    const respond = request.method === 'POST' ? find(path.slice(1)) : undefined
+    if (respond === undefined)
       throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
-    const bytes = await readBody(request)
-    let parsed: ReturnType<typeof parseBody> | undefined
-    const asked = { query: new URLSearchParams(query), bytes, body: () => (parsed ??= parseBody(bytes)) }
-    checkFields(path.slice(1), asked.query, bytes.length === 0 ? () => ({}) : asked.body)
-    const answer = await operation(asked)
+    const answer = await respond({ query: new URLSearchParams(query), bytes: await readBody(request), isLocal })
     if (isInParts(answer)) {
       await answerInParts(response, answer)
       return
@@ -106,10 +92,10 @@ export async function answerOperator(
  */
 export async function serveOperator(
   dataDirectory: string,
-  find: (path: string) => Operation | undefined,
+  find: (path: string) => Responder | undefined,
 ): Promise<Server> {
   const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
-    void answerOperator(request, response, find)
+    void answerOperator(request, response, find, { isLocal: true })
   })
   if (await listenAlone(server, operatorSocket(dataDirectory))) return server
   throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)

@@ -2,7 +2,7 @@ import { TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
-import { isInParts, type Operation } from '../../contract/operator-request.ts'
+import { isInParts, type Responder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import { type Address, formatAddress } from '../../system/address.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -26,20 +26,13 @@ export interface OperatorEndpoint {
   readonly close: () => void
 }
 
-/** Operations that name a file on the manager's machine. A remote operator could use them to write files there. */
-const ON_THE_MACHINE: ReadonlySet<string> = new Set(['backup/create'])
-
-const onlyOnTheMachine = (): never => {
-  throw new ClusterError('OPERATOR_REFUSED', "this writes a file of the manager's machine; run the command there")
-}
-
 /**
  * Serves remote operators the operations of the local socket, over TLS. The client's certificate must belong to an
  * active operator at the time of each request. Nodes are refused, including managers.
  */
 export async function serveOperators(
   where: Address,
-  find: (path: string) => Operation | undefined,
+  find: (path: string) => Responder | undefined,
   { tls, trust, store, announce }: OperatorEndpointOptions,
 ): Promise<OperatorEndpoint> {
   const judge = (operator: OperatorIdentity, state: ClusterState): void => {
@@ -59,14 +52,14 @@ export async function serveOperators(
   }
   /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
-    (socket: unknown, operation: Operation): Operation =>
+    (socket: unknown, respond: Responder): Responder =>
     async (request) => {
       const operator = operatorBehind(socket)
       const answer = await askedBy(
         (state) => {
           judge(operator, state)
         },
-        () => operation(request),
+        () => respond(request),
       )
       if (!isInParts(answer)) return answer
       return async function* (signal: AbortSignal) {
@@ -84,10 +77,11 @@ export async function serveOperators(
     onRequest: (operator, request, response) => {
       const [path = ''] = (request.url ?? '').split('?')
       announce({ event: 'operator-call', operator, path: path.slice(1) })
-      void answerOperator(request, response, (asked) => {
-        const operation = ON_THE_MACHINE.has(asked) ? onlyOnTheMachine : find(asked)
-        return operation === undefined ? undefined : judgedAgain(request.socket, operation)
-      })
+      const findJudged = (asked: string): Responder | undefined => {
+        const respond = find(asked)
+        return respond === undefined ? undefined : judgedAgain(request.socket, respond)
+      }
+      void answerOperator(request, response, findJudged, { isLocal: false })
     },
   })
   // A renewed certificate of this manager, or a new trust bundle, applies from the next connection.

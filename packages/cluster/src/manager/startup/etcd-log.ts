@@ -19,10 +19,10 @@ export interface EtcdLogOptions extends EtcdClientOptions {
  * @throws TypeError if an address is invalid, or is not protected by TLS with a client certificate.
  */
 export function etcdLog(options: EtcdLogOptions): SharedLog {
-  knownOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of texts', tls: 'an object?' })
+  knownOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of strings', tls: 'an object?' })
   if (options.tls !== undefined)
     for (const name of ['trustBundle', 'certificateChain', 'privateKey'] as const)
-      checkArgument('etcdLog', `tls.${name}`, options.tls[name], 'a text or bytes')
+      checkArgument('etcdLog', `tls.${name}`, options.tls[name], 'a string or bytes')
   // Validates the options now, before the manager's keys are opened.
   etcdClient(options)
     .close()
@@ -33,6 +33,7 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
 /** The managers' log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use. */
 export function logThrough(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {
+    connect,
     found: async (directory, founding) => {
       await using etcd = connect()
       return await foundInEtcd(directory, etcd, founding)

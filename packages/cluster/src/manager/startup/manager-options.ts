@@ -58,33 +58,33 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
 export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecider>>>
 
 const OPTIONS = {
-  advertise: 'a text?',
+  advertise: 'a string?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
-  listen: 'a text',
+  listen: 'a string',
   log: 'an object?',
-  managers: 'a list of texts?',
+  managers: 'a list of strings?',
   maxConnections: 'a whole number from 1 up?',
   maxConnectionsPerAddress: 'a whole number from 1 up?',
   networkKeys: 'true or false?',
   onEvent: 'a function?',
-  operatorListen: 'a text?',
+  operatorListen: 'a string?',
   ownCa: 'an object?',
   root: 'an object?',
   signal: 'an AbortSignal?',
   sources: 'an object?',
   state: 'an object?',
-  token: 'a text or bytes?',
-  trustDomain: 'a text?',
+  token: 'a string or bytes?',
+  trustDomain: 'a string?',
   trustPublic: 'the path of a directory?',
-  unlockKey: 'a text or bytes?',
+  unlockKey: 'a string or bytes?',
 } as const
 
 /** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
   const { ownCa, log, root, sources } = knownOptions('openManager', options, OPTIONS)
   if (ownCa !== undefined)
-    knownOptions('ownCa of openManager', ownCa, { certificates: 'a text', privateKey: 'a text or bytes' })
+    knownOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // With any other value the root key or the log would silently stay in this directory.
   if (root !== undefined)
     checkMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')

@@ -3,11 +3,12 @@ import { join } from 'node:path'
 import { openKeyFile } from '@leastwise/identity/node'
 import { type KeyStore, type SealedLog, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
-import { etcdClient } from '@leastwise/raftlog-etcd/node'
 import { ClusterError } from '../../errors.ts'
 import { wrapperOf } from '../../storage/lock-wrapper.ts'
 import { encodePlain } from '../../storage/plain-data.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
+import { checkMember, knownOptions, noneUndefined } from '../../system/options.ts'
+import { typedCredential } from '../../system/typed-text.ts'
 import { RING } from '../keys/manager-keys.ts'
 import { decodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
@@ -16,9 +17,10 @@ import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
 import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { decide } from '../state/cluster-decider.ts'
 import { openStore } from '../state/store.ts'
-import type { EtcdLogOptions } from './etcd-log.ts'
 import { isFounded, makeState } from './found.ts'
+import type { SharedLog } from './shared-log.ts'
 
+/** The manager that a backup has brought back. */
 export interface Restored {
   readonly clusterId: string
   readonly nodeId: string
@@ -26,16 +28,45 @@ export interface Restored {
   readonly entries: number
 }
 
+/** Options of `restoreManager`. */
 export interface RestoreOptions {
-  readonly unlockKey: Uint8Array
-  /**
-   * The digest that was recorded when the backup was made, so that no other backup is accepted. Null if none was
-   * recorded.
-   */
-  readonly digest: Uint8Array | null
-  /** The etcd for the log; null for the data directory. */
-  readonly etcd: EtcdLogOptions | null
-  readonly signal: AbortSignal
+  /** The backup. */
+  readonly file: string
+  /** The new directory of the manager. It must hold no manager. */
+  readonly directory: string
+  /** The unlock key under which the backup was made. */
+  readonly unlockKey: string | Uint8Array
+  /** The digest that `backup` gave. Without it, every backup under this unlock key is accepted, also an older one. */
+  readonly digest?: string
+  /** An empty etcd for the log: `etcdLog(…)` of `leastwise/etcd`. The log goes into the directory unless given. */
+  readonly log?: SharedLog
+  readonly signal?: AbortSignal
+}
+
+/**
+ * Parses the digest that `backup` gave. It may be in upper or lower case, in quotes, and in groups with spaces, colons
+ * or hyphens between them.
+ */
+export function parseDigest(text: string): Uint8Array {
+  const digits = text.replaceAll(/[\s:"'`\u200b-]/g, '').replace(/^0x/i, '')
+  if (!/^[0-9a-f]{64}$/i.test(digits))
+    throw new ClusterError('USAGE', 'the digest does not have 64 hexadecimal digits; copy it as backup printed it')
+  return Uint8Array.from(Buffer.from(digits, 'hex'))
+}
+
+function validate(options: RestoreOptions): RestoreOptions {
+  const { log } = knownOptions('restoreManager', options, {
+    digest: 'a string?',
+    directory: 'the path of a directory',
+    file: 'the path of a file',
+    log: 'an object?',
+    signal: 'an AbortSignal?',
+    unlockKey: 'a string or bytes',
+  })
+  // A digest from a variable that is not set must not let every backup pass.
+  noneUndefined('restoreManager', options)
+  if (log !== undefined) checkMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
+  return options
 }
 
 /**
@@ -56,12 +87,16 @@ async function leaveNumbersOut(log: SealedLog): Promise<void> {
  *
  * @throws {@link ClusterError} `ALREADY_FOUNDED`, `CLUSTER_EXISTS`
  */
-export async function restoreManager(
-  dataDirectory: string,
-  file: string,
-  { unlockKey, digest: noted, etcd: settings, signal }: RestoreOptions,
-): Promise<Restored> {
-  const wrapper = wrapperOf(unlockKey)
+export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+  const {
+    file,
+    directory: dataDirectory,
+    unlockKey,
+    log: shared,
+    signal = new AbortController().signal,
+  } = validate(options)
+  const noted = options.digest === undefined ? null : parseDigest(options.digest)
+  const wrapper = wrapperOf(new TextEncoder().encode(typedCredential('unlock key', unlockKey)))
   const takeBack = prepareDataDirectory(dataDirectory)
   try {
     if (isFounded(dataDirectory))
@@ -69,10 +104,12 @@ export async function restoreManager(
         'ALREADY_FOUNDED',
         'there is a manager in the data directory already; restore into another directory',
       )
-    await using etcd = settings === null ? null : usingEtcd(() => etcdClient(settings))
+    await using etcd = shared === undefined ? null : usingEtcd(shared.connect)
     if (etcd !== null) await refuseSecondCluster(etcd, { signal })
     const verified = await verifyBackup(readBackupFile(file), {
-      ...{ suite: nodeCipherSuite, wrapper, signal },
+      suite: nodeCipherSuite,
+      wrapper,
+      signal,
       ...(noted === null ? {} : { digest: noted }),
     })
     const { clusterId, logId, last } = verified.header

@@ -3,7 +3,7 @@ import type { OperatorTrust } from '@leastwise/identity/node'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import { operationsOf } from '../operations/find-operation.ts'
+import { operationsOf } from '../operations/all-operations.ts'
 import { createConditionBoard } from '../operations/health/condition-board.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createOutside } from '../secrets/sources/outside.ts'
@@ -43,6 +43,7 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
 
   const context = {
     ...parts,
+    address,
     externalCa,
     identity,
     recheck,
@@ -62,7 +63,6 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     nodeId,
     address,
     isReadOnly,
-    conditions: conditions.list,
     operations,
     store,
     clock,

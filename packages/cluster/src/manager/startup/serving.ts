@@ -1,11 +1,10 @@
 import type { Clock } from '@leastwise/identity'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import type { Operation } from '../../contract/operator-request.ts'
+import type { Responder } from '../../contract/wire-form.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { ServiceTls } from '../../services/service-types.ts'
 import type { Address } from '../../system/address.ts'
-import type { Operations } from '../operations/find-operation.ts'
-import type { ConditionBoard } from '../ports/condition-board.ts'
+import type { Operations } from '../operations/dispatch.ts'
 import type { Store } from '../state/store.ts'
 
 /** A manager that serves its cluster. */
@@ -17,7 +16,6 @@ export interface Serving {
    * True after a write has failed. The manager then serves its durable state, and accepts no changes until a restart.
    */
   readonly isReadOnly: () => boolean
-  readonly conditions: ConditionBoard['list']
   readonly operations: Operations
   readonly store: Store
   /** Every wait that a host can observe goes by this clock. */
@@ -26,6 +24,6 @@ export interface Serving {
   readonly services: ServiceTls
   readonly events: EventStream<ManagerAnnouncement>
   /** Serves remote operators until the manager is closed. Returns the address. */
-  readonly serveOperators: (where: Address, find: (path: string) => Operation | undefined) => Promise<string>
+  readonly serveOperators: (where: Address, find: (path: string) => Responder | undefined) => Promise<string>
   readonly close: () => Promise<void>
 }

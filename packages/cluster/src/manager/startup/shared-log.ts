@@ -1,4 +1,5 @@
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
+import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import type { JoinOptions } from '@leastwise/swarm/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import type { Engine, LogMember } from '../ports/engine.ts'
@@ -6,6 +7,8 @@ import type { FoundOptions } from './found.ts'
 
 /** A log that several managers share outside their data directories, and the ways in which a manager gets access. */
 export interface SharedLog {
+  /** Opens a connection, which the caller closes. */
+  readonly connect: () => EtcdClient
   /** Founds a cluster with its log in this place. */
   readonly found: (directory: string, options: FoundOptions) => Promise<readonly NewTokenAnswer[]>
   /** Joins a cluster as one more manager. */

@@ -1,9 +1,8 @@
 import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import type { Operation } from '../../contract/operator-request.ts'
 import { checkUnusedToken } from '../../contract/unused-token.ts'
-import { asError, ClusterError, codeOf } from '../../errors.ts'
+import { asError, codeOf } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
 import { wrapperOf } from '../../storage/lock-wrapper.ts'
 import { formatAddress } from '../../system/address.ts'
@@ -16,9 +15,9 @@ import { publicMetadata } from '../server/public-metadata.ts'
 import { firstStart } from './first-start.ts'
 import { isFounded } from './found.ts'
 import type { JoinAsManager, ManagerSettings } from './manager-settings.ts'
+import { routeRequests } from './route-requests.ts'
 import { serveCluster } from './serve.ts'
 import type { Serving } from './serving.ts'
-import { eventOperation, statusOf, statusOperation } from './status.ts'
 import { isLocked, type Opened, openManager } from './unlocking.ts'
 
 /** A manager that runs until it is closed. */
@@ -81,7 +80,6 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   let rootSigner: LocalRootSigner | null = null
   const externalCa = root?.kind === 'external-ca' ? root.settings : null
 
-  const condition = (): 'locked' | 'starting' => (isStarting ? 'starting' : 'locked')
   let hadIdentity = true
   const fail = (error: unknown): void => {
     failure ??= asError(error)
@@ -112,32 +110,13 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     announce(readyEvent(opened, opening, operatorAddress))
   }
 
-  let unlocking: Promise<void> | null = null
-  const always: Readonly<Record<string, Operation>> = {
-    status: statusOperation(() => serving, condition),
-    events: eventOperation(events),
-    unlock: async ({ bytes }) => {
-      const isOpen = (): boolean => serving !== null
-      if (isOpen()) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
-      // One attempt at a time: the log can be opened only once.
-      const before = unlocking
-      const attempt = (async () => {
-        await before?.catch(() => undefined)
-        if (!isOpen()) await open(bytes)
-      })()
-      unlocking = attempt
-      await attempt
-      return statusOf(serving, condition())
-    },
-  }
-  const find = (path: string): Operation | undefined => {
-    if (Object.hasOwn(always, path)) return always[path]
-    if (serving !== null) return serving.operations.find(path)
-    return () => {
-      if (isStarting) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
-      throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${settings.command} unlock`)
-    }
-  }
+  const find = routeRequests({
+    serving: () => serving,
+    isStarting: () => isStarting,
+    open,
+    events,
+    command: settings.command,
+  })
 
   let begun: Promise<void> | null = null
   let tellEnd = (_: Error | null): void => undefined

@@ -1,21 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isEvicted } from '@leastwise/identity'
 import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
+import type { TaskLine } from '../../contract/answers.ts'
 import { ClusterError } from '../../errors.ts'
 import { findTask, hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts'
 import type { Store } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
-
-/** A line that a task has printed. */
-export interface TaskLine {
-  readonly stream: 'stderr' | 'stdout'
-  /** Epoch milliseconds. */
-  readonly at: number
-  /** The line with its line feed. A line of more than 16 KiB comes in parts. */
-  readonly text: string
-  /** Output before this line is no longer stored. */
-  readonly missed?: true
-}
 
 /** Where lines come from. */
 export interface TaskLinesOptions {

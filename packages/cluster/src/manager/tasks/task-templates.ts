@@ -8,6 +8,7 @@ import {
   type Template,
   type TemplateFormat,
 } from '@leastwise/secrets'
+import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** The default format of a template, by its file extension. */
@@ -73,11 +74,11 @@ function checkSecrets(template: Template, what: string, secretFiles: readonly st
  * `parseTemplate`.
  */
 export async function templatesOf(
-  given: unknown,
+  given: TaskRequest['templates'] = {},
   secretFiles: readonly string[],
   command: readonly string[],
 ): Promise<{ readonly templates?: Readonly<Record<string, Template>> }> {
-  const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
+  const entries = Object.entries(given)
   if (entries.length === 0) return {}
   const owner = { uid: null, gid: null, mode: DEFAULT_FILE_MODE }
   checkFiles(
@@ -86,8 +87,8 @@ export async function templatesOf(
   )
   const templates: (readonly [string, Template])[] = []
   for (const [file, one] of entries) {
-    const { text, format = formatOf(file, command) } = Object(one) as Readonly<Record<string, unknown>>
-    if (typeof text !== 'string' || !isFormat(format))
+    const { text, format = formatOf(file, command) } = typeof one === 'string' ? { text: one } : one
+    if (!isFormat(format))
       throw new ClusterError(
         'USAGE',
         `the template ${file} needs a format, which its name does not tell; give one of ${FORMATS.join(', ')}`,
@@ -105,12 +106,12 @@ const IS_SECRET = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
 const RUN_SECRETS = '/run/secrets/'
 
 /** Refuses a variable that would leave a program without its secret, or with two values for it. */
-function checkVariable(name: string, value: unknown, names: readonly string[], secretFiles: readonly string[]): string {
+function checkVariable(name: string, value: string, names: readonly string[], secretFiles: readonly string[]): string {
   const refuse = (why: string): ClusterError => new ClusterError('TASK_INVALID', `the variable ${name} ${why}`)
-  if (!VARIABLE.test(name) || typeof value !== 'string' || value.includes('\0'))
+  if (!VARIABLE.test(name) || value.includes('\0'))
     throw new ClusterError(
       'TASK_INVALID',
-      'the name or the value of a variable is wrong; a name has letters, digits and underscores, and does not begin with LEASTWISE_ or a digit, and a value is a text without zero bytes',
+      'the name or the value of a variable is wrong; a name has letters, digits and underscores, and does not begin with LEASTWISE_ or a digit, and a value is a string without zero bytes',
     )
   const twice = [`${name}_FILE`, `${name}__FILE`].find((other) => names.includes(other))
   if (twice !== undefined) throw refuse(`is set, and ${twice} as well; programs take one of the two, so leave one out`)
@@ -133,10 +134,10 @@ function checkVariable(name: string, value: unknown, names: readonly string[], s
  * @throws ClusterError `TASK_INVALID` when a variable is certainly a mistake; also the errors of `parseTemplate`.
  */
 export async function environmentOf(
-  given: unknown,
+  given: TaskRequest['env'] = {},
   files: { readonly secrets: readonly string[]; readonly templates: readonly string[] },
 ): Promise<{ readonly env?: Readonly<Record<string, Template>> }> {
-  const entries = Object.entries(Object(given ?? {}) as Readonly<Record<string, unknown>>)
+  const entries = Object.entries(given)
   if (entries.length === 0) return {}
   const names = entries.map(([name]) => name)
   const env: (readonly [string, Template])[] = []

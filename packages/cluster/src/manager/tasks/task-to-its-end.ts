@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { AwaitedTask, TaskProgress } from '../../contract/answers.ts'
+import type { AwaitedTask, TaskLine, TaskProgress } from '../../contract/answers.ts'
 import { ClusterError, codeOf } from '../../errors.ts'
 import { hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts'
-import { linesOf, outputToItsEnd, type TaskLine, type TaskLinesOptions } from './task-lines.ts'
+import { linesOf, outputToItsEnd, type TaskLinesOptions } from './task-lines.ts'
 import { watchTask } from './watch-task.ts'
 
 /** The pause between two attempts to read from a node that refuses at once. */

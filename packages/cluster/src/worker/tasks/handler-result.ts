@@ -80,7 +80,7 @@ export function parseHandlerResult(
   const stated = exitCode === undefined && isProgramEnd ? programCodeOf(fields) : exitCode
   if (stated !== undefined && stated !== null && !Number.isInteger(stated))
     checkArgument('node.run', 'exitCode', stated, 'a whole number')
-  if (message !== undefined) checkArgument('node.run', 'message', message, 'a text')
+  if (message !== undefined) checkArgument('node.run', 'message', message, 'a string')
   return {
     code: stated === undefined || stated === 0 ? 0 : (stated as number | null),
     signal: stated === null && isSignal(signal) ? signal : null,

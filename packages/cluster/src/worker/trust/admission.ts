@@ -3,8 +3,8 @@ import type { Task } from '@leastwise/swarm'
 import { admit, type Denial, type Verdict } from '@leastwise/trust'
 import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
+import type { SignedPolicy } from '../../trust/node-trust.ts'
 import { hashFiles } from './file-digests.ts'
-import type { SignedPolicy } from './node-trust.ts'
 
 /**
  * Resolves if the operators have signed the task.

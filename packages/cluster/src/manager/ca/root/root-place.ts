@@ -15,17 +15,17 @@ export type RootPlace =
  */
 export function hsmRoot(options: HsmSettings): RootPlace {
   const settings = knownOptions('hsmRoot', options, {
-    key: 'a text',
-    library: 'a text',
-    pin: 'a text',
-    token: 'a text',
+    key: 'a string',
+    library: 'a string',
+    pin: 'a string',
+    token: 'a string',
   })
   return { kind: 'signer', open: async () => await openHsm(settings) }
 }
 
 /** Stores the keys of the cluster's roots in files on this machine only, or on a removable disk. */
 export function fileRoot(path: string): RootPlace {
-  checkArgument('fileRoot', 'path', path, 'a text')
+  checkArgument('fileRoot', 'path', path, 'a string')
   return { kind: 'signer', open: async () => await Promise.resolve(openRootKeyFile(path)) }
 }
 
@@ -48,7 +48,7 @@ export function fileRoot(path: string): RootPlace {
 export function externalRoot(options: ExternalRootOptions): RootPlace {
   const names = {
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
-    ...({ root: 'a text?', serverRoots: 'a text?', urls: 'a list of texts' } as const),
+    ...({ root: 'a string?', serverRoots: 'a string?', urls: 'a list of strings' } as const),
   }
   const { urls, ...settings } = knownOptions('externalRoot', options, names)
   return { kind: 'external-ca', settings: { ...settings, urls: urls.map(parseCfsslUrl) } }

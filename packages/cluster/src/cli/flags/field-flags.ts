@@ -1,0 +1,100 @@
+import type { FieldKind } from '../../contract/field-kinds.ts'
+import { type AnyOperation, type Field, fieldsOf } from '../../contract/operation.ts'
+import { ClusterError } from '../../errors.ts'
+import { parseDuration } from '../../system/duration.ts'
+import { type Given, listOf } from './command.ts'
+
+/** The kinds whose flag may be repeated. */
+const REPEATED: readonly FieldKind[] = ['labels', 'names', 'strings', 'templates', 'variables']
+
+/** Returns `ttl` for `--ttl 1h`. */
+export const flagName = (flag: string): string => flag.slice(2).replace(/ .*/, '')
+
+export const isRepeated = ({ kind }: Pick<Field, 'kind'>): boolean => REPEATED.includes(kind)
+
+/** Splits `NAME=VALUE`. */
+export function splitPair(pair: string, refusal: string): readonly [string, string] {
+  const at = pair.indexOf('=')
+  if (at < 1) throw new ClusterError('USAGE', refusal)
+  return [pair.slice(0, at), pair.slice(at + 1)]
+}
+
+/** Refuses duplicate names, since one of the two entries would be lost. */
+export function byNames<Value>(
+  entries: readonly (readonly [string, Value])[],
+  refusal: string,
+): Readonly<Record<string, Value>> {
+  if (new Set(entries.map(([name]) => name)).size < entries.length) throw new ClusterError('USAGE', refusal)
+  return Object.fromEntries(entries)
+}
+
+/**
+ * Converts the words of one flag or argument to the value of its field. The result is undefined for the kinds that a
+ * command reads by itself, from a file.
+ *
+ * @param what - The name of the flag or argument, for messages.
+ */
+function parseWords({ kind, zero }: Field, words: readonly string[], what: string): unknown {
+  const [word = ''] = words
+  switch (kind) {
+    case 'count':
+      if (!/^[1-9]\d{0,8}$/.test(word)) throw new ClusterError('USAGE', `${what} takes a whole number from 1 up`)
+      return Number(word)
+    case 'integer':
+    case 'number':
+      if (!/^\d{1,9}$/.test(word)) throw new ClusterError('USAGE', `${what} has to be a whole number from 0 up`)
+      return Number(word)
+    case 'duration':
+      return zero?.test(word) === true ? 0 : parseDuration(word, what)
+    case 'role':
+      if (word !== 'manager' && word !== 'worker')
+        throw new ClusterError('USAGE', `${what} has to be worker or manager`)
+      return word
+    case 'labels':
+      return byNames(
+        words.map((pair) => splitPair(pair, 'write a label as KEY=VALUE')),
+        'two labels have the same key; give each key once',
+      )
+    case 'variables':
+      return byNames(
+        words.map((pair) => splitPair(pair, `write a variable as ${what} NAME=VALUE`)),
+        'each variable needs a name of its own',
+      )
+    case 'names':
+    case 'strings':
+      return words
+    case 'id':
+    case 'name':
+    case 'string':
+      return word
+    case 'boolean':
+    case 'presence':
+      return true
+    case 'bytes':
+    case 'json':
+    case 'key':
+    case 'pem':
+    case 'templates':
+      return undefined
+  }
+}
+
+/**
+ * Reads the fields of an operation from its arguments and flags.
+ *
+ * @param hasPresets - False for `leastwise-orchestrator`, which leaves the defaults to the manager.
+ * @throws ClusterError `USAGE`
+ */
+export function readFields(operation: AnyOperation, given: Given, hasPresets: boolean): object {
+  const positionals = [...given.positionals]
+  const input: Record<string, unknown> = {}
+  for (const [name, field] of fieldsOf(operation)) {
+    const { argument, flag, preset } = field
+    let value = hasPresets ? preset : undefined
+    if (argument !== undefined) value = parseWords(field, positionals.splice(0, 1), `the ${name}`)
+    else if (flag !== undefined && given.options[flagName(flag)] !== undefined)
+      value = parseWords(field, listOf(given, flagName(flag)), `--${flagName(flag)}`)
+    if (value !== undefined) input[name] = value
+  }
+  return input
+}

@@ -1,0 +1,109 @@
+import type { Wanted } from '../system/options.ts'
+
+/** A template as a request carries it. Without `format`, the name of the file decides. */
+export type TemplateSource = string | { readonly text: string; readonly format?: string }
+
+/** The kinds of fields, with the type that a program gives for each. */
+export interface FieldTypes {
+  readonly boolean: boolean
+  /** A secret's value. It is the whole body of its request, and the other fields go into the query. */
+  readonly bytes: string | Uint8Array
+  /** A whole number that a flag takes from 1 up. */
+  readonly count: number
+  /** Milliseconds. A flag takes a number with a unit. */
+  readonly duration: number
+  readonly id: string
+  readonly integer: number
+  readonly json: unknown
+  /** A private key, as PKCS #8 in DER. */
+  readonly key: Uint8Array
+  readonly labels: Readonly<Record<string, string>>
+  /** A name or an id. */
+  readonly name: string
+  /** One name or several. */
+  readonly names: string | readonly string[]
+  readonly number: number
+  readonly pem: string
+  /** True if the query has the field at all. */
+  readonly presence: boolean
+  readonly role: 'manager' | 'worker'
+  readonly string: string
+  readonly strings: readonly string[]
+  readonly templates: Readonly<Record<string, TemplateSource>>
+  /** The program's own variables, by name. */
+  readonly variables: Readonly<Record<string, string>>
+}
+
+export type FieldKind = keyof FieldTypes
+
+/** The rules for the values of one kind. Each function gets a value that `wanted` accepts, except for `decode`. */
+export interface KindRules<Value> {
+  readonly wanted: Wanted
+  /** Released commands send null for a missing value of most kinds. A null of these kinds is refused. */
+  readonly refusesNull?: true
+  /** Copies a value, so that a later change by the program has no effect on the request. */
+  readonly copy?: (value: Value) => Value
+  /** Returns the wire form of a value; undefined to leave the field out. */
+  readonly encode?: (value: Value) => unknown
+  /** Reads the wire form. An invalid one is returned as it is, and then fails the validation. */
+  readonly decode?: (sent: unknown, isInQuery: boolean) => unknown
+}
+
+function decodeJson(sent: unknown): unknown {
+  try {
+    return JSON.parse(String(sent))
+  } catch {
+    return sent
+  }
+}
+
+const WHOLE_NUMBER: KindRules<number> = {
+  wanted: 'a whole number',
+  decode: (sent, isInQuery) => (isInQuery && /^\d{1,15}$/.test(String(sent)) ? Number(sent) : sent),
+}
+
+export const KINDS: { readonly [Kind in FieldKind]: KindRules<FieldTypes[Kind]> } = {
+  boolean: {
+    wanted: 'true or false',
+    // Left out when false: a manager of an earlier release may not know the field.
+    encode: (value) => (value ? true : undefined),
+    decode: (sent, isInQuery) => (isInQuery ? decodeJson(sent) : sent),
+  },
+  bytes: {
+    wanted: 'a string or bytes',
+    copy: (value) => (typeof value === 'string' ? new TextEncoder().encode(value) : Uint8Array.from(value)),
+  },
+  count: WHOLE_NUMBER,
+  duration: WHOLE_NUMBER,
+  id: { wanted: 'an id', refusesNull: true },
+  integer: WHOLE_NUMBER,
+  json: { wanted: 'JSON', refusesNull: true },
+  key: {
+    wanted: 'bytes',
+    encode: (value) => Buffer.from(value).toString('base64'),
+    decode: (sent) => (typeof sent === 'string' ? Uint8Array.from(Buffer.from(sent, 'base64')) : sent),
+  },
+  labels: {
+    wanted: 'strings by names',
+    refusesNull: true,
+    copy: (value) => ({ ...value }),
+    encode: (value) => JSON.stringify(value),
+    decode: decodeJson,
+  },
+  name: { wanted: 'a name or id', refusesNull: true },
+  names: { wanted: 'a string or a list of strings', copy: (value) => [value].flat().join(','), encode: String },
+  number: { wanted: 'a number' },
+  pem: { wanted: 'a string' },
+  presence: { wanted: 'true or false', encode: (value) => (value ? '' : undefined), decode: () => true },
+  role: { wanted: "'worker' or 'manager'", refusesNull: true },
+  string: { wanted: 'a string', refusesNull: true },
+  strings: { wanted: 'a list of strings', refusesNull: true, copy: (value) => [...value] },
+  templates: {
+    wanted: 'strings by names, or { text, format }',
+    copy: (value) =>
+      Object.fromEntries(
+        Object.entries(value).map(([file, one]) => [file, typeof one === 'string' ? { text: one } : { ...one }]),
+      ),
+  },
+  variables: { wanted: 'strings by names', copy: (value) => ({ ...value }) },
+}

@@ -1,0 +1,47 @@
+import type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import { type Call, type List, list, type None, type Read } from '../operation.ts'
+
+export const readCa: Read<None, CaAnswer> = { path: 'ca/info', form: 'read', method: 'ca.info', fields: {} }
+
+export const listIssuers: List<None, IssuerAnswer> = list({ path: 'ca/issuers', method: 'ca.issuers', filters: [] })
+
+export const readBundle: Read<None, BundleAnswer> = { path: 'ca/bundle', form: 'read', method: 'ca.bundle', fields: {} }
+
+export const signCrl: Call<{ readonly lifetimeMs?: number }, CrlAnswer> = {
+  path: 'cluster/crl',
+  form: 'call',
+  method: 'ca.crl',
+  fields: {
+    lifetimeMs: {
+      kind: 'duration',
+      optional: true,
+      wire: 'lifeMs',
+      flag: '--valid 1d',
+      help: 'the time until its next update; a day unless given',
+    },
+  },
+}
+
+/** The calls for the cluster's CA. */
+export interface CaCalls<Where extends Place = 'here'> {
+  /** Describes the root certificate, and how certificates are issued. */
+  readonly info: () => Reading<Where, CaAnswer>
+  /** Lists the managers that issue from an intermediate of their own. */
+  readonly issuers: () => Reading<Where, readonly IssuerAnswer[]>
+  /**
+   * Gives the trust bundle in the format of SPIFFE.
+   *
+   * @throws ClusterError `NOT_FOUND` if the cluster has no trust domain.
+   */
+  readonly bundle: () => Reading<Where, BundleAnswer>
+  /** Signs a CRL of the refused certificates, for other software. It is valid for a day unless `lifetimeMs` is given. */
+  readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<CrlAnswer>
+}
+
+export const caCalls = <Where extends Place>({ call, read, list }: Caller<Where>): CaCalls<Where> => ({
+  info: () => read(readCa, {}),
+  issuers: () => list(listIssuers),
+  bundle: () => read(readBundle, {}),
+  crl: async (options = {}) => await call(signCrl, {}, options),
+})

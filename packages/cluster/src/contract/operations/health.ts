@@ -1,0 +1,49 @@
+import type { ManagerStatus, MetricsAnswer, OverviewAnswer } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import type { ManagerEvent } from '../events.ts'
+import type { Call, None, Read, Stream } from '../operation.ts'
+
+export const readStatus: Call<{ readonly cluster?: boolean }, ManagerStatus> = {
+  path: 'status',
+  form: 'call',
+  method: 'status',
+  fields: { cluster: { kind: 'boolean', optional: true } },
+}
+
+export const readOverview: Call<None, OverviewAnswer> = {
+  path: 'cluster/overview',
+  form: 'call',
+  method: { reason: 'the answer of `status` includes it' },
+  fields: {},
+}
+
+export const readMetrics: Read<None, MetricsAnswer> = { path: 'metrics', form: 'read', method: 'metrics', fields: {} }
+
+export const followEvents: Stream<{ readonly follow?: boolean }, ManagerEvent> = {
+  path: 'events',
+  form: 'stream',
+  method: 'events',
+  inQuery: true,
+  fields: { follow: { kind: 'presence', optional: true, flag: '--follow', help: 'go on with each new event' } },
+}
+
+/** The calls that report how a manager and its cluster are. */
+export interface HealthCalls<Where extends Place = 'here'> {
+  /**
+   * Reports the state of this manager, and what needs an operator. It also answers while the log is unreachable.
+   *
+   * @example
+   * ```ts
+   * const { state, degraded, cluster } = await manager.status()
+   * assert.deepEqual([state, degraded, cluster?.managers.length], ['ready', false, 1])
+   * ```
+   */
+  readonly status: () => Promise<ManagerStatus>
+  /** Gives counters and gauges in the text format of Prometheus. Answer them as `text/plain; version=0.0.4`. */
+  readonly metrics: () => Reading<Where, string>
+}
+
+export const healthCalls = <Where extends Place>({ call, read }: Caller<Where>): HealthCalls<Where> => ({
+  status: async () => await call(readStatus, { cluster: true }),
+  metrics: () => read(readMetrics, {}, ({ text }) => text),
+})

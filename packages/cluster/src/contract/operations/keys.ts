@@ -1,0 +1,98 @@
+import { resolve } from 'node:path'
+import { checkArgument, knownOptions } from '../../system/options.ts'
+import { typedCredential } from '../../system/typed-text.ts'
+import type { AutolockAnswer, BackupAnswer, StatusAnswer } from '../answers.ts'
+import type { Caller, Place } from '../caller.ts'
+import type { Call, Fields, None } from '../operation.ts'
+import { readCa } from './ca.ts'
+
+interface NewLock {
+  readonly unlockKey?: string
+}
+
+const NEW_LOCK: Fields<NewLock> = { unlockKey: { kind: 'string', optional: true } }
+
+export const startAutolock: Call<NewLock, AutolockAnswer> = {
+  path: 'autolock/on',
+  form: 'call',
+  method: 'autolock.on',
+  fields: NEW_LOCK,
+}
+
+export const rotateAutolock: Call<NewLock, AutolockAnswer> = { ...startAutolock, path: 'autolock/rotate' }
+
+export const stopAutolock: Call<None, AutolockAnswer> = {
+  path: 'autolock/off',
+  form: 'call',
+  method: 'autolock.off',
+  fields: {},
+}
+
+/** Only a client has this method. `openManager` takes the unlock key as an option. */
+export const unlockManager: Call<{ readonly unlockKey: string | Uint8Array }, StatusAnswer> = {
+  path: 'unlock',
+  form: 'call',
+  method: 'unlock',
+  fields: { unlockKey: { kind: 'bytes' } },
+}
+
+export const pinManagerKey: Call<None, { readonly id: string; readonly key: string }> = {
+  path: 'node/pin',
+  form: 'call',
+  method: 'pinKey',
+  fields: {},
+}
+
+export const writeBackup: Call<{ readonly file: string }, BackupAnswer> = {
+  path: 'backup/create',
+  form: 'call',
+  method: 'backup',
+  isLocalOnly: true,
+  fields: { file: { kind: 'string', argument: 'FILE' } },
+}
+
+/** The calls for the keys of one manager. */
+export interface KeyCalls {
+  readonly autolock: {
+    /**
+     * Encrypts the manager's keys under this unlock key, which replaces an earlier one. Store the key first: nothing
+     * else opens the manager after a restart.
+     */
+    readonly on: (options: { readonly unlockKey: string }) => Promise<void>
+    readonly off: () => Promise<void>
+  }
+  /**
+   * Keeps the manager's key at each renewal, and gives its SHA-256 for the `managers` of a signed policy. `autolock.on`
+   * replaces the key.
+   */
+  readonly pinKey: () => Promise<string>
+  /**
+   * Writes the manager's log and identity to a file on its machine, encrypted under its unlock key. Store the digest
+   * elsewhere, and give it to `restoreManager`.
+   *
+   * @throws ClusterError `NOT_LOCKED` while autolock is off, `OPERATOR_REFUSED` for an operator on another machine.
+   */
+  readonly backup: (file: string) => Promise<BackupAnswer>
+}
+
+/** Validates the options of a call that takes an unlock key, and finds the key in them. */
+export const unlockKeyIn = (method: string, options: { readonly unlockKey: string }): string =>
+  typedCredential('unlock key', knownOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
+
+export const keyCalls = ({ call }: Pick<Caller<Place>, 'call'>): KeyCalls => ({
+  autolock: {
+    on: async (options) => {
+      const unlockKey = unlockKeyIn('autolock.on', options)
+      const { autolock } = await call(readCa, {})
+      await call(autolock ? rotateAutolock : startAutolock, { unlockKey })
+    },
+    off: async () => {
+      await call(stopAutolock, {})
+    },
+  },
+  pinKey: async () => (await call(pinManagerKey, {})).key,
+  backup: async (file) => {
+    checkArgument('backup', 'file', file, 'the path of a file')
+    return await call(writeBackup, { file: resolve(file) })
+  },
+})

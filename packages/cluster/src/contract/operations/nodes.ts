@@ -1,0 +1,126 @@
+import type {
+  ApprovedAnswer,
+  BlastRadiusAnswer,
+  EvictionsAnswer,
+  NodeAnswer,
+  RadiusStep,
+  Removed,
+  RoleAnswer,
+  UnpinningAnswer,
+  WaitingNodeAnswer,
+} from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import { type Call, type Fields, type List, list, type None, type Read } from '../operation.ts'
+
+/** Selects nodes. A node has to match each property, and one value of a list. */
+export interface NodeFilter {
+  /** The beginning of the id. */
+  readonly id?: string | readonly string[]
+  readonly role?: NodeAnswer['role'] | readonly NodeAnswer['role'][]
+  readonly state?: NodeAnswer['state'] | readonly NodeAnswer['state'][]
+  readonly zone?: string | readonly string[]
+}
+
+interface OneNode {
+  readonly id: string
+}
+
+const ONE_NODE: Fields<OneNode> = { id: { kind: 'id', wire: 'node', argument: 'NODE' } }
+
+const callForNode = <Answer>(path: string, method: string): Call<OneNode, Answer> => ({
+  path,
+  form: 'call',
+  method,
+  fields: ONE_NODE,
+})
+
+export const listNodes: List<NodeFilter, NodeAnswer> = list({
+  path: 'node/ls',
+  method: 'nodes.list',
+  filters: ['id', 'role', 'state', 'zone'],
+})
+
+export const listWaitingNodes: List<None, WaitingNodeAnswer> = list({
+  path: 'node/waiting',
+  method: 'nodes.waiting',
+  filters: [],
+})
+
+export const readEvictions: Read<None, EvictionsAnswer> = {
+  path: 'node/evictions',
+  form: 'read',
+  method: 'nodes.evictions',
+  fields: {},
+}
+
+export const promoteNode: Call<OneNode, RoleAnswer> = callForNode('node/promote', 'nodes.promote')
+export const demoteNode: Call<OneNode, RoleAnswer> = callForNode('node/demote', 'nodes.demote')
+export const approveNode: Call<OneNode, ApprovedAnswer> = callForNode('node/approve', 'nodes.approve')
+export const renewNode: Call<OneNode, OneNode & UnpinningAnswer> = callForNode('node/renew', 'nodes.renew')
+export const evictNode: Call<OneNode, Removed & { readonly cutSessions: number }> = callForNode(
+  'node/rm',
+  'nodes.evict',
+)
+
+export const findBlastRadius: Call<OneNode & { readonly change?: boolean }, BlastRadiusAnswer> = {
+  path: 'node/blast-radius',
+  form: 'call',
+  method: 'nodes.blastRadius',
+  fields: {
+    ...ONE_NODE,
+    change: { kind: 'boolean', optional: true, flag: '--change', help: 'remove the node and revoke tokens at once' },
+  },
+}
+
+/** The calls for nodes. Each takes the id of a node, or a beginning of it that only one node has. */
+export interface NodeCalls<Where extends Place = 'here'> {
+  /**
+   * Lists the members of the cluster.
+   *
+   * @example
+   * ```ts
+   * const workers = manager.nodes.list({ role: 'worker' })
+   * assert.deepEqual(workers.map(({ id }) => id), [node.id])
+   * ```
+   */
+  readonly list: (filter?: NodeFilter) => Reading<Where, readonly NodeAnswer[]>
+  /**
+   * Removes the node. All managers and nodes refuse it at once. Its ended tasks stay in the list, and the others become
+   * `orphaned`.
+   *
+   * @example
+   * ```ts
+   * await manager.nodes.evict(node.id)
+   * assert.equal(await node.closed, 'evicted')
+   * ```
+   */
+  readonly evict: (id: string) => Promise<void>
+  /** Lists the removed nodes and the refused certificates. */
+  readonly evictions: () => Reading<Where, EvictionsAnswer>
+  /** Lists what to change if the node was stolen. With `change`, the node is removed and tokens are revoked at once. */
+  readonly blastRadius: (id: string, options?: { readonly change?: boolean }) => Promise<readonly RadiusStep[]>
+  /** Gives a node the role `manager`. Its old certificates are refused. It serves nodes only once you start a manager. */
+  readonly promote: (id: string) => Promise<RoleAnswer>
+  /** Gives a manager the role `worker`. It loses access to the log at once. */
+  readonly demote: (id: string) => Promise<RoleAnswer>
+  /** Asks a node to renew its certificate with a new key. The call does not wait for another node to do that. */
+  readonly renew: (id: string) => Promise<{ readonly id: string } & UnpinningAnswer>
+  /** Lists the nodes that wait for approval: they came back too late, or two machines use their identity. */
+  readonly waiting: () => Reading<Where, readonly WaitingNodeAnswer[]>
+  /** Gives a waiting node its identity again. An expired node has a day to fetch it. */
+  readonly approve: (id: string) => Promise<ApprovedAnswer>
+}
+
+export const nodeCalls = <Where extends Place>({ call, read, list }: Caller<Where>): NodeCalls<Where> => ({
+  list: (filter) => list(listNodes, filter),
+  evict: async (id) => {
+    await call(evictNode, { id })
+  },
+  evictions: () => read(readEvictions, {}),
+  blastRadius: async (id, options = {}) => (await call(findBlastRadius, { id }, options)).steps,
+  promote: async (id) => await call(promoteNode, { id }),
+  demote: async (id) => await call(demoteNode, { id }),
+  renew: async (id) => await call(renewNode, { id }),
+  waiting: () => list(listWaitingNodes),
+  approve: async (id) => await call(approveNode, { id }),
+})

@@ -1,0 +1,61 @@
+import type { OperatorAnswer, OperatorIdentityAnswer, Removed } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import { type Call, type List, list, type None } from '../operation.ts'
+
+/** The request for an operator's identity. */
+export interface NewOperator {
+  /** A name that exists gets a further certificate. */
+  readonly name: string
+  /** PEM of the certificate request that `createIdentityFile` or `leastwise operator request` has made. */
+  readonly csr: string
+  /** Eight hours unless given, and at most a day. */
+  readonly lifetimeMs?: number
+}
+
+export const issueOperator: Call<NewOperator, OperatorIdentityAnswer> = {
+  path: 'operator/issue',
+  form: 'call',
+  method: 'operators.issue',
+  fields: {
+    name: { kind: 'name', argument: 'NAME' },
+    csr: { kind: 'pem', flag: '--csr FILE', help: 'the output of operator request' },
+    lifetimeMs: { kind: 'duration', optional: true, flag: '--valid 8h', help: 'its lifetime; at most a day' },
+  },
+}
+
+export const listOperators: List<None, OperatorAnswer> = list({
+  path: 'operator/ls',
+  method: 'operators.list',
+  filters: [],
+})
+
+export const removeOperator: Call<{ readonly operator: string }, Removed> = {
+  path: 'operator/rm',
+  form: 'call',
+  method: 'operators.remove',
+  fields: { operator: { kind: 'name', argument: 'OPERATOR' } },
+}
+
+/** Joins what an operator appends to the identity file. */
+export const issuedPem = ({ certificate, trustBundle, evictions = '' }: OperatorIdentityAnswer): string =>
+  certificate + trustBundle + evictions
+
+/** The calls for operators on other machines. */
+export interface OperatorCalls<Where extends Place = 'here'> {
+  /** Signs an operator's request. The operator appends `pem` to the identity file. All of the answer is public. */
+  readonly issue: (operator: NewOperator) => Promise<OperatorIdentityAnswer & { readonly pem: string }>
+  readonly list: () => Reading<Where, readonly OperatorAnswer[]>
+  /** Removes an operator by name or id. All managers refuse the operator at once. */
+  readonly remove: (operator: string) => Promise<void>
+}
+
+export const operatorCalls = <Where extends Place>({ call, list }: Caller<Where>): OperatorCalls<Where> => ({
+  issue: async (operator) => {
+    const issued = await call(issueOperator, {}, operator)
+    return { ...issued, pem: issuedPem(issued) }
+  },
+  list: () => list(listOperators),
+  remove: async (operator) => {
+    await call(removeOperator, { operator })
+  },
+})

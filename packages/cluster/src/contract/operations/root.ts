@@ -1,0 +1,105 @@
+import { checkArgument, isWanted } from '../../system/options.ts'
+import type { RootAnswer } from '../answers.ts'
+import { type Abortable, type Caller, firstPart, type Place, type Reading } from '../caller.ts'
+import type { Call, None, Read, Stream } from '../operation.ts'
+
+/** Options of a root rotation. */
+export interface RootRotation {
+  /** The key of the old root is known to others. Its connections are cut when it leaves, and not drained. */
+  readonly exposed?: boolean
+  /** Removes the nodes that have not renewed after this time. Without it, the rotation waits for them. */
+  readonly evictAfterMs?: number
+  /** How long join tokens of the old root still work. One day unless given. */
+  readonly tokenOverlapMs?: number
+  /** PEM of a root of your own, or of an intermediate and its root. The cluster makes a root unless given. */
+  readonly certificates?: string
+  /** PEM or DER of the key of `certificates`. Leave it out if an external CA has the key. */
+  readonly privateKey?: string | Uint8Array
+}
+
+export const rotateRoot: Call<Omit<RootRotation, 'privateKey'> & { readonly privateKey?: Uint8Array }, RootAnswer> = {
+  path: 'root/rotate',
+  form: 'call',
+  method: 'root.rotate',
+  refusesUndefined: true,
+  fields: {
+    exposed: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--exposed',
+      help: 'the key of the old root is known to others: cut its connections when it leaves',
+    },
+    evictAfterMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--evict-after 7d',
+      help: 'remove nodes that have not renewed by then; without it they are waited for',
+    },
+    tokenOverlapMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--token-overlap 1d',
+      help: 'how long join tokens of the old root still work',
+    },
+    certificates: { kind: 'pem', optional: true, flag: '--ca-cert FILE', help: 'a root of your own' },
+    privateKey: { kind: 'key', optional: true, flag: '--ca-key FILE', help: 'its key' },
+  },
+}
+
+export const readRoot: Read<None, RootAnswer> = { path: 'root/status', form: 'read', method: 'root.status', fields: {} }
+
+export const abortRootRotation: Call<None, RootAnswer> = {
+  path: 'root/abort',
+  form: 'call',
+  method: 'root.abort',
+  fields: {},
+}
+
+export const awaitRootRotation: Stream<None, RootAnswer> = {
+  path: 'root/wait',
+  form: 'stream',
+  method: 'root.rotated',
+  fields: {},
+}
+
+/** The calls that replace the root of the cluster. */
+export interface RootCalls<Where extends Place = 'here'> {
+  /**
+   * Begins to replace the root. Nodes renew by themselves.
+   *
+   * @example
+   * ```ts
+   * const before = manager.ca.info().fingerprint
+   * await manager.root.rotate()
+   * await manager.root.rotated()
+   * assert.notEqual(manager.ca.info().fingerprint, before)
+   * ```
+   */
+  readonly rotate: (options?: RootRotation) => Promise<RootAnswer>
+  /**
+   * Resolves at the phase `finishing`: all nodes have certificates of the new root, and the old root is not trusted any
+   * more. It resolves at once if no rotation is under way.
+   *
+   * @throws ClusterError `ROTATION_STOPPED` if the rotation is aborted meanwhile.
+   */
+  readonly rotated: (options?: Abortable) => Promise<RootAnswer>
+  /** Reports how far the rotation is, and what holds it up. */
+  readonly status: () => Reading<Where, RootAnswer>
+  /** Returns to the old root. Nodes that have renewed do it again. */
+  readonly abort: () => Promise<RootAnswer>
+}
+
+/** Converts the key in the options to DER. The code for that loads on demand. */
+async function withDerKey(options: RootRotation): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
+  if (!isWanted(options, 'an object') || !('privateKey' in options)) return options as Omit<RootRotation, 'privateKey'>
+  checkArgument('root.rotate', 'privateKey', options.privateKey, 'a string or bytes')
+  const { privateKeyIn } = await import('../../system/private-key.ts')
+  return { ...options, privateKey: privateKeyIn(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
+}
+
+export const rootCalls = <Where extends Place>({ call, read, follow }: Caller<Where>): RootCalls<Where> => ({
+  rotate: async (options = {}) => await call(rotateRoot, {}, await withDerKey(options)),
+  rotated: async (options) => await firstPart(follow(awaitRootRotation, {}, options)),
+  status: () => read(readRoot, {}),
+  abort: async () => await call(abortRootRotation, {}),
+})

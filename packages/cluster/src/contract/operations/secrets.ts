@@ -1,0 +1,293 @@
+import type { SecretVersion } from '@leastwise/secrets'
+import { checkArgument } from '../../system/options.ts'
+import type { Removed, SecretAnswer, SecretExplained, VersionHolders } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import type { Condition } from '../condition.ts'
+import { type Call, type Field, type List, list, type None, type Read, type Stream } from '../operation.ts'
+import type { Receipt, ReceiptsHead, ReceiptsSeal } from '../receipt.ts'
+import type { RotateSecret, RotationEnd } from '../rotation-stage.ts'
+
+/** A new secret. */
+export interface NewSecret {
+  readonly name: string
+  readonly value?: string | Uint8Array
+  /**
+   * In place of `value`: `SOURCE:PATH`, such as `vault:db/prod#password`, of a source that the manager was opened with.
+   * The secret follows each change there.
+   */
+  readonly from?: string
+  readonly labels?: Readonly<Record<string, string>>
+  /** Tasks on nodes outside of these zones never get it. */
+  readonly zone?: string | readonly string[]
+  /** Tasks of other services never get it. */
+  readonly service?: string | readonly string[]
+  /** Replaces the secret with this name, which no task may use. Its `zone` and `service` stay unless you give others. */
+  readonly replace?: boolean
+}
+
+/** Options of a new value. */
+export interface SecretUpdate {
+  /** After this time, no new task gets the value. */
+  readonly expiresInMs?: number
+  /** How many former values stay for `rollback` from now on. Two unless it was ever given. */
+  readonly keep?: number
+}
+
+/** Selects secrets. A secret has to match each property, and one value of a list. */
+export interface SecretFilter {
+  /** The beginning of the id. */
+  readonly id?: string | readonly string[]
+  /** `KEY` or `KEY=VALUE`. */
+  readonly label?: string | readonly string[]
+  /** A part of the name. */
+  readonly name?: string | readonly string[]
+  readonly service?: string | readonly string[]
+  readonly zone?: string | readonly string[]
+}
+
+/** A secret with the tasks that have each version. */
+export interface SecretDetails extends SecretAnswer {
+  readonly versions: readonly VersionHolders[]
+  /** Lists what is stale. A manager before release 0.3 leaves it out. */
+  readonly conditions?: readonly Condition[]
+}
+
+interface OneSecret {
+  readonly secret: string
+}
+
+const secret = { kind: 'name', argument: 'NAME|ID' } as const satisfies Field
+
+export const createSecret: Call<
+  NewSecret & {
+    /** Succeeds without a change if the secret exists exactly as requested. */
+    readonly keepsSame?: boolean
+  },
+  SecretAnswer & { readonly keptLimits?: true }
+> = {
+  path: 'secret/create',
+  form: 'call',
+  method: 'secrets.create',
+  refusesUndefined: true,
+  fields: {
+    name: { kind: 'string', argument: 'NAME' },
+    labels: { kind: 'labels', optional: true, flag: '--label KEY=VALUE', help: 'a label; may be repeated' },
+    zone: {
+      kind: 'names',
+      optional: true,
+      flag: '--zone ZONE',
+      help: 'only tasks in this zone can have it; may be repeated',
+    },
+    service: {
+      kind: 'names',
+      optional: true,
+      flag: '--service SERVICE',
+      help: 'only tasks of this service can have it; may be repeated',
+    },
+    replace: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--replace',
+      help: 'take the place of a secret with the same name that no task uses; its limits stay',
+    },
+    from: {
+      kind: 'string',
+      optional: true,
+      flag: '--from SOURCE:PATH',
+      help: 'follow the value in a --secret-source of the manager',
+    },
+    value: { kind: 'bytes', optional: true },
+    keepsSame: { kind: 'boolean', optional: true },
+  },
+  validate: ({ value, from }) => {
+    if (from === undefined) checkArgument('secrets.create', 'value', value, 'a string or bytes')
+    else if (value !== undefined) throw new TypeError('secrets.create: give value or from, not both')
+  },
+}
+
+export const updateSecret: Call<OneSecret & SecretUpdate & { readonly value: string | Uint8Array }, SecretAnswer> = {
+  path: 'secret/update',
+  form: 'call',
+  method: 'secrets.update',
+  fields: {
+    secret,
+    value: { kind: 'bytes' },
+    keep: {
+      kind: 'integer',
+      optional: true,
+      flag: '--keep N',
+      help: 'how many former values stay for secret rollback from now on; 2 unless it was ever given',
+    },
+    expiresInMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--expires-in 30d',
+      help: 'after this time no new task gets the value',
+    },
+  },
+}
+
+export const rollBackSecret: Call<OneSecret & { readonly to?: number }, SecretAnswer> = {
+  path: 'secret/rollback',
+  form: 'call',
+  method: 'secrets.rollback',
+  fields: {
+    secret,
+    to: { kind: 'integer', optional: true, flag: '--to VERSION', help: 'the version; the former one unless given' },
+  },
+}
+
+export const retireVersion: Call<OneSecret & { readonly version: number }, SecretAnswer> = {
+  path: 'secret/retire',
+  form: 'call',
+  method: 'secrets.retire',
+  fields: { secret, version: { kind: 'integer', argument: 'VERSION' } },
+}
+
+export const readVersions: Read<OneSecret, readonly SecretVersion[]> = {
+  path: 'secret/versions',
+  form: 'read',
+  method: 'secrets.versions',
+  fields: { secret },
+}
+
+export const listSecrets: List<SecretFilter, SecretAnswer> = list({
+  path: 'secret/ls',
+  method: 'secrets.list',
+  filters: ['id', 'label', 'name', 'service', 'zone'],
+})
+
+/** The answer has the versions only if the request asks for them. */
+export const inspectSecret: Read<OneSecret & { readonly versions?: boolean }, SecretAnswer & Partial<SecretDetails>> = {
+  path: 'secret/inspect',
+  form: 'read',
+  method: 'secrets.inspect',
+  fields: { secret, versions: { kind: 'boolean', optional: true } },
+}
+
+export const explainSecret: Read<OneSecret, SecretExplained> = {
+  path: 'secret/explain',
+  form: 'read',
+  method: 'secrets.explain',
+  fields: { secret },
+}
+
+export const removeSecret: Call<OneSecret, Removed> = {
+  path: 'secret/rm',
+  form: 'call',
+  method: 'secrets.remove',
+  fields: { secret },
+}
+
+export const listReceipts: List<None, Receipt> = list({ path: 'receipt/ls', method: 'secrets.receipts', filters: [] })
+
+export const signReceipts: Stream<None, Receipt | ReceiptsHead | ReceiptsSeal> = {
+  path: 'secret/receipts',
+  form: 'stream',
+  method: 'secrets.signedReceipts',
+  fields: {},
+}
+
+/**
+ * The calls for secrets. Each takes the name or the id of a secret.
+ *
+ * Erasure of values:
+ *
+ * - **A long series.** Each erasure writes the whole state of the cluster. After erasures have taken 2 seconds, they
+ *   get a tenth of the time, and one erasure serves many removals. The last values of a series then leave the log after
+ *   about 30 seconds, or when the manager is closed; in a very large cluster after some minutes.
+ * - **Failures.** A command whose erasure fails ends with `ERASING_DELAYED`. The manager tries again, also after a
+ *   crash.
+ */
+export interface SecretCalls<Where extends Place = 'here'> {
+  /**
+   * Makes a secret. If the same one exists with the same value, nothing changes. So a program can call this at each
+   * start.
+   *
+   * @example
+   * ```ts
+   * const secret = await manager.secrets.create({ name: 'smtp', value: 'correct horse', zone: 'mail' })
+   * assert.deepEqual(manager.secrets.list({ zone: 'mail' }), [secret])
+   * ```
+   */
+  readonly create: (secret: NewSecret) => Promise<SecretAnswer>
+  /**
+   * Changes the value while tasks use it. All tasks get the new one, except those that asked for a certain version.
+   *
+   * @example
+   * ```ts
+   * await manager.secrets.create({ name: 'api-key', value: 'one' })
+   * const { valueVersion } = await manager.secrets.update('api-key', 'two')
+   * assert.equal(valueVersion, 2)
+   * ```
+   */
+  readonly update: (secret: string, value: string | Uint8Array, options?: SecretUpdate) => Promise<SecretAnswer>
+  /**
+   * Gives tasks the former value again, or that of the version `to`, as a new version.
+   *
+   * @throws SecretsError `SECRET_VERSION_UNKNOWN` if that value was erased, as it is after a rotation.
+   */
+  readonly rollback: (secret: string, options?: { readonly to?: number }) => Promise<SecretAnswer>
+  /** Erases the value of a former version for good. */
+  readonly retire: (secret: string, version: number) => Promise<SecretAnswer>
+  /**
+   * Changes the value in all tasks and at its source, such as a database. First all tasks get the new value beside the
+   * old one, as `NAME.next`. Then `change` makes it valid at the source, and all tasks take it up. At last the old
+   * value is erased. If this stops, both values stay valid, and another call continues or goes back. The answer always
+   * has `rotation`, which says whether tasks have the new value or the former one.
+   *
+   * @throws ClusterError `ROTATION_STOPPED` if a task does not take up the value, `ROTATION_UNFINISHED` if an earlier
+   * rotation has stopped.
+   *
+   * @example
+   * ```ts
+   * const accepted = new Set(['first']) // the passwords that the database accepts
+   * await manager.secrets.create({ name: 'db-password', value: 'first' })
+   * const { rotation } = await manager.secrets.rotate('db-password', { change: async ({ next }) => void accepted.add(next) })
+   * assert.deepEqual([rotation?.value, accepted.size], ['new', 2])
+   * ```
+   */
+  readonly rotate: <Value extends string | Uint8Array = string>(
+    secret: string,
+    options: RotateSecret<Value>,
+  ) => Promise<SecretAnswer & { readonly rotation?: RotationEnd }>
+  /** Lists the versions, the newest first, without their values. */
+  readonly versions: (secret: string) => Reading<Where, readonly SecretVersion[]>
+  readonly list: (filter?: SecretFilter) => Reading<Where, readonly SecretAnswer[]>
+  /** Describes one secret, and for each version the tasks that get it, have it, and have taken it up. */
+  readonly inspect: (secret: string) => Reading<Where, SecretDetails>
+  /** Lists which task was granted, got, took up and wiped which version, the oldest first. */
+  readonly receipts: () => Reading<Where, readonly Receipt[]>
+  /** Gives the receipts as the content of a signed file, which `verifyReceipts` checks. */
+  readonly signedReceipts: () => Promise<string>
+  /** Lists who can read a secret, and why. */
+  readonly explain: (secret: string) => Reading<Where, SecretExplained>
+  /** Removes a secret that no task uses, and erases its values. */
+  readonly remove: (secret: string) => Promise<void>
+}
+
+export const secretCalls = <Where extends Place>({
+  call,
+  read,
+  list,
+  follow,
+}: Caller<Where>): Omit<SecretCalls<Where>, 'rotate'> => ({
+  create: async (secret) => await call(createSecret, { keepsSame: true }, secret),
+  update: async (secret, value, options = {}) => await call(updateSecret, { secret, value }, options),
+  rollback: async (secret, options = {}) => await call(rollBackSecret, { secret }, options),
+  retire: async (secret, version) => await call(retireVersion, { secret, version }),
+  versions: (secret) => read(readVersions, { secret }),
+  list: (filter) => list(listSecrets, filter),
+  inspect: (secret) =>
+    read(inspectSecret, { secret, versions: true }, (answer) => ({ ...answer, versions: answer.versions ?? [] })),
+  receipts: () => list(listReceipts),
+  signedReceipts: async () => {
+    const lines: string[] = []
+    for await (const line of follow(signReceipts, {})) lines.push(`${JSON.stringify(line)}\n`)
+    return lines.join('')
+  },
+  explain: (secret) => read(explainSecret, { secret }),
+  remove: async (secret) => {
+    await call(removeSecret, { secret })
+  },
+})

@@ -1,0 +1,63 @@
+import type { ClusterSettingsAnswer } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import type { Call, None, Read } from '../operation.ts'
+
+/** New settings of the cluster. A setting that is left out stays as it is. */
+export interface SettingsUpdate {
+  /** The lifetime of new certificates. Nodes with a longer one renew. */
+  readonly nodeCertificateLifetimeMs?: number
+  /** How long after its certificate has expired a node may come back without approval. At most 7 days; 0 for never. */
+  readonly recoveryGraceMs?: number
+  /** How many ended tasks are kept. */
+  readonly taskHistory?: number
+}
+
+export const readSettings: Read<None, ClusterSettingsAnswer> = {
+  path: 'cluster/settings',
+  form: 'read',
+  method: 'settings.get',
+  fields: {},
+}
+
+export const updateSettings: Call<SettingsUpdate, ClusterSettingsAnswer> = {
+  path: 'cluster/update',
+  form: 'call',
+  method: 'settings.update',
+  fields: {
+    nodeCertificateLifetimeMs: {
+      kind: 'duration',
+      optional: true,
+      wire: 'certLifetimeMs',
+      flag: '--cert-lifetime 30d',
+      help: 'the lifetime of new certificates; nodes with a longer one renew',
+    },
+    recoveryGraceMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--recovery-grace 7d|none',
+      zero: /^none$/,
+      help: 'how long after its certificate has expired a node may come back without approval',
+    },
+    taskHistory: { kind: 'count', optional: true, flag: '--task-history 10000', help: 'how many ended tasks are kept' },
+  },
+}
+
+/** The calls for the settings of the cluster. */
+export interface SettingsCalls<Where extends Place = 'here'> {
+  readonly get: () => Reading<Where, ClusterSettingsAnswer>
+  /**
+   * Changes settings, and gives all of them.
+   *
+   * @example
+   * ```ts
+   * await manager.settings.update({ taskHistory: 500 })
+   * assert.equal(manager.settings.get().taskHistory, 500)
+   * ```
+   */
+  readonly update: (settings: SettingsUpdate) => Promise<ClusterSettingsAnswer>
+}
+
+export const settingsCalls = <Where extends Place>({ call, read }: Caller<Where>): SettingsCalls<Where> => ({
+  get: () => read(readSettings, {}),
+  update: async (settings) => await call(updateSettings, {}, settings),
+})

@@ -1,0 +1,183 @@
+import type { AwaitedTask, Removed, TaskAnswer, TaskDetails, TaskLine, TaskProgress } from '../answers.ts'
+import { type Abortable, type Caller, firstPart, type Place, type Reading } from '../caller.ts'
+import type { TemplateSource } from '../field-kinds.ts'
+import type { NewTask } from '../new-task.ts'
+import { type Call, type Field, type Fields, type List, list, type Read, type Stream } from '../operation.ts'
+
+/** A new task as a request carries it. */
+export interface TaskRequest extends Omit<NewTask, 'secrets' | 'templates'> {
+  /** Each as `source=NAME,target=FILE,…`. */
+  readonly secrets?: readonly string[]
+  readonly templates?: Readonly<Record<string, TemplateSource>>
+}
+
+/** Selects tasks. A task has to match each property, and one value of a list. */
+export interface TaskFilter {
+  /** The beginning of the id. */
+  readonly id?: string | readonly string[]
+  /** The beginning of the id of its node. */
+  readonly node?: string | readonly string[]
+  /** The name or id of one of its secrets. */
+  readonly secret?: string | readonly string[]
+  readonly state?: TaskAnswer['state'] | readonly TaskAnswer['state'][]
+}
+
+interface OneTask {
+  readonly id: string
+}
+
+const id = { kind: 'id', wire: 'task', argument: 'TASK' } as const satisfies Field
+
+const NEW_TASK: Fields<TaskRequest> = {
+  nodeId: { kind: 'id', optional: true, wire: 'node', flag: '--node NODE', help: 'the id of the node that runs it' },
+  zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'run it on a node of this zone' },
+  service: {
+    kind: 'string',
+    optional: true,
+    flag: '--service SERVICE',
+    help: 'the service to which the task belongs, for secrets that only some services can have',
+  },
+  // Managers of earlier releases require `command` and `secrets`.
+  command: { kind: 'strings', optional: true, preset: [] },
+  spec: { kind: 'json', optional: true },
+  secrets: {
+    kind: 'strings',
+    optional: true,
+    preset: [],
+    flag: '--secret NAME|source=NAME,...',
+    help: 'a secret for the task, as a file in the directory $LEASTWISE_SECRETS_DIR; with target=FILE, uid=N, gid=N, mode=0400 and version=N as needed; may be repeated',
+  },
+  stopGraceMs: {
+    kind: 'duration',
+    optional: true,
+    flag: '--stop-grace DURATION',
+    zero: /^0[smhd]?$/,
+    help: 'the time between SIGTERM and SIGKILL when the task is stopped; 10s unless given',
+  },
+  secretSignal: {
+    kind: 'string',
+    optional: true,
+    flag: '--secret-signal SIGNAL',
+    help: 'tells the program of new values of its secrets, once it handles this signal',
+  },
+  templates: {
+    kind: 'templates',
+    optional: true,
+    flag: '--template source=FILE,...',
+    help: 'a file for the task, in which {{ FILE }} stands for a secret; with target=FILE, and format=json, yaml, env, shell, ini, cnf, configparser or none, as needed',
+  },
+  env: {
+    kind: 'variables',
+    optional: true,
+    flag: '--env NAME=VALUE',
+    help: 'a variable, in which /run/secrets/FILE is the path of a secret; {{ FILE }} is its value, which every process of the task can then read',
+  },
+}
+
+export const runTask: Call<TaskRequest, AwaitedTask> = {
+  path: 'task/run',
+  form: 'call',
+  method: 'tasks.create',
+  refusesUndefined: true,
+  fields: NEW_TASK,
+}
+
+export const runTaskToItsEnd: Stream<TaskRequest, TaskLine | TaskProgress> = {
+  path: 'task/run-to-its-end',
+  form: 'stream',
+  method: { reason: '`tasks.create`, `tasks.output` and `tasks.ended` do the same' },
+  fields: NEW_TASK,
+}
+
+export const listTasks: List<TaskFilter, TaskAnswer> = list({
+  path: 'task/ls',
+  method: 'tasks.list',
+  filters: ['id', 'node', 'secret', 'state'],
+})
+
+export const inspectTask: Read<OneTask, TaskDetails> = {
+  path: 'task/inspect',
+  form: 'read',
+  method: 'tasks.inspect',
+  fields: { id },
+}
+
+export const awaitTask: Stream<OneTask & { readonly lostAfterMs?: number }, TaskAnswer> = {
+  path: 'task/wait',
+  form: 'stream',
+  method: 'tasks.ended',
+  fields: { id, lostAfterMs: { kind: 'number', optional: true } },
+}
+
+export const readOutput: Stream<OneTask & { readonly follow?: boolean }, TaskLine> = {
+  path: 'task/logs',
+  form: 'stream',
+  method: 'tasks.output',
+  fields: { id, follow: { kind: 'boolean', optional: true, flag: '--follow', help: 'go on until the task ends' } },
+}
+
+export const removeTask: Call<OneTask, Removed> = {
+  path: 'task/rm',
+  form: 'call',
+  method: 'tasks.remove',
+  fields: { id },
+}
+
+/** The calls for tasks. */
+export interface TaskCalls<Where extends Place = 'here'> {
+  /**
+   * Starts a task. If no worker is ready, it waits for one, at most `readyWithinMs`.
+   *
+   * @throws ClusterError `NO_NODE_READY` if there is still none.
+   *
+   * @example
+   * ```ts
+   * await manager.secrets.create({ name: 'token', value: 'correct horse' })
+   * node.run((task) => ({ message: `${task.secret('token').length} bytes` }))
+   * const { id } = await manager.tasks.create({ spec: {}, secrets: { token: 'token' } }, { readyWithinMs: 10_000 })
+   * assert.equal((await manager.tasks.ended(id)).message, '13 bytes')
+   * ```
+   */
+  readonly create: (task: NewTask, options?: { readonly readyWithinMs?: number } & Abortable) => Promise<TaskAnswer>
+  readonly list: (filter?: TaskFilter) => Reading<Where, readonly TaskAnswer[]>
+  /** Describes one task, with its times and the state of its node. */
+  readonly inspect: (id: string) => Reading<Where, TaskDetails>
+  /**
+   * Resolves when the task has ended, also if it has failed. While its node is away, the manager cannot know that. With
+   * `lostAfterMs` the call stops waiting when the node was away for so long.
+   *
+   * @throws ClusterError `NODE_LOST` then. The task may still run there: remove it before you start another one for the
+   * same work.
+   * @throws ClusterError `NOT_FOUND` if the task is removed before its end, or its node is. In the second case `list`
+   * shows it as `orphaned`.
+   */
+  readonly ended: (id: string, options?: { readonly lostAfterMs?: number } & Abortable) => Promise<TaskAnswer>
+  /**
+   * Yields the task's output, line by line; with `follow` until the task ends. Its secrets are masked. The node keeps
+   * the last MiB, until an hour after the end.
+   *
+   * @throws SwarmError `OUTPUT_FORGOTTEN` when it is not kept any more, `OUTPUT_UNREACHABLE` when the node does not
+   * answer.
+   */
+  readonly output: (id: string, options?: { readonly follow?: boolean } & Abortable) => AsyncIterable<TaskLine>
+  /**
+   * Removes the task. Its node stops it within its grace period, and then wipes its secrets. The call does not wait for
+   * that.
+   */
+  readonly remove: (id: string) => Promise<void>
+}
+
+export const taskCalls = <Where extends Place>({
+  call,
+  read,
+  list,
+  follow,
+}: Caller<Where>): Omit<TaskCalls<Where>, 'create'> => ({
+  list: (filter) => list(listTasks, filter),
+  inspect: (id) => read(inspectTask, { id }),
+  ended: async (id, options) => await firstPart(follow(awaitTask, { id }, options)),
+  output: (id, options) => follow(readOutput, { id }, options),
+  remove: async (id) => {
+    await call(removeTask, { id })
+  },
+})

@@ -1,0 +1,101 @@
+import type { NewTokenAnswer, Removed, TokenAnswer } from '../answers.ts'
+import type { Caller, Place, Reading } from '../caller.ts'
+import { type Call, type Fields, type List, list, type None } from '../operation.ts'
+
+/** Options of a new join token. */
+export interface NewToken {
+  readonly role: 'manager' | 'worker'
+  /** One hour unless given. */
+  readonly lifetimeMs?: number
+  /** One unless given. */
+  readonly uses?: number
+  /** The zone of the nodes that join with it: 1 to 40 letters, digits and hyphens. Their certificates name it. */
+  readonly zone?: string
+}
+
+/** Options of a token that replaces the older tokens of its role. */
+export interface TokenRotation extends NewToken {
+  /** How long the older tokens still work. They expire at once unless given. */
+  readonly overlapMs?: number
+}
+
+const NEW_TOKEN: Fields<NewToken> = {
+  role: { kind: 'role', argument: 'worker|manager' },
+  lifetimeMs: {
+    kind: 'duration',
+    optional: true,
+    preset: 3_600_000,
+    wire: 'ttlMs',
+    flag: '--ttl 1h',
+    help: 'how long it works; an hour unless given',
+  },
+  uses: {
+    kind: 'count',
+    optional: true,
+    preset: 1,
+    wire: 'maxUses',
+    flag: '--uses N',
+    help: 'for how many nodes it is; one unless given',
+  },
+  zone: { kind: 'string', optional: true, flag: '--zone NAME', help: 'the zone of these nodes' },
+}
+
+export const createToken: Call<NewToken, NewTokenAnswer> = {
+  path: 'token/create',
+  form: 'call',
+  method: 'tokens.create',
+  fields: NEW_TOKEN,
+}
+
+export const rotateToken: Call<TokenRotation, NewTokenAnswer> = {
+  path: 'token/rotate',
+  form: 'call',
+  method: 'tokens.rotate',
+  fields: {
+    overlapMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--overlap 10m',
+      help: 'how long the older tokens still work',
+    },
+    ...NEW_TOKEN,
+    zone: { kind: 'string', optional: true },
+  },
+}
+
+export const listTokens: List<None, TokenAnswer> = list({ path: 'token/ls', method: 'tokens.list', filters: [] })
+
+export const revokeToken: Call<{ readonly id: string }, Removed> = {
+  path: 'token/revoke',
+  form: 'call',
+  method: 'tokens.revoke',
+  fields: { id: { kind: 'id', wire: 'token', argument: 'ID' } },
+}
+
+/** The calls for join tokens. */
+export interface TokenCalls<Where extends Place = 'here'> {
+  /**
+   * Makes a join token. Only this answer shows the token.
+   *
+   * @example
+   * ```ts
+   * const { token } = await manager.tokens.create({ role: 'worker', zone: 'db', lifetimeMs: 600_000 })
+   * assert.match(token, /^SWMTKN-/)
+   * ```
+   */
+  readonly create: (token: NewToken) => Promise<NewTokenAnswer>
+  /** Makes a join token, and lets all older tokens of its role expire. */
+  readonly rotate: (token: TokenRotation) => Promise<NewTokenAnswer>
+  readonly list: () => Reading<Where, readonly TokenAnswer[]>
+  /** Makes a token invalid. Nodes that have joined with it stay. */
+  readonly revoke: (id: string) => Promise<void>
+}
+
+export const tokenCalls = <Where extends Place>({ call, list }: Caller<Where>): TokenCalls<Where> => ({
+  create: async (token) => await call(createToken, {}, token),
+  rotate: async (token) => await call(rotateToken, {}, token),
+  list: () => list(listTokens),
+  revoke: async (id) => {
+    await call(revokeToken, { id })
+  },
+})

@@ -1,0 +1,112 @@
+import { ClusterError } from '../errors.ts'
+import { isWanted } from '../system/options.ts'
+import { KINDS, type KindRules } from './field-kinds.ts'
+import { type AnyOperation, fieldsOf, type Operation, type Received } from './operation.ts'
+
+/** One command to a manager. */
+export interface OperatorCall {
+  /** For instance `secret/create`. */
+  readonly path: string
+  readonly query?: Readonly<Record<string, string>>
+  /** JSON, or bytes that are sent unchanged. */
+  readonly body?: Uint8Array | object
+}
+
+/** A request as the manager has read it. */
+export interface OperatorRequest {
+  readonly query: URLSearchParams
+  readonly bytes: Uint8Array
+  /** True if it came through the socket in the data directory. */
+  readonly isLocal: boolean
+}
+
+/** Answers a request, with plain data or with {@link Parts}. */
+export type Responder = (request: OperatorRequest) => unknown
+
+/** An answer that comes part by part, until it ends or the signal fires. No other answer is a function. */
+export type Parts<Part = unknown> = (signal: AbortSignal) => AsyncIterable<Part> | Iterable<Part>
+
+export const isInParts = (answer: unknown): answer is Parts => typeof answer === 'function'
+
+const takesBytes = (operation: AnyOperation): boolean => fieldsOf(operation).some(([, { kind }]) => kind === 'bytes')
+
+/** Converts the input of an operation to its request. */
+export function encodeRequest<Input>(operation: Operation<Input, unknown>, input: Received<Input>): OperatorCall {
+  const { path } = operation
+  const sent: Record<string, unknown> = {}
+  let bytes: unknown = new Uint8Array(0)
+  for (const [name, { kind, wire = name }] of fieldsOf(operation)) {
+    const value: unknown = Reflect.get(input, name)
+    if (value === undefined) continue
+    const { encode } = KINDS[kind] as KindRules<unknown>
+    if (kind === 'bytes') bytes = value
+    else sent[wire] = encode === undefined ? value : encode(value)
+  }
+  if (operation.inQuery !== true && !takesBytes(operation)) return { path, body: sent }
+  const given = Object.entries(sent as Record<string, boolean | number | string | undefined>)
+  const query = Object.fromEntries(
+    given.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])),
+  )
+  return takesBytes(operation) ? { path, query, body: bytes as Uint8Array } : { path, query }
+}
+
+function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
+  if (bytes.length === 0) return new Map()
+  try {
+    const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
+    if (isWanted(value, 'an object')) return new Map(Object.entries(value as object))
+  } catch {
+    // Falls through to the common refusal, which does not repeat the request's content.
+  }
+  throw new ClusterError('USAGE', 'the request is not a JSON object')
+}
+
+/** Any other name is not repeated in a message: it may be a secret in the wrong place. */
+const FIELD_NAME = /^[A-Za-z]{1,24}$/
+
+/** Refuses a field that the operation would ignore. Such a field is often a limit, and the result would have none. */
+function refuseUnknown(place: string, given: Iterable<string>, known: readonly string[]): void {
+  for (const name of given) {
+    if (known.includes(name)) continue
+    const field = FIELD_NAME.test(name) ? `no field ${name}` : 'no such field'
+    const remedy = known.length === 0 ? 'leave it out' : `its fields are ${known.join(', ')}`
+    throw new ClusterError('USAGE', `the ${place} has ${field}; ${remedy}`)
+  }
+}
+
+/**
+ * Validates a request, and converts it to the input of its operation.
+ *
+ * @throws ClusterError `USAGE`, `OPERATOR_REFUSED`
+ */
+export function decodeRequest<Input>(
+  operation: Operation<Input, unknown>,
+  { query, bytes, isLocal }: OperatorRequest,
+): Received<Input> {
+  const { path } = operation
+  if (operation.isLocalOnly === true && !isLocal)
+    throw new ClusterError('OPERATOR_REFUSED', "this writes a file of the manager's machine; run the command there")
+  const fields = fieldsOf(operation)
+  const known = fields.flatMap(([name, { kind, wire = name }]) => (kind === 'bytes' ? [] : [wire]))
+  const isInQuery = operation.inQuery === true || takesBytes(operation)
+  const inQuery = new Map(query)
+  refuseUnknown(`query of ${path}`, inQuery.keys(), isInQuery ? known : [])
+  if (inQuery.size < query.size)
+    throw new ClusterError('USAGE', `the query of ${path} has a field twice; give each field once`)
+  const inBody = takesBytes(operation) ? new Map<string, unknown>() : parseBody(bytes)
+  refuseUnknown(`body of ${path}`, inBody.keys(), isInQuery ? [] : known)
+
+  const input: Record<string, unknown> = {}
+  for (const [name, { kind, optional, wire = name }] of fields) {
+    const { wanted, refusesNull, decode } = KINDS[kind]
+    const sent = kind === 'bytes' ? bytes : (isInQuery ? inQuery : inBody).get(wire)
+    if (sent === undefined || (sent === null && refusesNull !== true)) {
+      if (optional !== true) throw new ClusterError('USAGE', `the request lacks ${wire}`)
+      continue
+    }
+    input[name] = decode === undefined ? sent : decode(sent, isInQuery)
+    if (!isWanted(input[name], wanted))
+      throw new ClusterError('USAGE', `the field ${wire} of ${path} has to be ${wanted}`)
+  }
+  return input as Received<Input>
+}

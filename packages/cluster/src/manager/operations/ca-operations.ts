@@ -1,0 +1,97 @@
+import { createCrl, evictionsIn, formatSpiffeBundle, parseTrustBundle, trustBundleOf } from '@leastwise/identity'
+import { trustDigestOf } from '@leastwise/tokens'
+import { systemDigest } from '@leastwise/tokens/node'
+import type { CaAnswer } from '../../contract/answers.ts'
+import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
+import { ClusterError } from '../../errors.ts'
+import { issuerInForce } from '../ca/root/root-at-hand.ts'
+import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
+import { issuersIn } from '../state/parts/issuer-list.ts'
+import { type Handler, handle } from './handler.ts'
+import { wholeList } from './lists.ts'
+import type { OperationContext } from './operation-context.ts'
+
+/** The default of the SPIFFE standard. */
+const REFRESH_HINT_MS = 300_000
+/** One day. Users of the list fetch a new one every few hours. */
+const CRL_LIFE_MS = 86_400_000
+/** An older list gives no protection, and the dates in certificates end with the year 9999. */
+const MAX_CRL_LIFE_MS = 3_650 * CRL_LIFE_MS
+/** A reader whose clock is a little behind must not see a list from the future. */
+const BACKDATE_MS = 300_000
+
+/** Describes the CA, and serves its trust bundle and its CRL to other software. */
+export function caOperations(context: OperationContext): readonly Handler[] {
+  const { store, keys, issuing, externalCa, rootSigner, own, now } = context
+  let lastNumber = 0
+  return [
+    handle(readCa, (): CaAnswer => {
+      const state = store.state()
+      const { clusterId, lifetimeMs, roots } = foundedCluster(state)
+      const root = rootOf(state)
+      const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+      return {
+        clusterId,
+        subject: root.subject.attributes
+          .map(({ type, value }) => `${type === '2.5.4.3' ? 'CN' : type}=${value}`)
+          .join(','),
+        fingerprint: hex(systemDigest.sha256(root.der)),
+        trustDigest: hex(trustDigestOf(new TextEncoder().encode(roots[0].certificate), systemDigest)),
+        notBefore: root.notBefore,
+        notAfter: root.notAfter,
+        nodeCertificateLifetimeMs: lifetimeMs,
+        autolock: keys.locked(),
+        rootKey: roots[0].privateKey !== null ? 'log' : (rootSigner?.kind ?? 'elsewhere'),
+        issueFrom: own === null ? 'root' : 'intermediate',
+        externalCa:
+          externalCa === null || roots[0].privateKey !== null
+            ? null
+            : { addresses: externalCa.urls, putOff: issuing.putOff() },
+        certificate: roots[0].certificate,
+      }
+    }),
+    handle(listIssuers, (input) =>
+      wholeList(
+        input,
+        issuersIn(store.state().issuers).map(({ managerId, issued, pending }) => ({
+          manager: managerId,
+          serial: issued.at(-1)?.serial ?? null,
+          notAfter: issued.at(-1)?.notAfter ?? null,
+          askedAt: pending?.at ?? null,
+        })),
+      ),
+    ),
+    handle(readBundle, () => {
+      const { spiffe } = store.state()
+      if (spiffe === null)
+        throw new ClusterError(
+          'NOT_FOUND',
+          'this cluster has no SPIFFE trust domain; start its managers with --spiffe-trust-domain DOMAIN',
+        )
+      const authority = foundedCluster(store.state())
+      const { roots } = parseTrustBundle(trustBundleOf(authority))
+      // Within one aim of a rotation there are two roots and then one, and each aim has a higher number. So no sequence
+      // number stands for two different bundles.
+      const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1)
+      const bundle = formatSpiffeBundle({ sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots })
+      return { trustDomain: spiffe, sequence, bundle }
+    }),
+    handle(signCrl, async ({ lifetimeMs: lifeMs = CRL_LIFE_MS }) => {
+      if (lifeMs === 0 || lifeMs > MAX_CRL_LIFE_MS)
+        throw new ClusterError('USAGE', 'a list is good for a second to ten years')
+      const state = store.state()
+      const authority = await issuerInForce(
+        foundedCluster(state),
+        rootSigner,
+        ', which makes its lists itself; node evictions says what belongs on them',
+      )
+      const [thisUpdate, nextUpdate] = [now() - BACKDATE_MS, now() + lifeMs]
+      // Each list has its own number (RFC 5280 section 5.2.3), even within one millisecond and when nothing was evicted
+      // in between.
+      const number = Math.max(thisUpdate, lastNumber + 1)
+      lastNumber = number
+      const crl = await createCrl(authority, evictionsIn(state.evictions), { number, thisUpdate, nextUpdate })
+      return { pem: crl.pem, number, entries: crl.entries, nextUpdate }
+    }),
+  ]
+}

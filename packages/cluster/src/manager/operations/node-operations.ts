@@ -1,0 +1,111 @@
+import {
+  evictionsIn,
+  listEvictions,
+  listRecoveryClaims,
+  nodeOf,
+  listNodes as nodesIn,
+  recoveryClaimOf,
+} from '@leastwise/identity'
+import { NODE_STATES } from '../../contract/answers.ts'
+import { pinManagerKey } from '../../contract/operations/keys.ts'
+import {
+  approveNode,
+  evictNode,
+  listNodes,
+  listWaitingNodes,
+  readEvictions,
+  renewNode,
+} from '../../contract/operations/nodes.ts'
+import { ClusterError } from '../../errors.ts'
+import { pinKey, unpins } from '../ca/issuing/pinned-key.ts'
+import { rootExposedBy } from '../ca/root/exposed-root.ts'
+import { findNode } from '../nodes/find-node.ts'
+import { hasTwoHolders } from '../nodes/two-holders.ts'
+import { evictionOrders } from '../state/eviction-commands.ts'
+import { warnNodesBelow } from '../state/withdraw-intermediates.ts'
+import { type Handler, handle } from './handler.ts'
+import { answerList, placeInTime, wholeList } from './lists.ts'
+import { nodeAnswer, nodeStateOf } from './node-answer.ts'
+import type { OperationContext } from './operation-context.ts'
+
+/** Removes a node, and returns its id and the number of connections that were cut. */
+export async function evict(
+  { store, now, nodeId: self, presence, recheck, connectionsOf, engine }: OperationContext,
+  given: string,
+): Promise<{ readonly id: string; readonly cutSessions: number }> {
+  const { nodeId: id } = findNode(store.state(), given, { presence })
+  if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
+  await warnNodesBelow(store, id, now())
+  const open = connectionsOf(id)
+  await store.commit((state) => [
+    ...rootExposedBy(state, id, engine, now()),
+    ...evictionOrders(state, id, 'removed by the operator', now()),
+  ])
+  // The membership watcher may have closed the connections already.
+  const cutSessions = Math.max(open, recheck())
+  await engine.expel(id, { snapshot: store.snapshot })
+  return { id, cutSessions }
+}
+
+export function nodeOperations(context: OperationContext): readonly Handler[] {
+  const { store, now, nodeId: self, identity, keys, presence } = context
+  return [
+    handle(listNodes, (input) =>
+      answerList(input, {
+        items: nodesIn(store.state().membership),
+        keyOf: ({ admittedAt, nodeId }) => placeInTime(admittedAt, nodeId),
+        answerOf: (node) => nodeAnswer(context, node),
+        filters: {
+          id: ({ nodeId }, value) => nodeId.startsWith(value),
+          role: { values: ['manager', 'worker'], of: ({ role }) => role },
+          state: { values: NODE_STATES, of: ({ nodeId }) => nodeStateOf(context, nodeId) },
+          zone: ({ zone }, value) => zone === value,
+        },
+      }),
+    ),
+    handle(renewNode, async ({ id: given }) => {
+      const { nodeId: id } = findNode(store.state(), given, { presence })
+      if (id === self) {
+        const unpinned = unpins(keys)
+        await identity.renew('new')
+        return { id, ...unpinned }
+      }
+      await store.commit((state) => [
+        { part: 'membership', command: { type: 'request-renewal', nodeId: findNode(state, id).nodeId, now: now() } },
+      ])
+      return { id }
+    }),
+    handle(pinManagerKey, async () => ({ id: self, key: await identity.change(async () => await pinKey(keys)) })),
+    handle(evictNode, async ({ id }) => await evict(context, id)),
+    handle(readEvictions, () => {
+      const { membership, evictions } = store.state()
+      const certificates = [...evictionsIn(evictions)].flatMap((eviction) =>
+        eviction.kind === 'node'
+          ? []
+          : [{ serial: eviction.serial, reason: eviction.reason, at: eviction.at, until: eviction.until }],
+      )
+      return {
+        nodes: listEvictions(membership).map(({ nodeId, reason, at, until }) => ({ id: nodeId, reason, at, until })),
+        certificates: certificates.sort((a, b) => a.at - b.at || (a.serial < b.serial ? -1 : 1)),
+      }
+    }),
+    handle(listWaitingNodes, (input) => {
+      const { membership, recoveries } = store.state()
+      const waiting = listRecoveryClaims(recoveries).flatMap(({ nodeId, askedAt, approvedUntil }) => {
+        const node = nodeOf(membership, nodeId)
+        return node === null ? [] : [{ id: nodeId, role: node.role, notAfter: node.notAfter, askedAt, approvedUntil }]
+      })
+      return wholeList(input, waiting)
+    }),
+    handle(approveNode, async ({ id }) => {
+      const { nodeId } = findNode(store.state(), id, { presence })
+      const state = await store.commit((latest) => [
+        // By approving, the operator confirms that one of the two holders is gone. The other has a valid certificate.
+        hasTwoHolders(latest, nodeId)
+          ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
+          : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },
+      ])
+      return { id: nodeId, until: recoveryClaimOf(state.recoveries, nodeId)?.approvedUntil ?? null }
+    }),
+  ]
+}

@@ -1,0 +1,72 @@
+import type { ManagerAnnouncement } from '../../contract/events.ts'
+import { followEvents, readStatus } from '../../contract/operations/health.ts'
+import { unlockManager } from '../../contract/operations/keys.ts'
+import type { Responder } from '../../contract/wire-form.ts'
+import { ClusterError } from '../../errors.ts'
+import type { EventStream } from '../../events/event-stream.ts'
+import { VERSION } from '../../system/version.ts'
+import { dispatch } from '../operations/dispatch.ts'
+import { handle } from '../operations/handler.ts'
+import { statusOf } from '../operations/health-operations.ts'
+import type { Serving } from './serving.ts'
+
+/** A manager that may be locked, or still starting. */
+export interface Lifecycle {
+  /** Returns null until the manager is unlocked and has started. */
+  readonly serving: () => Serving | null
+  readonly isStarting: () => boolean
+  readonly open: (unlockKey: Uint8Array) => Promise<void>
+  readonly events: EventStream<ManagerAnnouncement>
+  /** The name of the command, for the message that says how to unlock. */
+  readonly command: string
+}
+
+/** Routes the requests of operators. Until the manager serves, it answers only `status`, `events` and `unlock`. */
+export function routeRequests({
+  serving,
+  isStarting,
+  open,
+  events,
+  command,
+}: Lifecycle): (path: string) => Responder | undefined {
+  const status = () => {
+    const now = serving()
+    const state = isStarting() ? 'starting' : 'locked'
+    return now === null ? ({ state, clusterId: '', nodeId: '', address: '', pid: process.pid } as const) : statusOf(now)
+  }
+  let unlocking: Promise<void> = Promise.resolve()
+  const own = dispatch(
+    [
+      handle(readStatus, ({ cluster }) => ({
+        ...status(),
+        ...(cluster === true ? { degraded: false, conditions: [], version: VERSION } : {}),
+      })),
+      handle(
+        followEvents,
+        ({ follow }) =>
+          (signal: AbortSignal) =>
+            follow === true ? events.read({ signal }) : events.recent(),
+      ),
+      handle(unlockManager, async ({ unlockKey }) => {
+        if (serving() !== null) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
+        // One attempt at a time: the log can be opened only once.
+        unlocking = unlocking
+          .catch(() => undefined)
+          .then(async () => {
+            if (serving() === null) await open(unlockKey)
+          })
+        await unlocking
+        return status()
+      }),
+    ],
+    () => Promise.resolve(),
+  )
+  const refuse: Responder = () => {
+    if (isStarting()) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
+    throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${command} unlock`)
+  }
+  return (path) => {
+    const now = serving()
+    return now === null ? (own.find(path) ?? refuse) : (now.operations.find(path) ?? own.find(path))
+  }
+}

@@ -1,0 +1,86 @@
+import type { Clock } from '@leastwise/identity'
+import type { AwaitedTask } from '../../contract/answers.ts'
+import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
+import { ClusterError } from '../../errors.ts'
+import { deadlineOf } from '../../system/deadline.ts'
+import { findTask, hasEnded, isBeingStopped, type TaskRecord } from '../state/parts/task-list.ts'
+import type { Store } from '../state/store.ts'
+import { watchTask } from './watch-task.ts'
+
+const LOOK_MS = 250
+
+interface WaitOptions {
+  readonly store: Pick<Store, 'follow' | 'state' | 'upToDate'>
+  readonly clock: Clock
+  /** The task with the state of its node. */
+  readonly inspect: () => AwaitedTask
+}
+
+/**
+ * Waits until the node of a task has been disconnected for `lostAfterMs`. A worker that is stopping also gets the
+ * task's grace period. A manager that cannot reach its log knows nothing about the node, and keeps waiting.
+ *
+ * @throws ClusterError `NODE_LOST` when the wait ends.
+ */
+export async function untilLost(
+  { store, clock, inspect }: Omit<WaitOptions, 'store'> & { readonly store: Pick<Store, 'upToDate'> },
+  lostAfterMs: number,
+  signal: AbortSignal,
+): Promise<never> {
+  const isAway = (): boolean => inspect().nodeState !== undefined
+  const staysAway = async (ms: number): Promise<boolean> => {
+    using deadline = deadlineOf(signal, ms, clock)
+    while (isAway()) {
+      signal.throwIfAborted()
+      if (deadline.signal.aborted) return true
+      await clock.sleep(LOOK_MS, { signal: deadline.signal }).catch(() => undefined)
+    }
+    return false
+  }
+  const isLost = async (): Promise<boolean> => {
+    if (!(await staysAway(lostAfterMs))) return false
+    const task = inspect()
+    if (isBeingStopped(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
+    return await store.upToDate().then(isAway, () => false)
+  }
+  while (!(await isLost())) await clock.sleep(LOOK_MS, { signal })
+  throw new ClusterError('NODE_LOST', 'the node of the task is away; remove the task before you make it again')
+}
+
+/**
+ * Waits until a task has ended.
+ *
+ * @throws ClusterError `NOT_FOUND` if the task or its node is removed first, `NODE_LOST` if its node is away for
+ * `lostAfterMs`.
+ */
+export async function waitForEnd(
+  options: WaitOptions,
+  { id, lostAfterMs }: { readonly id: string; readonly lostAfterMs: number | undefined },
+  signal: AbortSignal,
+): Promise<TaskRecord> {
+  const { store } = options
+  // Another manager may have just created the task.
+  if (findTask(store.state().tasks, id) === null && !signal.aborted) await store.upToDate()
+  const isKnown = findTask(store.state().tasks, id) !== null
+  const over = new AbortController()
+  const until = lostAfterMs === undefined ? signal : AbortSignal.any([signal, over.signal])
+  if (lostAfterMs !== undefined && isKnown)
+    untilLost(options, lostAfterMs, until).catch((error: unknown) => {
+      over.abort(error)
+    })
+  try {
+    for await (const task of watchTask(store, id, until)) {
+      if (task === null || task.state === 'orphaned') break
+      if (hasEnded(task)) return task
+    }
+    until.throwIfAborted()
+    throw new ClusterError(
+      'NOT_FOUND',
+      isKnown
+        ? 'the task was removed before it ended, or its node was'
+        : 'there is no such task; look at the list of tasks',
+    )
+  } finally {
+    if (lostAfterMs !== undefined) over.abort()
+  }
+}

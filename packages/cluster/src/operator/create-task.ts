@@ -1,0 +1,60 @@
+import type { Clock } from '@leastwise/identity'
+import type { Caller, Place } from '../contract/caller.ts'
+import type { NewTask, SecretFile } from '../contract/new-task.ts'
+import { runTask, type TaskCalls, type TaskRequest } from '../contract/operations/tasks.ts'
+import { codeOf } from '../errors.ts'
+import { deadlineOf } from '../system/deadline.ts'
+import { checkArgument, isWanted, knownOptions } from '../system/options.ts'
+
+/** The pause before the next attempt while no worker is ready. */
+const RETRY_MS = 250
+
+/** Formats a secret of a task as the flag `--secret` takes it. */
+function formatReference([target, given]: readonly [string, SecretFile | string]): string {
+  const { name, mode, ...numbers }: SecretFile = typeof given === 'string' ? { name: given } : given
+  // A comma would begin another part, such as the owner of the file.
+  if (`${target}${name}`.includes(','))
+    throw new TypeError('tasks.create: secrets has a name with a comma; no secret and no file of one has that')
+  const parts = {
+    source: name,
+    target,
+    ...numbers,
+    ...(mode === undefined ? {} : { mode: mode.toString(8).padStart(4, '0') }),
+  }
+  return Object.entries(parts)
+    .map((part) => part.join('='))
+    .join(',')
+}
+
+/** Converts the secrets of a task. The caller validates all other fields. */
+function requestOf(task: NewTask): TaskRequest {
+  if (!isWanted(task, 'an object') || task.secrets === undefined) return task as Omit<NewTask, 'secrets'>
+  checkArgument('tasks.create', 'secrets', task.secrets, "names by files, such as { password: 'db-password' }")
+  return { ...task, secrets: Object.entries(task.secrets).map(formatReference) }
+}
+
+/** Returns the method `tasks.create`, which can wait for a ready worker. */
+export const createTask =
+  (
+    { call }: Pick<Caller<Place>, 'call'>,
+    { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
+  ): TaskCalls['create'] =>
+  async (task, options = {}) => {
+    const { readyWithinMs = 0, signal } = knownOptions('tasks.create', options, {
+      readyWithinMs: 'a number?',
+      signal: 'an AbortSignal?',
+    })
+    const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
+    const request = requestOf(task)
+    using deadline = deadlineOf(until, readyWithinMs, clock)
+    for (;;) {
+      until.throwIfAborted()
+      const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
+      try {
+        return await call(runTask, {}, request)
+      } catch (error) {
+        if (codeOf(error) !== 'NO_NODE_READY' || isLastTry) throw error
+        await clock.sleep(RETRY_MS, { signal: deadline.signal }).catch(() => undefined)
+      }
+    }
+  }

@@ -1,0 +1,109 @@
+import { resolve } from 'node:path'
+import { systemClock } from '@leastwise/identity/node'
+import type { StatusAnswer } from '../contract/answers.ts'
+import type { Abortable } from '../contract/caller.ts'
+import type { ManagerEvent } from '../contract/events.ts'
+import { followEvents, readStatus } from '../contract/operations/health.ts'
+import { unlockKeyIn, unlockManager } from '../contract/operations/keys.ts'
+import { ClusterError } from '../errors.ts'
+import { type Address, parseAddress } from '../system/address.ts'
+import { checkArgument, knownOptions } from '../system/options.ts'
+import { createSharedAbort } from '../system/shared-abort.ts'
+import type { NodeTrust } from '../trust/node-trust.ts'
+import type { OperatorTlsIdentity } from './identity-file.ts'
+import { type ManagerCalls, managerCalls } from './manager-calls.ts'
+import { remoteCaller } from './remote-caller.ts'
+import type { RemoteManager } from './remote-manager.ts'
+
+/** Options of {@link connectManager}: `directory`, or `address` and `identity`. */
+export interface ConnectOptions {
+  /** The directory of a manager on this machine. The program has to run as the manager's user. */
+  readonly directory?: string
+  /** `HOST:PORT` of the `operatorListen` of a manager. */
+  readonly address?: Address | string
+  /** The path of an operator's identity file, or the key and the certificates themselves. */
+  readonly identity?: OperatorTlsIdentity | string
+  /**
+   * Accepts only managers that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. It needs an
+   * identity file. Once it was given, that file works only with it.
+   */
+  readonly trust?: NodeTrust
+  /** Stops the connecting, and later closes the client. */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * A manager in another process. Each call opens its own connection, so the client outlasts a restart of the manager. A
+ * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process.
+ */
+export interface ManagerClient extends ManagerCalls<'remote'>, AsyncDisposable {
+  /** Yields the recent events, and then each new one. It throws `MANAGER_NOT_RUNNING` when the manager stops. */
+  readonly events: (options?: Abortable) => AsyncGenerator<ManagerEvent, void, void>
+  /** Unlocks a manager that the command has started, and that waits for its key. */
+  readonly unlock: (options: { readonly unlockKey: string }) => Promise<StatusAnswer>
+  /** Ends the calls that are under way. The manager may still do what they asked for. */
+  readonly close: () => Promise<void>
+}
+
+async function targetOf(
+  { directory, address, identity, trust }: ConnectOptions,
+  signal: AbortSignal,
+): Promise<string | RemoteManager> {
+  if (directory !== undefined && (address ?? identity ?? trust) === undefined) return resolve(directory)
+  if (directory !== undefined || address === undefined || identity === undefined)
+    throw new TypeError('connectManager: give directory alone, or address and identity')
+  if (typeof address !== 'string') checkArgument('connectManager', 'address', address, 'an address { host, port }')
+  const where = typeof address === 'string' ? parseAddress(address) : address
+  if (typeof identity !== 'string') {
+    checkArgument('connectManager', 'identity', identity, 'an object')
+    if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
+    return { address: where, identity }
+  }
+  const [{ openIdentity }, { isTrust }] = await Promise.all([
+    import('./signed-identity.ts'),
+    import('../trust/node-trust.ts'),
+  ])
+  if (trust !== undefined && (!isTrust(trust) || trust.source === undefined))
+    throw new TypeError('connectManager: trust has to be { root, ...systemTrust({ file, source }) }')
+  return { address: where, identity: await openIdentity(identity, trust === undefined ? null : () => trust, signal) }
+}
+
+/** Loaded and called by the function of the same name in `connect.ts`, which says more. */
+export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
+  const { signal } = knownOptions('connectManager', options, {
+    address: 'anything?',
+    directory: 'the path of a directory?',
+    identity: 'anything?',
+    signal: 'an AbortSignal?',
+    trust: 'an object?',
+  })
+  signal?.throwIfAborted()
+  const closed = createSharedAbort()
+  const stop = (): void => {
+    signal?.removeEventListener('abort', stop)
+    closed.abort(
+      signal?.aborted === true
+        ? signal.reason
+        : new ClusterError('MANAGER_NOT_RUNNING', 'the client was closed; connect again'),
+    )
+  }
+  signal?.addEventListener('abort', stop)
+  const close = async (): Promise<void> => {
+    stop()
+    await Promise.resolve()
+  }
+  try {
+    const caller = remoteCaller(await targetOf(options, closed.signal), closed.signal)
+    await caller.call(readStatus, {})
+    return {
+      ...managerCalls(caller, { clock: systemClock, closed: closed.signal }),
+      events: (given) => caller.follow(followEvents, { follow: true }, given),
+      unlock: async (given) => await caller.call(unlockManager, { unlockKey: unlockKeyIn('unlock', given) }),
+      close,
+      [Symbol.asyncDispose]: close,
+    }
+  } catch (error) {
+    stop()
+    throw error
+  }
+}

@@ -1,0 +1,49 @@
+import type { Clock } from '@leastwise/identity'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import type { Caller, Place } from '../contract/caller.ts'
+import { inspectSecret, type SecretCalls } from '../contract/operations/secrets.ts'
+import type { RotateSecret } from '../contract/rotation-stage.ts'
+import { checkArgument, knownOptions } from '../system/options.ts'
+import { rotateSecret, rotationCalls } from './rotate-secret.ts'
+
+/** Returns the method `secrets.rotate`. */
+export const rotateMethod =
+  (
+    caller: Pick<Caller<Place>, 'call' | 'follow'>,
+    { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
+  ): SecretCalls['rotate'] =>
+  async <Value extends string | Uint8Array>(secret: string, options: RotateSecret<Value>) => {
+    checkArgument('secrets.rotate', 'secret', secret, 'a name or id')
+    const {
+      change,
+      value = createId(systemRandom) as string as Value,
+      unfinished = null,
+      signal = closed,
+    } = knownOptions('secrets.rotate', options, {
+      change: 'a function?',
+      signal: 'an AbortSignal?',
+      unfinished: "'continue' or 'back'?",
+      value: 'a string or bytes?',
+    })
+    if (unfinished === null) checkArgument('secrets.rotate', 'change', change, 'a function')
+    const until = AbortSignal.any([closed, signal])
+    const steps = rotateSecret(rotationCalls(secret, caller), {
+      unfinished,
+      clock,
+      signal: until,
+      prepare: async () => {
+        checkArgument('secrets.rotate', 'change', change, 'a function')
+        return await Promise.resolve({
+          value,
+          change: async () => {
+            await change?.({ next: value, signal: until })
+          },
+        })
+      },
+    })
+    for (;;) {
+      const step = await steps.next()
+      if (step.done === true) return { ...(await caller.call(inspectSecret, { secret })), rotation: step.value }
+    }
+  }

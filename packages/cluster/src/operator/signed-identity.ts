@@ -1,0 +1,27 @@
+import { existsSync, mkdirSync } from 'node:fs'
+import { beginTrust, type NodeTrust } from '../trust/node-trust.ts'
+import { signedManagers } from '../trust/signed-managers.ts'
+import { trustMarkIn } from '../trust/trust-mark.ts'
+import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
+
+/**
+ * Reads an operator's identity. With `trust`, the identity accepts only managers that the operators have signed. A
+ * directory beside the file records that, and holds the verified metadata.
+ *
+ * @param signal - Ends the refreshes of the metadata.
+ * @throws ClusterError `USAGE` if `trust` was given before, and is not now.
+ */
+export async function openIdentity(
+  file: string,
+  trust: ((home: string) => NodeTrust) | null,
+  signal: AbortSignal,
+): Promise<OperatorTlsIdentity> {
+  const identity = readIdentityFile(file, Date.now())
+  const home = `${file}.trust`
+  if (trust === null && !existsSync(home)) return identity
+  mkdirSync(home, { recursive: true, mode: 0o700 })
+  const policy = await beginTrust(trust?.(home), trustMarkIn(home), signal)
+  return policy === null
+    ? identity
+    : { ...identity, managers: { ...identity.managers, authorize: signedManagers(policy) } }
+}

@@ -1,0 +1,54 @@
+import type { NodeCredentials } from '@leastwise/swarm'
+import { type LinkOptions, type ManagerLink, openManagerLink, readMetadata } from '@leastwise/swarm/node'
+import { type MetadataSource, TrustError } from '@leastwise/trust'
+import { asError } from '../errors.ts'
+
+/** What a node needs to ask its managers for what its operators have signed. */
+export interface AskManagers extends LinkOptions {
+  /** Returns the node's credentials. The node joins first if it has none. */
+  readonly credentials: () => Promise<NodeCredentials>
+  readonly managers: () => readonly string[]
+}
+
+/** A source of signed metadata that reads from the managers. */
+export interface ManagerSource extends MetadataSource {
+  /** Closes the connection. The next read asks the next manager, so that no manager can withhold updates for long. */
+  readonly turn: () => void
+}
+
+/**
+ * Reads from any manager that the CA has certified, even one that the operators have not signed. A node with expired
+ * metadata trusts no manager, and still needs the update.
+ */
+export function managerSource(
+  { credentials, managers, openLink = openManagerLink }: AskManagers,
+  signal: AbortSignal,
+): ManagerSource {
+  let next = 0
+  let link: ManagerLink | null = null
+  const turn = (): void => {
+    link?.[Symbol.dispose]()
+    link = null
+    next += 1
+  }
+  signal.addEventListener('abort', turn, { once: true })
+  return {
+    turn,
+    fetch: async (name, maxBytes) => {
+      const identity = await credentials()
+      const addresses = managers()
+      let failure: unknown
+      for (const _ of addresses) {
+        signal.throwIfAborted()
+        try {
+          link ??= openLink(addresses[next % addresses.length] ?? '', { kind: 'identity', credentials: identity })
+          return await readMetadata(link, { name, maxBytes, signal })
+        } catch (error) {
+          failure = error
+          turn()
+        }
+      }
+      throw new TrustError('SOURCE_UNREACHABLE', asError(failure).message, { cause: failure })
+    },
+  }
+}

@@ -1,0 +1,173 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Clock } from '@leastwise/base'
+import { SwarmError } from '@leastwise/swarm'
+import { createTrust, type MetadataSource, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
+import { ClusterError, publicFace } from '../errors.ts'
+import { isFingerprint } from '../system/key-fingerprint.ts'
+import { type AskManagers, managerSource } from './manager-source.ts'
+import type { TrustMark } from './trust-mark.ts'
+
+/** The operators that a node trusts, and where it reads what they have signed. */
+export interface NodeTrust extends Omit<TrustParts, 'source'> {
+  /**
+   * The source of the signed metadata. The default is the node's managers. They need the option `trustPublic`, and do
+   * not have to be trusted.
+   */
+  readonly source?: TrustParts['source']
+  /**
+   * The operators' `root.json`, or its SHA-256 in hex. Get it directly from the operators. It is needed until the node
+   * has verified metadata with it.
+   */
+  readonly root: Uint8Array | string
+  /** The node's zone, for work that the operators allow only in certain zones. */
+  readonly zone?: string
+}
+
+/** What the operators of a node have signed. */
+export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
+  /** The metadata that was verified last; null before the first verification. */
+  readonly repository: () => Repository | null
+  /** Fetches newly published metadata. It waits only a short time for a source that does not answer. */
+  readonly refresh: () => Promise<void>
+  /** Why the last refresh failed, as a suffix for a refusal; empty if it succeeded. */
+  readonly failure: () => string
+  /** Registers a function to call after each refresh, and when the source has not answered in time. */
+  readonly follow: (look: () => void) => void
+}
+
+/** Adds the function that waits between two polls of the source. */
+type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
+
+/** This wait keeps no process alive. */
+const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
+  await pause(ms, undefined, { signal, ref: false })
+}
+
+/** How long callers wait for a source that does not answer. After that, the metadata that was verified last applies. */
+const MAX_WAIT_MS = 5_000
+
+/** How often a node polls for new metadata when nothing else causes a refresh. */
+const POLL_MS = 5 * 60_000
+
+/**
+ * Starts or resumes trusting the operators.
+ *
+ * @param trust - Undefined for a node that trusts its managers fully.
+ * @param signal - Fires when the node stops. Nothing is saved after that.
+ * @param managers - Used if `trust` has no source.
+ * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
+ */
+export async function beginTrust(
+  trust: PolledTrust | undefined,
+  mark: TrustMark,
+  signal: AbortSignal,
+  managers?: AskManagers,
+): Promise<SignedPolicy | null> {
+  if (trust?.source !== undefined) return await openPolicy({ ...trust, source: trust.source }, mark, signal)
+  if (trust !== undefined && managers !== undefined) return await openPolicyFrom(managers, trust, mark, signal)
+  if (trust === undefined && !mark.isSet()) return null
+  throw new ClusterError(
+    'USAGE',
+    'signatures of operators were required here before; give their root and source again, or remove the file trust-begun',
+  )
+}
+
+/**
+ * Makes the node join before anything is verified, since managers answer only peers with a certificate.
+ *
+ * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified any metadata, and cannot now.
+ */
+async function openPolicyFrom(
+  managers: AskManagers,
+  trust: PolledTrust,
+  mark: TrustMark,
+  signal: AbortSignal,
+): Promise<SignedPolicy> {
+  await managers.credentials()
+  const source = managerSource(managers, signal)
+  const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
+  // One manager may withhold metadata that the others serve.
+  for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
+  if (mark.isSet() || policy.repository() !== null) return policy
+  throw new SwarmError(
+    'MANAGER_UNSIGNED',
+    `this node could not verify any signed metadata from its managers${policy.failure()}`,
+  )
+}
+
+async function openPolicy(
+  { root, zone, sleep = sleepUnreferenced, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
+  mark: TrustMark,
+  signal: AbortSignal,
+  /** Called after each refresh. */
+  refreshed: () => void = () => undefined,
+): Promise<SignedPolicy> {
+  const save = async (bytes: Uint8Array): Promise<void> => {
+    // A late answer must not overwrite what the next node in this directory has saved.
+    signal.throwIfAborted()
+    await given.memory.save(bytes)
+  }
+  const parts = { ...given, memory: { load: given.memory.load, save } }
+  const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
+  // A node that has verified nothing yet may have been given the wrong root.
+  const isNew = known === null || (!mark.isSet() && known.repository() === null)
+  const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
+  const trust = isNew ? await createTrust(root, withoutMemory) : known
+
+  const followers = new Set<() => void>()
+  let failure = ''
+  let refreshing: Promise<void> | null = null
+  let limitedWait = Promise.resolve()
+  const take = async (): Promise<void> => {
+    try {
+      await trust.refresh()
+      if (!mark.isSet()) await mark.set()
+      failure = ''
+    } catch (error) {
+      const { code, message } = publicFace(error)
+      failure = `; the last refresh of the metadata failed: ${code}: ${message}`
+    } finally {
+      refreshing = null
+      refreshed()
+    }
+  }
+  const refresh = async (): Promise<void> => {
+    if (refreshing === null) {
+      refreshing = take()
+      const over = new AbortController()
+      const late = pause(MAX_WAIT_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
+      limitedWait = Promise.race([refreshing, late]).finally(() => {
+        over.abort()
+      })
+    }
+    // All callers share one wait for a slow source.
+    await limitedWait
+    // Followers are called even without an answer, since the last verified metadata may have expired.
+    for (const look of followers) look()
+  }
+  const look = async (): Promise<void> => {
+    for (;;) {
+      await sleep(POLL_MS, { signal })
+      await refresh()
+    }
+  }
+  look().catch(() => undefined)
+  await refresh()
+  return {
+    ...(zone === undefined ? {} : { zone }),
+    now: parts.now,
+    repository: trust.repository,
+    refresh,
+    failure: () => failure,
+    follow: (follower) => followers.add(follower),
+  }
+}
+
+const isSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
+
+/** Validates `trust` before the node joins and spends its token. JavaScript callers can pass any value. */
+export const isTrust = (trust: Partial<NodeTrust> | null): boolean => {
+  const { root, memory, source } = trust ?? {}
+  const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))
+  return isRoot && typeof memory?.load === 'function' && (source === undefined || isSource(source))
+}

@@ -1,0 +1,69 @@
+import type { LeafAuthorizer } from '@leastwise/identity'
+import { SwarmError } from '@leastwise/swarm'
+import { type LinkOptions, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
+import { admitManager } from '@leastwise/trust'
+import { keyFingerprint } from '../system/key-fingerprint.ts'
+import type { SignedPolicy } from './node-trust.ts'
+
+/**
+ * Refuses managers that the operators have not signed, even if the CA has certified them. Accepts all other roles.
+ *
+ * The error has the code `MANAGER_UNSIGNED`.
+ */
+export const signedManagers =
+  (policy: SignedPolicy): LeafAuthorizer =>
+  ({ role }, { publicKey }) => {
+    if (role !== 'manager' || admitManager(policy.repository(), keyFingerprint(publicKey), policy.now())) return
+    throw new SwarmError('MANAGER_UNSIGNED', `the operators have not signed for this manager${policy.failure()}`)
+  }
+
+/**
+ * Makes a node connect only to managers that the operators have signed. A connection is closed when its manager is no
+ * longer signed.
+ */
+export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptions['openLink']): LinkOptions {
+  if (policy === null) return openLink === undefined ? {} : { openLink }
+  const open = openLink ?? openManagerLink
+  const authorize = signedManagers(policy)
+  const links = new Map<ManagerLink, () => void>()
+  policy.follow(() => {
+    for (const [link, judge] of links)
+      try {
+        judge()
+      } catch {
+        link[Symbol.dispose]()
+      }
+  })
+  const openSigned: typeof open = (address, trust) => {
+    // An unverified connection only fetches the roots, whose digest is known.
+    if (trust.kind === 'unverified') return open(address, trust)
+    let judge = (): void => undefined
+    const opened = open(address, {
+      ...trust,
+      authorize: (...manager) => {
+        judge = () => {
+          authorize(...manager)
+        }
+        try {
+          judge()
+        } catch (error) {
+          // The operators may have signed this manager just now. The next attempt uses the refreshed metadata.
+          void policy.refresh()
+          throw error
+        }
+      },
+    })
+    const link = {
+      ...opened,
+      [Symbol.dispose]: () => {
+        links.delete(link)
+        opened[Symbol.dispose]()
+      },
+    }
+    links.set(link, () => {
+      judge()
+    })
+    return link
+  }
+  return { openLink: openSigned }
+}

@@ -1,0 +1,62 @@
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { openManager } from '../../../packages/cluster/src/index.ts'
+import { callManager, listFromManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+async function open() {
+  const directory = join(tempDir(), 'manager')
+  const manager = await openManager({ directory, listen: '127.0.0.1:0' })
+  onTestFinished(manager.close)
+  return { manager, directory, call: async (call: OperatorCall) => await callManager(directory, call) }
+}
+
+const value = new TextEncoder().encode('value')
+
+describe('callManager', () => {
+  it('refuses each limit that the manager would ignore, and creates nothing', async () => {
+    const { manager, call } = await open()
+    const refused: readonly (readonly [OperatorCall, string])[] = [
+      [
+        { path: 'token/create', body: { role: 'worker', lifetimeMs: 60_000, uses: 1 } },
+        'the body of token/create has no field lifetimeMs; its fields are role, ttlMs, maxUses, zone',
+      ],
+      [{ path: 'token/rotate', body: { role: 'worker', uses: 1 } }, 'no field uses'],
+      [
+        { path: 'token/create', body: { role: 'worker' }, query: { maxUses: '1' } },
+        'query of token/create has no field',
+      ],
+      [{ path: 'secret/create', body: value, query: { name: 'db', zones: 'api' } }, 'no field zones'],
+      [{ path: 'secret/create?name=db&zone=api&zone=web', body: value }, 'a field twice'],
+      [{ path: 'task/run', body: { nodeId: 'n', command: ['true'], secrets: [] } }, 'no field nodeId'],
+      [{ path: 'root/abort', body: { dryRun: true } }, 'no field dryRun; leave it out'],
+      [{ path: 'node/blast-radius', body: { node: manager.id, change: 'true' } }, 'has to be true or false'],
+    ]
+    for (const [request, message] of refused) {
+      await expect(call(request)).rejects.toThrow(message)
+      await expect(call(request)).rejects.toMatchObject({ code: 'USAGE' })
+    }
+    expect([manager.tokens.list(), manager.secrets.list()]).toEqual([[], []])
+  })
+
+  it('applies limits that are given under their correct field names', async () => {
+    const { call } = await open()
+    const token = await call({ path: 'token/create', body: { role: 'worker', ttlMs: 60_000, maxUses: 1 } })
+    expect(token).toMatchObject({ maxUses: 1 })
+  })
+
+  it.each(['ca/issuers', 'node/waiting', 'operator/ls', 'token/ls'])(
+    'lets listFromManager ask for %s',
+    async (list) => {
+      const { directory } = await open()
+      expect(await listFromManager(directory, { list, filters: [] })).toEqual([])
+    },
+  )
+
+  it('does not repeat an unknown field that could be a secret', async () => {
+    const { call } = await open()
+    await expect(call({ path: 'token/revoke', body: { 'SWMTKN-1-abc': true } })).rejects.toThrow(
+      'the body of token/revoke has no such field; its fields are token',
+    )
+  })
+})

@@ -1,0 +1,194 @@
+import { appendFileSync, existsSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import {
+  createUnlockKey,
+  type ManagerEvent,
+  openManager,
+  openNode,
+  restoreManager,
+  verifyReceipts,
+} from '../../../packages/cluster/src/index.ts'
+import { resolveManagerOptions } from '../../../packages/cluster/src/manager/startup/manager-settings.ts'
+import { startManager } from '../../../packages/cluster/src/manager/startup/start-manager.ts'
+import { connectManager, createIdentityFile } from '../../../packages/cluster/src/operator/index.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const listen = '127.0.0.1:0'
+
+async function openCluster() {
+  const root = tempDir()
+  const directory = join(root, 'manager')
+  let address = ''
+  const onEvent = (event: ManagerEvent): void => {
+    if (event.event === 'ready') address = event.operatorAddress ?? ''
+  }
+  const manager = await openManager({ directory, listen, operatorListen: listen, onEvent })
+  onTestFinished(manager.close)
+  const identity = join(root, 'alice.identity')
+  const connect = async (way: 'directory' | 'identity' = 'directory') => {
+    if (way === 'identity')
+      appendFileSync(
+        identity,
+        (await manager.operators.issue({ name: 'alice', csr: await createIdentityFile(identity) })).pem,
+      )
+    const client = await connectManager(way === 'directory' ? { directory } : { address, identity })
+    onTestFinished(client.close)
+    return client
+  }
+  const joinWorker = async () => {
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'api' })
+    const node = await openNode({ directory: join(root, 'worker'), managers: [manager.address], token })
+    onTestFinished(node.close)
+    return node
+  }
+  return { root, directory, address, identity, manager, connect, joinWorker }
+}
+
+describe.each(['directory', 'identity'] as const)('a client that connects by %s', (way) => {
+  it('manages secrets and tasks, and reads the same as the manager', async () => {
+    const { manager, connect, joinWorker } = await openCluster()
+    const [client, node] = [await connect(way), await joinWorker()]
+    const value = Buffer.from('one')
+    const secret = await client.secrets.create({ name: 'db', value, zone: ['api', 'web'], labels: { team: 'a&b' } })
+    expect(value.toString()).toBe('one')
+    expect(await client.secrets.create({ name: 'db', value, zone: ['web', 'api'], labels: { team: 'a&b' } })).toEqual(
+      secret,
+    )
+    await expect(client.secrets.create({ name: 'db', value: 'two' })).rejects.toMatchObject({ code: 'SECRET_EXISTS' })
+    expect((await client.secrets.rotate('db', { value: 'heron', change: async () => undefined })).rotation?.value).toBe(
+      'new',
+    )
+
+    node.run((task) => ({ message: `${task.secret('password').length} bytes` }))
+    const task = await client.tasks.create({ spec: null, secrets: { password: 'db' } }, { readyWithinMs: 20_000 })
+    expect(await client.tasks.ended(task.id)).toMatchObject({ state: 'complete', message: '5 bytes', spec: null })
+    expect(await client.tasks.inspect(task.id.slice(0, 8))).toEqual(manager.tasks.inspect(task.id))
+    expect((await client.tasks.list({ state: ['complete', 'failed'], secret: 'db' })).map(({ id }) => id)).toEqual([
+      task.id,
+    ])
+    expect(await client.tasks.list({ state: 'running' })).toEqual([])
+    expect(await client.nodes.list({ zone: 'api' })).toMatchObject([{ id: node.id }])
+    expect(await client.secrets.list({ label: 'team=a&b' })).toMatchObject([{ id: secret.id }])
+    expect((await client.secrets.receipts())[0]).toEqual(manager.secrets.receipts()[0])
+    expect(await client.metrics()).toContain('leastwise_')
+
+    const receipts = await client.secrets.signedReceipts()
+    const { trustBundle } = manager
+    expect(await verifyReceipts(receipts, { trustBundle })).toMatchObject({ managerId: manager.id, first: 1 })
+    await expect(verifyReceipts(receipts.replace('granted', 'refused'), { trustBundle })).rejects.toThrowCode(
+      'RECEIPTS_ALTERED',
+    )
+  })
+
+  it('ends its waits when its signal fires or it is closed', async () => {
+    const { connect, joinWorker } = await openCluster()
+    const [client] = [await connect(way), await joinWorker()]
+    const { id } = await client.tasks.create({ spec: 1 }, { readyWithinMs: 20_000 })
+    await expect(client.tasks.ended(id, { signal: AbortSignal.timeout(50) })).rejects.toMatchObject({
+      name: 'TimeoutError',
+    })
+    const events = client.events()
+    expect((await events.next()).value).toMatchObject({ event: 'ready' })
+    const waiting = expect(client.tasks.ended(id)).rejects.toThrowCode('MANAGER_NOT_RUNNING')
+    await client.close()
+    await waiting
+    await expect(client.nodes.list()).rejects.toThrow('the client was closed')
+  })
+})
+
+it('a remote operator cannot write a backup, and is refused once removed', async () => {
+  const { root, manager, connect } = await openCluster()
+  const client = await connect('identity')
+  await client.autolock.on({ unlockKey: createUnlockKey() })
+  await expect(client.backup(join(root, 'backup'))).rejects.toMatchObject({ code: 'OPERATOR_REFUSED' })
+  expect(existsSync(join(root, 'backup'))).toBe(false)
+  expect(await client.operators.list()).toMatchObject([{ name: 'alice', state: 'active' }])
+  await manager.operators.remove('alice')
+  await expect(client.secrets.list()).rejects.toMatchObject({ code: expect.stringMatching(/OPERATOR|EVICTED/) })
+})
+
+it('connectManager refuses a missing manager, mixed options, and an identity that needs signed managers', async () => {
+  const { root, directory, address, identity, connect } = await openCluster()
+  await expect(connectManager({ directory: join(root, 'none') })).rejects.toThrowCode('MANAGER_NOT_RUNNING')
+  for (const options of [{}, { address }, { directory, address, identity }])
+    await expect(connectManager(options)).rejects.toThrow('give directory alone, or address and identity')
+  await connect('identity')
+  mkdirSync(`${identity}.trust`)
+  appendFileSync(`${identity}.trust/trust-begun`, '')
+  await expect(connectManager({ address, identity })).rejects.toThrow('give their root and source again')
+})
+
+it('a filter that is undefined or empty is refused, and does not select everything', async () => {
+  const { manager } = await openCluster()
+  for (const filter of [{ id: undefined }, { id: '' }, { zone: [] }, { state: 'asleep' }])
+    expect(() => manager.nodes.list(filter as never)).toThrow(/^nodes.list: |the filter state takes/)
+})
+
+it('a program backs a manager up, restores it, and unlocks it through a client', async () => {
+  const { root, manager } = await openCluster()
+  const [unlockKey, file, directory] = [createUnlockKey(), join(root, 'backup'), join(root, 'restored')]
+  await expect(manager.backup(file)).rejects.toThrowCode('NOT_LOCKED')
+  await manager.autolock.on({ unlockKey })
+  await manager.secrets.create({ name: 'db', value: 'one' })
+  const { digest } = await manager.backup(file)
+  await manager.close()
+  await manager.closed
+
+  await expect(restoreManager({ file, directory, unlockKey, digest: '0'.repeat(64) })).rejects.toThrowCode(
+    'BACKUP_NOT_AUTHENTIC',
+  )
+  await expect(restoreManager({ file, directory, unlockKey, digest: undefined as never })).rejects.toThrow(
+    'digest is undefined',
+  )
+  expect(await restoreManager({ file, directory, unlockKey, digest })).toMatchObject({ nodeId: manager.id })
+  await expect(restoreManager({ file, directory, unlockKey })).rejects.toThrowCode('ALREADY_FOUNDED')
+
+  const locked = await startManager({ ...resolveManagerOptions({ directory, listen }), unlockKey: () => 'wait' })
+  onTestFinished(locked.close)
+  await using client = await connectManager({ directory })
+  expect(await client.status()).toMatchObject({ state: 'locked', version: expect.stringMatching(/^\d+\./) })
+  await expect(client.secrets.list()).rejects.toMatchObject({ code: 'LOCKED' })
+  expect(await client.unlock({ unlockKey })).toMatchObject({ state: 'ready', clusterId: manager.clusterId })
+  expect(await client.secrets.list()).toMatchObject([{ name: 'db' }])
+})
+
+it('root.rotated waits for every node, and rejects if the rotation is aborted', async () => {
+  const { manager, connect, joinWorker } = await openCluster()
+  const [client, node] = [await connect(), await joinWorker()]
+  expect((await client.root.rotated()).phase).toBe('idle')
+  await node.close()
+  const { fingerprint } = manager.ca.info()
+  await client.root.rotate()
+  await expect(client.root.rotated({ signal: AbortSignal.timeout(200) })).rejects.toMatchObject({
+    name: 'TimeoutError',
+  })
+
+  const aborted = expect(manager.root.rotated()).rejects.toThrowCode('ROTATION_STOPPED')
+  await client.root.abort()
+  await manager.nodes.evict(node.id)
+  await aborted
+  expect(manager.ca.info().fingerprint).toBe(fingerprint)
+
+  await manager.root.rotate()
+  expect((await client.root.rotated()).phase).toBe('finishing')
+  expect(manager.ca.info().fingerprint).not.toBe(fingerprint)
+})
+
+it('a program changes roles, rotates tokens, and gives a secret file an owner and a mode', async () => {
+  const { manager, joinWorker } = await openCluster()
+  const node = await joinWorker()
+  await manager.secrets.create({ name: 'db', value: 'one' })
+  const create = async (db: object) =>
+    await manager.tasks.create({ nodeId: node.id, spec: 1, secrets: { db: { name: 'db', ...db } } })
+  await expect(create({ uid: 1234, gid: 1234, mode: 0o440 })).resolves.toMatchObject({ secrets: [{ target: 'db' }] })
+  await expect(create({ mode: 0o4755 })).rejects.toThrow('the mode')
+
+  expect(await manager.nodes.promote(node.id)).toMatchObject({ role: 'manager' })
+  expect(manager.nodes.list({ role: 'manager' })).toHaveLength(2)
+  expect(await manager.nodes.demote(node.id)).toMatchObject({ role: 'worker' })
+  const old = await manager.tokens.create({ role: 'worker' })
+  const next = await manager.tokens.rotate({ role: 'worker', uses: 3 })
+  const usable = manager.tokens.list().filter(({ state }) => state === 'live')
+  expect([usable.map(({ id }) => id), next.maxUses, old.maxUses]).toEqual([[next.id], 3, 1])
+})

@@ -1,0 +1,71 @@
+// Writes docs/reference/operations.md from the definitions of the operations. With --check it writes nothing, and fails
+// when the page is not current.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { rolldown } from 'rolldown'
+import { root, table, writePage } from './page.mjs'
+
+const source = join(root, 'packages/cluster/src')
+const nouns = readdirSync(join(source, 'contract/operations')).sort()
+
+/** Imports TypeScript on every version of Node. What the sources load on demand is left out. */
+async function importSource(code) {
+  const entry = {
+    name: 'entry',
+    resolveId: (id) => (id === 'entry' ? id : null),
+    resolveDynamicImport: (id) => ({ id, external: true }),
+    load: (id) => (id === 'entry' ? code : null),
+  }
+  const bundle = await rolldown({ input: 'entry', platform: 'node', plugins: [entry], transform: { target: 'node20' } })
+  const { output } = await bundle.generate({ format: 'esm' })
+  return await import(`data:text/javascript,${encodeURIComponent(output[0].code)}`)
+}
+
+const from = (path) => JSON.stringify(join(source, path))
+const { KINDS, operatorCommands, ...modules } = await importSource(
+  [
+    `export { KINDS } from ${from('contract/field-kinds.ts')}`,
+    `export { operatorCommands } from ${from('cli/commands/commands.ts')}`,
+    ...nouns.map((file, at) => `export * as noun${at} from ${from(`contract/operations/${file}`)}`),
+  ].join('\n'),
+)
+const operations = Object.values(modules)
+  .flatMap(Object.values)
+  .filter(({ path }) => path !== undefined)
+  .sort((a, b) => (a.path < b.path ? -1 : 1))
+const commands = operatorCommands('leastwise')
+
+const code = (text) => `\`${text.replaceAll('|', '\\|')}\``
+
+function sectionOf({ path, form, method, fields, filters, inQuery, isLocalOnly }) {
+  const entries = form === 'list' ? [] : Object.entries(fields)
+  const isInQuery = inQuery === true || entries.some(([, { kind }]) => kind === 'bytes')
+  const command = commands.find((each) => each.path === path)?.name
+  const facts = [
+    typeof method === 'string' ? `Method: ${code(method)}.` : `No method: ${method.reason}.`,
+    command && `Command: [${code(command)}](command-line.md#${command.replaceAll(' ', '-')}).`,
+    form === 'list' &&
+      `It is a list${filters.length === 0 ? '' : ` with the filters ${filters.map(code).join(', ')}`}.`,
+    isInQuery && 'The fields are in the query.',
+    form === 'stream' && 'The answer has one JSON object on each line.',
+    isLocalOnly && 'Operators on other machines are refused.',
+  ]
+  const rows = entries.map(([name, { kind, optional, wire = name, flag, argument }]) => [
+    kind === 'bytes' ? 'the body' : code(wire),
+    `${KINDS[kind].wanted}${optional ? '' : ', required'}`,
+    code(name),
+    (flag ?? argument) === undefined ? '' : code(flag ?? argument),
+  ])
+  const headings = ['in a request', 'type', 'in a program', 'on the command line']
+  return [`## ${path}`, facts.filter(Boolean).join(' '), ...(rows.length > 0 ? [table(headings, rows)] : [])].join(
+    '\n\n',
+  )
+}
+
+const INTRO = `<!-- npm run generate makes this page from packages/cluster/src/contract/operations. -->
+
+# Operations
+
+A manager has these operations. A program calls the [method](../api/leastwise.md#managercalls) of each. \`callManager\` sends the path and the fields of a request by themselves, without the defaults of the method, and \`listFromManager\` reads a list. Every way refuses a field that the operation does not have.`
+
+writePage('docs/reference/operations.md', `${[INTRO, ...operations.map(sectionOf)].join('\n\n')}\n`)
