@@ -144,7 +144,7 @@ export function codeOf(error: unknown): string | null {
 }
 
 /** Returns the part of an error that may leave the process: the code and message of a coded error, or `INTERNAL`. */
-export function publicFace(error: unknown): { readonly code: string; readonly message: string } {
+export function toPublicError(error: unknown): { readonly code: string; readonly message: string } {
   const code = codeOf(error)
   if (
     error instanceof Error &&

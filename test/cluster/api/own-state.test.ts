@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { historyIn } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
 import { inSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
-import { afterEntry, encodeSnapshot, inSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
+import { applyEntry, encodeSnapshot, inSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
 import { History } from '../../../packages/cluster/src/storage/own-state/history.ts'
 import { OwnState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
 import { rulesOf } from '../../../packages/cluster/src/storage/own-state/rules.ts'
@@ -129,7 +129,7 @@ describe('stored forms of own state', () => {
     const path = new URL('../../vectors/cluster/own-state.json', import.meta.url)
     const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
     const histories = [
-      afterEntry(inSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
+      applyEntry(inSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
       historyIn(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
     ]
     for (const history of histories) {

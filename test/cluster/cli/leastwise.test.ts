@@ -112,7 +112,7 @@ describe('the help of leastwise', () => {
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
     ])
-    const explained = operatorCommands('leastwise').flatMap(({ name, options = {} }) => {
+    const explained = operatorCommands('leastwise').flatMap(({ name, options }) => {
       const shown = Array.from(
         helpOn('leastwise', name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
         ([, option]) => option,

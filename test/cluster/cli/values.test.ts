@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
 import { instant, table } from '../../../packages/cluster/src/cli/output/table.ts'
-import { ClusterError, publicFace } from '../../../packages/cluster/src/errors.ts'
+import { ClusterError, toPublicError } from '../../../packages/cluster/src/errors.ts'
 import { formatAddress, parseAddress } from '../../../packages/cluster/src/system/address.ts'
 import { formatDuration, parseDuration } from '../../../packages/cluster/src/system/duration.ts'
 import { operatorSocket } from '../../../packages/cluster/src/system/socket-paths.ts'
@@ -162,7 +162,7 @@ describe('an announcement', () => {
 
 describe('an error that leaves the process', () => {
   it('shows code and message of a coded error', () => {
-    expect(publicFace(new ClusterError('LOCKED', 'unlock it'))).toEqual({ code: 'LOCKED', message: 'unlock it' })
+    expect(toPublicError(new ClusterError('LOCKED', 'unlock it'))).toEqual({ code: 'LOCKED', message: 'unlock it' })
   })
 
   it.each([
@@ -176,8 +176,8 @@ describe('an error that leaves the process', () => {
     }),
     null,
   ])('shows nothing of an error without a code: %s', (thrown) => {
-    expect(publicFace(thrown)).toMatchObject({ code: 'INTERNAL' })
-    expect(JSON.stringify(publicFace(thrown))).not.toContain('MARKED')
+    expect(toPublicError(thrown)).toMatchObject({ code: 'INTERNAL' })
+    expect(JSON.stringify(toPublicError(thrown))).not.toContain('MARKED')
   })
 })
 

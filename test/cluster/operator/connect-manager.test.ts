@@ -12,6 +12,7 @@ import {
 import { resolveManagerOptions } from '../../../packages/cluster/src/manager/startup/manager-settings.ts'
 import { startManager } from '../../../packages/cluster/src/manager/startup/start-manager.ts'
 import { connectManager, createIdentityFile } from '../../../packages/cluster/src/operator/index.ts'
+import { VERSION } from '../../../packages/cluster/src/system/version.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const listen = '127.0.0.1:0'
@@ -105,7 +106,7 @@ it('a remote operator cannot write a backup, and is refused once removed', async
   expect(existsSync(join(root, 'backup'))).toBe(false)
   expect(await client.operators.list()).toMatchObject([{ name: 'alice', state: 'active' }])
   await manager.operators.remove('alice')
-  await expect(client.secrets.list()).rejects.toMatchObject({ code: expect.stringMatching(/OPERATOR|EVICTED/) })
+  await expect(client.secrets.list()).rejects.toThrowCode('OPERATOR_REFUSED')
 })
 
 it('connectManager refuses a missing manager, mixed options, and an identity that needs signed managers', async () => {
@@ -147,7 +148,7 @@ it('a program backs a manager up, restores it, and unlocks it through a client',
   const locked = await startManager({ ...resolveManagerOptions({ directory, listen }), unlockKey: () => 'wait' })
   onTestFinished(locked.close)
   await using client = await connectManager({ directory })
-  expect(await client.status()).toMatchObject({ state: 'locked', version: expect.stringMatching(/^\d+\./) })
+  expect(await client.status()).toMatchObject({ state: 'locked', version: VERSION })
   await expect(client.secrets.list()).rejects.toMatchObject({ code: 'LOCKED' })
   expect(await client.unlock({ unlockKey })).toMatchObject({ state: 'ready', clusterId: manager.clusterId })
   expect(await client.secrets.list()).toMatchObject([{ name: 'db' }])

@@ -4,7 +4,7 @@ import { clearWrapper, RaftLogError, type RaftLogErrorCode, type SealedLog, type
 import { createLog, fileKeyStore, type LogOptions, openLog } from '@leastwise/raftlog/node'
 import { parseUnlockKey } from '@leastwise/tokens'
 import { ClusterError } from '../errors.ts'
-import { afterEntry, encodeEntry, encodeSnapshot, inSnapshot } from '../storage/journal-records.ts'
+import { applyEntry, encodeEntry, encodeSnapshot, inSnapshot } from '../storage/journal-records.ts'
 import { lockWith } from '../storage/lock-wrapper.ts'
 import { type LogStore, openLogStore } from '../storage/log-store.ts'
 import { History, type OwnRecord, versionField } from '../storage/own-state/history.ts'
@@ -131,7 +131,7 @@ async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): P
     decide: (_history, records) => records,
     evolve: (history, record) => history.after(record),
     encode: encodeEntry,
-    replay: afterEntry,
+    replay: applyEntry,
     restore: inSnapshot,
     snapshotOf: async (history, index, term): Promise<Snapshot> => {
       own.fold(history)

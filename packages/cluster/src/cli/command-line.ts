@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream'
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import type { CommandName } from '../contract/command-name.ts'
-import { ClusterError, codeOf, publicFace } from '../errors.ts'
+import { ClusterError, codeOf, toPublicError } from '../errors.ts'
 import { callManager, followManager, listFromManager, onceStarted, RefusedError } from '../operator/client.ts'
 import type { RemoteManager } from '../operator/remote-manager.ts'
 import { json, onOneLine, print, readable, traceOf } from '../system/print.ts'
@@ -205,7 +205,7 @@ async function dispatch(command: CommandName, typed: readonly string[], streams:
  * adds the address that the user typed.
  */
 async function faceOf(error: unknown, command: CommandName, args: readonly string[]) {
-  const face = error instanceof RefusedError ? { code: error.code, message: error.message } : publicFace(error)
+  const face = error instanceof RefusedError ? { code: error.code, message: error.message } : toPublicError(error)
   if (face.code !== 'ADDRESS_INVALID' || command !== 'leastwise') return face
   const { wrongAddressIn } = await import('./help/wrong-address.ts')
   const address = wrongAddressIn(ownWords(args))

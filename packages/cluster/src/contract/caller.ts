@@ -64,7 +64,7 @@ const nameOf = ({ method, path }: AnyOperation): string => (typeof method === 's
  */
 export function inputOf<Input>(
   operation: Operation<Input, unknown>,
-  [args, ...rest]: readonly [args: object, options?: object | undefined],
+  [args, ...rest]: readonly [args: object, options?: unknown],
   more: Readonly<Record<string, `${Wanted}?`>> = {},
 ): Received<Input> {
   const [method, fields] = [nameOf(operation), fieldsOf(operation)]

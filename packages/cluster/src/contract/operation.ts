@@ -86,7 +86,7 @@ export interface List<Filter, Item> extends Operation<ListInput, readonly Item[]
 }
 
 /** The input of an operation without fields, and the filter of a list without filters. */
-export type None = Readonly<Record<never, never>>
+export type None = object
 
 /** The input as a handler gets it. A secret's value is a copy in bytes, which the caller of the handler wipes. */
 export type Received<Input> = {

@@ -43,7 +43,7 @@ export function encodeEntry(records: readonly OwnRecord[]): Uint8Array {
   return events.length === records.length ? encodePlain(events) : inSecondForm(records)
 }
 
-export function afterEntry(before: History, entry: Uint8Array): History {
+export function applyEntry(before: History, entry: Uint8Array): History {
   if (isSecondForm(entry)) return afterRecords(before, entry)
   return [...readList(entry)].reduce<History>(
     (history, event) => history.after({ type: 'host-recorded', event }),

@@ -13,7 +13,7 @@ export interface NodeConnections extends Required<LinkOptions> {
 /** A network in memory. It finds a manager by its port alone. */
 export interface MemoryNetwork {
   /** The manager is also reached at the port of `advertise`. */
-  readonly doorFor: (advertise: Address | null) => OpenNodeDoor
+  readonly listenerFor: (advertise: Address | null) => OpenNodeDoor
   readonly connectNode: () => NodeConnections
 }
 
@@ -24,7 +24,7 @@ export function createMemoryNetwork(): MemoryNetwork {
   const advertised = new Map<number, number>()
   let nextPort = FIRST_FREE_PORT
   return {
-    doorFor: (advertise) => async (where, options) => {
+    listenerFor: (advertise) => async (where, options) => {
       while (servers.has(nextPort)) nextPort += 1
       const port = where.port === 0 ? nextPort++ : where.port
       if (servers.has(port))

@@ -96,7 +96,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
         settings: { ...settings, sources: sourceCalls.watch(sources) },
         clock,
         events,
-        openDoor: network.doorFor(advertise),
+        openListener: network.listenerFor(advertise),
         ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
         fail: (error) => {
           failure ??= asError(error)

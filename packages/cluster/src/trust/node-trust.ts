@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Clock } from '@leastwise/base'
 import { SwarmError } from '@leastwise/swarm'
 import { createTrust, type MetadataSource, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
-import { ClusterError, publicFace } from '../errors.ts'
+import { ClusterError, toPublicError } from '../errors.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
 import { type AskManagers, managerSource } from './manager-source.ts'
 import type { TrustMark } from './trust-mark.ts'
@@ -124,7 +124,7 @@ async function openPolicy(
       if (!mark.isSet()) await mark.set()
       failure = ''
     } catch (error) {
-      const { code, message } = publicFace(error)
+      const { code, message } = toPublicError(error)
       failure = `; the last refresh of the metadata failed: ${code}: ${message}`
     } finally {
       refreshing = null

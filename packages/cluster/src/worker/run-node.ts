@@ -16,9 +16,9 @@ import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
-import { admissionBy } from './trust/admission.ts'
+import { createAdmission } from './trust/admission.ts'
 
-export const thrownOut = (): SwarmError =>
+export const evictedError = (): SwarmError =>
   new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')
 
 const description = (name = hostname()): NodeDescription => ({
@@ -60,7 +60,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       ...home.place,
       share,
       ...(handler === undefined ? {} : { handler }),
-      ...(policy === null ? {} : { admission: admissionBy(policy) }),
+      ...(policy === null ? {} : { admission: createAdmission(policy) }),
       dataDirectory: home.path,
       nodeId: credentials.nodeId,
       zone: zoneOfNode(credentials.certificateChain),
@@ -136,7 +136,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       if (!signal.aborted) throw error
     } finally {
       signal.removeEventListener('abort', leave)
-      own.end(evicted ? thrownOut() : new ClusterError('NODE_CLOSED', 'the node was closed; open it again'))
+      own.end(evicted ? evictedError() : new ClusterError('NODE_CLOSED', 'the node was closed; open it again'))
       endService()
       own.close()
       const left = await executor.wipe()

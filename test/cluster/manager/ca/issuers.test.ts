@@ -33,7 +33,7 @@ import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/k
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { decide } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
   issuerList,
@@ -41,7 +41,7 @@ import {
   MAX_LIVE_INTERMEDIATES,
 } from '../../../../packages/cluster/src/manager/state/parts/issuer-list.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { warnNodesBelow } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
+import { requestRenewalsBelow } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const HOUR_MS = 3_600_000
@@ -309,7 +309,7 @@ describe('the intermediate of a manager', () => {
     ])
     // Nor does it help to strike itself off the list first.
     await store.commit(() => [{ part: 'issuers', command: { type: 'forget', managerId: second.nodeId } }])
-    await store.commit((state) => evictionOrders(state, second.nodeId, 'gone', now()))
+    await store.commit((state) => evictionCommands(state, second.nodeId, 'gone', now()))
     const { membership, issuers, evictions } = store.state()
     const numbers = [...evictionsIn(evictions)].map((each) => (each.kind === 'node' ? '' : each.serial))
     expect(numbers).toContain(chain[1]!.serial)
@@ -344,8 +344,8 @@ describe('the intermediate of a manager', () => {
           },
         },
       ])
-    await warnNodesBelow(store, second.nodeId, now())
-    const orders = evictionOrders(store.state(), second.nodeId, 'gone', now())
+    await requestRenewalsBelow(store, second.nodeId, now())
+    const orders = evictionCommands(store.state(), second.nodeId, 'gone', now())
     expect(encodePlain(decide(store.state(), orders)).length).toBeLessThan(200_000)
     await store.commit(() => orders)
     const left = nodes.filter((id) => nodeOf(store.state().membership, id)?.status !== 'rotate')
@@ -362,7 +362,7 @@ describe('a request for an intermediate', () => {
   it('is refused when another manager made it, or nobody who is one', async () => {
     const { store, clusterId, nodeId, admit, holder, events, issued, now } = await scene()
     const [thief, worker, gone] = [await admit('manager'), await admit('worker'), await admit('manager')]
-    await store.commit((state) => evictionOrders(state, gone.nodeId, 'gone', now()))
+    await store.commit((state) => evictionCommands(state, gone.nodeId, 'gone', now()))
     const leave = holder()
     let refusals = 0
     const refused = async (managerId: string, by: ManagerIdentity, changes: Record<string, unknown>): Promise<void> => {

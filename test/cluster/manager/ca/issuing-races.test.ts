@@ -13,7 +13,7 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { DAY, issuingManager } from '../../../identity/intermediate-support.ts'
@@ -130,7 +130,7 @@ describe('a certificate that was signed while the cluster changed', () => {
     const issuer = await issuingManager({ cluster })
     const store = await storeOf(cluster, await cluster.issue({ role: 'manager' }), issuer.manager)
     const meanwhile = async (): Promise<void> => {
-      await store.commit((state) => evictionOrders(state, issuer.manager.nodeId, 'gone', now))
+      await store.commit((state) => evictionCommands(state, issuer.manager.nodeId, 'gone', now))
     }
     const chain = await issue(store, { first: localAuthority(issuer.authority, tools), now, meanwhile })
     expect(chain.map(({ issuer: { der } }) => der)).toEqual([cluster.root.subject.der])

@@ -19,7 +19,7 @@ import { createIdentifying } from '../../../../packages/cluster/src/manager/node
 import { createStanding } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
 import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { DAY, deps, type IssuingManager, issuingManager, leafNamed } from '../../../identity/intermediate-support.ts'
 import { dial, identityOf, listen, type TestServer } from '../../../identity/tls-support.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../../support/test-authority.ts'
@@ -137,7 +137,7 @@ async function scene() {
     enter,
     standing,
     evict: () => {
-      order(...evictionOrders(state, issuer.manager.nodeId, 'gone', Date.now()))
+      order(...evictionCommands(state, issuer.manager.nodeId, 'gone', Date.now()))
     },
   }
 }

@@ -11,7 +11,7 @@ import {
   sightingsFileAt,
 } from '../../../../packages/cluster/src/manager/nodes/sightings-file.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
@@ -95,7 +95,7 @@ describe('the sightings of a manager', () => {
   it('lose a removed node, also if another manager still reports it', async () => {
     const { clock, store, presence, disk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
     presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
-    await store.commit((state) => evictionOrders(state, WORKER, 'gone', clock.now()))
+    await store.commit((state) => evictionCommands(state, WORKER, 'gone', clock.now()))
     presence.forget(WORKER)
     presence.elsewhere('other', null)
     await clock.advance(1000)

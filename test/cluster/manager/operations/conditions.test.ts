@@ -7,7 +7,7 @@ import { createConditionBoard } from '../../../../packages/cluster/src/manager/o
 import { heldBackTasks } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
 import type { Engine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
-import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
@@ -91,7 +91,7 @@ describe('a condition begins once and ends once', () => {
     await store.commit(() => runTask('t1', 's1'))
     const report = async (state: SecretReport['state'], version: number) =>
       await store.commit((now) =>
-        reportOrders(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }], 1),
+        reportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }], 1),
       )
     const subject = { kind: 'task-held-back', ...db, taskId: 't1' }
     await update(2)

@@ -2,7 +2,7 @@ import type { SecretReport } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { checkReceipts, signedReceipts } from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
-import { reportOrders, singleReports } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { reportCommands, singleReports } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import {
   decide,
@@ -28,7 +28,7 @@ const reportOf = (state: SecretReport['state'], more: Partial<SecretReport> = {}
   ...more,
 })
 const told = (state: ClusterState, reports: readonly SecretReport[], node = NODE): ClusterState =>
-  after(state, ...reportOrders(state, node, reports, 9))
+  after(state, ...reportCommands(state, node, reports, 9))
 const linesOf = ({ receipts }: ClusterState) =>
   [...receiptsIn(receipts)].map(({ state, taskId = '-', version }) => `${state} ${taskId} ${version}`)
 

@@ -8,7 +8,7 @@ import { rotationOperations } from '../../../../packages/cluster/src/manager/ope
 import { findSecret, secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { Needs } from '../../../../packages/cluster/src/manager/ports/parts.ts'
 import { rotationOf, versionHolders } from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
-import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import {
@@ -44,7 +44,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
             : ['t1', 't2'].map((taskId) => ({ taskId, secretId: 's1', version, state: told, at: 1, reason: '' })),
         ),
       )
-      for (const node of [1, 2]) await store.commit((state) => reportOrders(state, nodeId(node), reports, 1))
+      for (const node of [1, 2]) await store.commit((state) => reportCommands(state, nodeId(node), reports, 1))
     }
   })()
   work.catch(() => undefined)
@@ -65,7 +65,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   /** Reports for the task t1. */
   const report = async (state: SecretReport['state'], version: number, reason = '') =>
     await store.commit((now) =>
-      reportOrders(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
+      reportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
     )
   const states = () => secretVersions(store.state().secrets, 's1').map(({ state }) => state)
   const has = (value: string) => secretHasValue(store.state().secrets, 's1', bytes(value))

@@ -4,7 +4,7 @@ import { listSecrets } from '@leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { livingOn } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -33,7 +33,7 @@ describe('a node with two thousand tasks', () => {
   })
 
   it('is evicted by one small log entry, after which its tasks hold no secret', () => {
-    const events = decide(full, evictionOrders(full, nodeId(1), 'removed by the operator', NOW))
+    const events = decide(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
     expect(encodePlain(events).length).toBeLessThan(2_000)
     const left = events.reduce(evolve, full)
     expect([livingOn(left.tasks, nodeId(1)), livingOn(left.tasks, nodeId(2))]).toEqual([0, 1])

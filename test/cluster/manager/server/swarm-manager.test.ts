@@ -8,7 +8,7 @@ import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issui
 import { newToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
@@ -76,7 +76,7 @@ describe('a manager that is asked for a first certificate', () => {
     const mine = await request()
     const { nodeId } = await manager.enroll(mine, call())
     expect(await manager.enroll(mine, call())).toEqual({ nodeId })
-    await store.commit((state) => evictionOrders(state, nodeId, 'over', now()))
+    await store.commit((state) => evictionCommands(state, nodeId, 'over', now()))
     await expect(manager.enroll(mine, call())).rejects.toThrowCode('NODE_EVICTED')
     expect(nodeOf(store.state().membership, nodeId)).toBeNull()
   })

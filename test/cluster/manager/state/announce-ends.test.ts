@@ -7,7 +7,7 @@ import { newCluster } from '../../../../packages/cluster/src/manager/startup/gen
 import { announceEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
 import { evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { evictionOrders } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { nodeId } from '../../support/cluster-support.ts'
 
@@ -65,9 +65,9 @@ it('the end of a task is announced even if the same write removes or forgets the
 
 it('a manager that catches up from a snapshot announces only what is new in it', async () => {
   const store = await storeWith(run('old'), report('old', 'failed'), run('living'), admit(nodeId(3)))
-  const before = await store.commit((state) => evictionOrders(state, nodeId(3), 'earlier', now))
+  const before = await store.commit((state) => evictionCommands(state, nodeId(3), 'earlier', now))
   await store.commit(() => [run('new'), report('new', 'failed'), admit(TWO)])
-  const after = await store.commit((state) => evictionOrders(state, TWO, 'later', now))
+  const after = await store.commit((state) => evictionCommands(state, TWO, 'later', now))
   expect(announcedAt({ before, after, events: null })).toEqual([
     { event: 'node-removed', nodeId: TWO, reason: 'later' },
     { ...ended, taskId: 'new', state: 'failed', exitCode: 3 },

@@ -9,7 +9,7 @@ import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/
 import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { taskOperations } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
-import { reportOrders } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -72,7 +72,7 @@ describe('with many tasks', () => {
     })()
     for (const at of numbers(count)) {
       const report = { taskId: `t${at}`, secretId: 's1', version, state: 'held', at: 1, reason: '' } as const
-      await store.commit((state) => reportOrders(state, nodeId(1), [report], 1))
+      await store.commit((state) => reportCommands(state, nodeId(1), [report], 1))
       await turn()
     }
     expect(await following).toBeLessThan(count / 2)

@@ -4,7 +4,7 @@ import { ClusterError } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
 import { parseAddress } from '../../system/address.ts'
 import { resolveNodeOptions } from '../../worker/node-settings.ts'
-import { runNode, thrownOut } from '../../worker/run-node.ts'
+import { evictedError, runNode } from '../../worker/run-node.ts'
 import { type Given, misfit, textOf } from '../flags/command.ts'
 import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
 import { workerFlags } from '../flags/process-flags.ts'
@@ -49,7 +49,7 @@ export async function runWorker(given: Given, command: CommandName): Promise<num
     announce,
     signal: stop.signal,
   })
-  if (end === 'evicted') throw thrownOut()
+  if (end === 'evicted') throw evictedError()
   print({ event: 'stopped' })
   return 0
 }

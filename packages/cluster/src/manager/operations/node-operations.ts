@@ -21,8 +21,8 @@ import { pinKey, unpins } from '../ca/issuing/pinned-key.ts'
 import { rootExposedBy } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { hasTwoHolders } from '../nodes/two-holders.ts'
-import { evictionOrders } from '../state/eviction-commands.ts'
-import { warnNodesBelow } from '../state/withdraw-intermediates.ts'
+import { evictionCommands } from '../state/eviction-commands.ts'
+import { requestRenewalsBelow } from '../state/withdraw-intermediates.ts'
 import { type Handler, handle } from './handler.ts'
 import { answerList, placeInTime, wholeList } from './lists.ts'
 import { nodeAnswer, nodeStateOf } from './node-answer.ts'
@@ -35,11 +35,11 @@ export async function evict(
 ): Promise<{ readonly id: string; readonly cutSessions: number }> {
   const { nodeId: id } = findNode(store.state(), given, { presence })
   if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
-  await warnNodesBelow(store, id, now())
+  await requestRenewalsBelow(store, id, now())
   const open = connectionsOf(id)
   await store.commit((state) => [
     ...rootExposedBy(state, id, engine, now()),
-    ...evictionOrders(state, id, 'removed by the operator', now()),
+    ...evictionCommands(state, id, 'removed by the operator', now()),
   ])
   // The membership watcher may have closed the connections already.
   const cutSessions = Math.max(open, recheck())

@@ -5,7 +5,7 @@ import { ClusterError } from '../../errors.ts'
 import { rootExposedBy } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { warnNodesBelow, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
+import { requestRenewalsBelow, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
 import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -24,7 +24,7 @@ export function roleOperations({
 }: OperationContext): readonly Handler[] {
   const change = async (given: string, role: Role): Promise<RoleAnswer> => {
     const { nodeId } = findNode(store.state(), given, { presence })
-    if (role === 'worker') await warnNodesBelow(store, nodeId, now())
+    if (role === 'worker') await requestRenewalsBelow(store, nodeId, now())
     const open = connectionsOf(nodeId)
     await store.commit((state) => [
       ...roleCommands(state, { nodeId, role, self, now: now() }),

@@ -22,7 +22,7 @@ import type { TaskValues } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findTask, hasEnded, TASK_STATES, type TaskRecord, type TaskSecret } from '../state/parts/task-list.ts'
 import { chooseNode } from '../tasks/choose-node.ts'
-import { taskMeant } from '../tasks/find-task.ts'
+import { findTaskByPrefix } from '../tasks/find-task.ts'
 import { taskLines } from '../tasks/task-lines.ts'
 import { environmentOf, templatesOf } from '../tasks/task-templates.ts'
 import { taskToItsEnd } from '../tasks/task-to-its-end.ts'
@@ -128,7 +128,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
         awaitTask,
         ({ id, lostAfterMs }) =>
           async function* (signal) {
-            const inspect = (): AwaitedTask => awaited(taskMeant(store.state().tasks, id))
+            const inspect = (): AwaitedTask => awaited(findTaskByPrefix(store.state().tasks, id))
             yield taskAnswer(await waitForEnd({ store, clock: { now, sleep }, inspect }, { id, lostAfterMs }, signal))
           },
       ),
@@ -148,7 +148,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
     ),
     handle(inspectTask, ({ id }) => {
       const { membership, tasks } = store.state()
-      const task = taskMeant(tasks, id)
+      const task = findTaskByPrefix(tasks, id)
       const zone = nodeOf(membership, task.nodeId)?.zone
       const { startedAt = null, endedAt = null } = task
       return {
@@ -159,13 +159,13 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
       }
     }),
     handle(readOutput, ({ id: given, follow = false }) => {
-      const { id } = taskMeant(store.state().tasks, given)
+      const { id } = findTaskByPrefix(store.state().tasks, given)
       return (signal: AbortSignal) => taskLines({ store, logs }, id, { follow, signal })
     }),
     handle(removeTask, async ({ id: given }) => {
       let id = ''
       await store.commit((state) => {
-        id = taskMeant(state.tasks, given).id
+        id = findTaskByPrefix(state.tasks, given).id
         return [
           { part: 'tasks', command: { type: 'remove', id } },
           { part: 'secrets', command: { type: 'release', taskId: id } },

@@ -34,7 +34,7 @@ export const singleReports = ({ receipts }: ClusterState, reports: readonly Secr
   })
 
 /** Returns the commands for a node's reports about its own tasks and existing versions. Other reports are ignored. */
-export function reportOrders(
+export function reportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],

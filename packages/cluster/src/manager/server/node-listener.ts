@@ -5,12 +5,15 @@ import type { Address } from '../../system/address.ts'
 import { listen } from './listen.ts'
 
 /** The listener to which nodes connect. */
-export interface NodeDoor extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
   readonly port: number
 }
 
 /** Opens a manager's listener for nodes: {@link openNodeDoor}, or one that stays inside this process. */
-export type OpenNodeDoor = (where: Address, options: SwarmServerOptions & { readonly tls: HotTls }) => Promise<NodeDoor>
+export type OpenNodeDoor = (
+  where: Address,
+  options: SwarmServerOptions & { readonly tls: HotTls },
+) => Promise<NodeListener>
 
 /** Listens for nodes on the network. */
 export const openNodeDoor: OpenNodeDoor = async (where, { tls, ...options }) => {

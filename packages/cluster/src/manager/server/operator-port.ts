@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:https'
 import type { Socket } from 'node:net'
 import type { TlsOptions } from 'node:tls'
 import { DEFAULT_SERVER_LIMITS, shareConnections } from '@leastwise/swarm/node'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import { MAX_HEADER_BYTES } from './operator-server.ts'
 
 /** Options of {@link createOperatorPort}. */
@@ -61,7 +61,7 @@ export function createOperatorPort(
     refused.add(socket)
     // The HTTP parser gets nothing more. The rest is dropped, so that the caller can finish and read the refusal.
     socket.removeAllListeners('data').on('data', () => undefined)
-    const face = publicFace(error)
+    const face = toPublicError(error)
     onRefused(socket.remoteAddress ?? '', face.code)
     return JSON.stringify({ error: face })
   }

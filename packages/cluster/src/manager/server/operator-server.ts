@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { isInParts, type Parts, type Responder } from '../../contract/wire-form.ts'
-import { ClusterError, publicFace } from '../../errors.ts'
+import { ClusterError, toPublicError } from '../../errors.ts'
 import { listenAlone } from '../../system/listen-alone.ts'
 import { traceOf } from '../../system/print.ts'
 import { operatorSocket } from '../../system/socket-paths.ts'
@@ -51,7 +51,7 @@ async function answerInParts(response: ServerResponse, parts: Parts): Promise<vo
       if (!response.write(`${JSON.stringify({ answer })}\n`)) await once(response, 'drain', { signal: gone.signal })
     response.end()
   } catch (error) {
-    if (!gone.signal.aborted) response.end(`${JSON.stringify({ error: publicFace(error) })}\n`)
+    if (!gone.signal.aborted) response.end(`${JSON.stringify({ error: toPublicError(error) })}\n`)
   }
 }
 
@@ -77,7 +77,7 @@ export async function answerOperator(
     }
     text = JSON.stringify({ answer })
   } catch (error) {
-    const face = publicFace(error)
+    const face = toPublicError(error)
     if (face.code === 'INTERNAL') process.stderr.write(`${traceOf(error)}\n`)
     status = 400
     text = JSON.stringify({ error: face })

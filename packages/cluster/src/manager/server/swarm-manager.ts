@@ -15,7 +15,7 @@ import { formerRootsDrain } from '../ca/root/exposed-root.ts'
 import { createRecovering } from '../nodes/recovering.ts'
 import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { reportOrders, singleReports } from '../secrets/take-reports.ts'
+import { reportCommands, singleReports } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
 import { wireKeys } from '../state/parts/network-ring.ts'
@@ -189,7 +189,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     secretReports: async (nodeId, given) => {
       const reports = singleReports(store.state(), given)
       for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
-        await store.commit((state) => reportOrders(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
+        await store.commit((state) => reportCommands(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
     },
 
     rival,

@@ -28,7 +28,7 @@ import type { OpenParts } from './open-parts.ts'
 export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
-  readonly openDoor?: OpenNodeDoor
+  readonly openListener?: OpenNodeDoor
   /** Fires when the manager stops. */
   readonly signal: AbortSignal
 }
@@ -121,7 +121,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()
   const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
-  const swarm = await (ports.openDoor ?? openNodeDoor)(where, {
+  const swarm = await (ports.openListener ?? openNodeDoor)(where, {
     tls,
     routes: createSwarmRoutes(
       { ...manager, evictions: pushing, assignmentsFailed, ...metadata },

@@ -97,7 +97,7 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
   } = validate(options)
   const noted = options.digest === undefined ? null : parseDigest(options.digest)
   const wrapper = wrapperOf(new TextEncoder().encode(typedCredential('unlock key', unlockKey)))
-  const takeBack = prepareDataDirectory(dataDirectory)
+  const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
     if (isFounded(dataDirectory))
       throw new ClusterError(
@@ -155,7 +155,7 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
     })
     return { clusterId, nodeId: logId, entries: Number(last.index) }
   } catch (error) {
-    takeBack()
+    removeNewDirectory()
     throw error
   }
 }

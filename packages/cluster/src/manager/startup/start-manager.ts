@@ -69,7 +69,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
   // Validates the socket's path before anything is created.
   operatorSocket(directory)
-  const takeBack = prepareDataDirectory(directory)
+  const removeNewDirectory = prepareDataDirectory(directory)
   const stopped = new AbortController()
   const { signal } = stopped
   const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent)
@@ -125,7 +125,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   })
   // The operator's socket is opened first, since it keeps a second manager out of this directory.
   const operator = await serveOperator(directory, find).catch((error: unknown) => {
-    takeBack()
+    removeNewDirectory()
     throw describeSystemError(error, directory)
   })
   const end = async (): Promise<void> => {
@@ -170,7 +170,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     if (signal.aborted) await close()
   } catch (error) {
     await close()
-    takeBack()
+    removeNewDirectory()
     throw describeSystemError(error, directory)
   }
   return { serving: () => serving, ended, signal, close }

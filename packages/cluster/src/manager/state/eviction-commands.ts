@@ -6,7 +6,7 @@ import { withdrawIntermediates } from './withdraw-intermediates.ts'
  * Returns the commands that evict a node. They end its membership, its living tasks with their grants, and the
  * certificates that it has issued.
  */
-export function evictionOrders(
+export function evictionCommands(
   state: ClusterState,
   nodeId: string,
   reason: string,

@@ -4,7 +4,7 @@ import { type LogStore, openLogStore } from '../../storage/log-store.ts'
 import { writeList } from '../../storage/plain-data.ts'
 import { decide, emptyCluster, evolve, historyOf } from './cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
-import { afterEntry, inSnapshot } from './validate-events.ts'
+import { applyEntry, inSnapshot } from './validate-events.ts'
 
 /** The cluster's state and the only way to change it. */
 export type Store = LogStore<ClusterState, ClusterCommand, ClusterEvent>
@@ -36,7 +36,7 @@ export const openStore = async (log: SealedLog, onBroken?: (error: Error) => voi
       initial: emptyCluster,
       decide,
       evolve,
-      replay: (state, entry) => afterEntry(state, entry).state,
+      replay: (state, entry) => applyEntry(state, entry).state,
       restore: inSnapshot,
       snapshotOf,
       sizeOf: ({ storedBytes }) => storedBytes,

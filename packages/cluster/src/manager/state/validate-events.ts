@@ -24,7 +24,7 @@ function isAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
  * Returns the state after an entry, and the events of the entry that are valid. Each event is validated against the
  * state that the previous ones produced. All managers skip the same events.
  */
-export function afterEntry(
+export function applyEntry(
   before: ClusterState,
   data: Uint8Array,
 ): { readonly state: ClusterState; readonly events: readonly ClusterEvent[] } {

@@ -65,7 +65,7 @@ function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
  * Tells the nodes below a manager's intermediates to renew, in batches. Call it before {@link withdrawIntermediates}.
  * The one log entry of that call then stays small, however many nodes there are.
  */
-export async function warnNodesBelow(
+export async function requestRenewalsBelow(
   store: Store,
   managerId: string,
   now: number,

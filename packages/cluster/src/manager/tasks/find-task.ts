@@ -8,7 +8,7 @@ import { findTask, type TaskList, type TaskRecord } from '../state/parts/task-li
  *
  * @throws ClusterError `NOT_FOUND`
  */
-export function taskMeant(tasks: TaskList, given: string): TaskRecord {
+export function findTaskByPrefix(tasks: TaskList, given: string): TaskRecord {
   const exact = findTask(tasks, given)
   if (exact !== null) return exact
   const found: TaskRecord[] = []

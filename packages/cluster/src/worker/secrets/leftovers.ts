@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openTmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import { holdSocket } from '../../system/listen-alone.ts'
 
 /** Matches the delivery roots that workers choose by default. */
@@ -82,7 +82,7 @@ export async function clearLeftovers(own: string, announce: AnnounceNode): Promi
     try {
       if (await clear(root)) announce({ event: 'leftovers-wiped', root })
     } catch (error) {
-      announce({ event: 'wipe-failed', root, ...publicFace(error) })
+      announce({ event: 'wipe-failed', root, ...toPublicError(error) })
     }
   }
   return releaseSocket ?? ((): void => undefined)

@@ -2,7 +2,7 @@ import type { Clock } from '@leastwise/identity'
 import { withdraw } from '@leastwise/secrets'
 import type { TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
 
 const FIRST_PAUSE_MS = 100
@@ -37,14 +37,14 @@ export function createFileRemover(
       listeners.delete(taskId)
     } catch (error) {
       due.add(taskId)
-      announce({ event: 'wipe-failed', taskId, ...publicFace(error) })
+      announce({ event: 'wipe-failed', taskId, ...toPublicError(error) })
     }
   }
   const left = async (): Promise<readonly string[]> => {
     try {
       return await mount.list()
     } catch (error) {
-      announce({ event: 'wipe-failed', ...publicFace(error) })
+      announce({ event: 'wipe-failed', ...toPublicError(error) })
       return [...due]
     }
   }

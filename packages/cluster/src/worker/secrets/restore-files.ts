@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 
 /** How often a worker checks that the files of its tasks are still there. */
@@ -38,7 +38,7 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
         if (await place()) announce({ event: 'files-put-back', taskId })
         else announce({ event: 'files-missing', taskId, ...FILES_NOT_VISIBLE })
       } catch (error) {
-        if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...publicFace(error) })
+        if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...toPublicError(error) })
       }
     }
   }
@@ -46,7 +46,7 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
     while (delivered.size > 0) {
       await clock.sleep(POLL_MS, { signal: closed.signal })
       await restoreFiles().catch((error: unknown) => {
-        if (!closed.signal.aborted) announce({ event: 'files-missing', ...publicFace(error) })
+        if (!closed.signal.aborted) announce({ event: 'files-missing', ...toPublicError(error) })
       })
     }
     watching = null

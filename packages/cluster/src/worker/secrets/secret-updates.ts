@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import type { Uptake } from './secret-uptake.ts'
 import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
@@ -60,11 +60,11 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     const fresh = [...unfit].flatMap(([key, one]) => (reported.has(key) ? [] : [one]))
     reported = new Set(unfit.keys())
     for (const { secretId, version, error } of fresh)
-      reporter.refused(taskId, secretId, version, publicFace(error).message)
+      reporter.refused(taskId, secretId, version, toPublicError(error).message)
     return fresh.map(({ error }) => error)
   }
   const announceUnfit = (): void => {
-    for (const error of reportUnfit()) announce({ event: 'secrets-delayed', taskId, ...publicFace(error) })
+    for (const error of reportUnfit()) announce({ event: 'secrets-delayed', taskId, ...toPublicError(error) })
   }
   const tellPrograms = async (): Promise<void> => {
     turn += 1
@@ -92,7 +92,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
       () => true,
       (error: unknown) => {
         isAllWiped = false
-        if (!isOver()) announce({ event: 'wipe-failed', taskId, ...publicFace(error) })
+        if (!isOver()) announce({ event: 'wipe-failed', taskId, ...toPublicError(error) })
         return false
       },
     )
@@ -143,7 +143,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
       } catch (error) {
         if (isOver()) break
         reportUnfit()
-        announce({ event: 'secrets-delayed', taskId, ...publicFace(error) })
+        announce({ event: 'secrets-delayed', taskId, ...toPublicError(error) })
         isDue = true
         await pause(RETRY_MS).catch(() => undefined)
       }

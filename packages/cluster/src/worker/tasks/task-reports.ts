@@ -1,6 +1,6 @@
 import type { TaskState } from '@leastwise/swarm'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
-import { publicFace } from '../../errors.ts'
+import { toPublicError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import type { LaunchOptions } from './launch-task.ts'
 import type { StatusBoard } from './status-board.ts'
@@ -36,7 +36,7 @@ export function createTaskReports({ history, board, isStopping, dataDirectory, a
       announce({
         event: 'task-history-failed',
         taskId,
-        ...publicFace(describeSystemError(error, dataDirectory)),
+        ...toPublicError(describeSystemError(error, dataDirectory)),
       })
     })
   }
@@ -51,7 +51,7 @@ export function createTaskReports({ history, board, isStopping, dataDirectory, a
       if (stopReason === 'unwanted') post(taskId, 'shutdown')
       return
     }
-    const { code, message } = publicFace(error)
+    const { code, message } = toPublicError(error)
     const end: TaskEnd =
       stopReason === null
         ? { state: 'rejected', exitCode: null, error: `${code}: ${message}` }

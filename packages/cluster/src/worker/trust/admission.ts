@@ -47,7 +47,7 @@ const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
 })
 
 /** Admits only the tasks that the node's operators have signed. */
-export const admissionBy =
+export const createAdmission =
   (policy: SignedPolicy): Admission =>
   async (task) => {
     if (task.container.labels[SPEC_LABEL] !== undefined)

@@ -18,7 +18,7 @@ import type { OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import { mayGiveIdsOf } from '../../state/parts/trust-domain.ts'
-import { warnNodesBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
+import { requestRenewalsBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
   type CertifiedKey,
   decodeIssuer,
@@ -130,7 +130,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
-    await warnNodesBelow(store, nodeId, now(), serial)
+    await requestRenewalsBelow(store, nodeId, now(), serial)
     await store.commit((state) => withdrawIntermediates(state, nodeId, now(), serial))
     await keep({ ...kept, exposed: null })
   }

@@ -21,7 +21,7 @@ import type { Engine } from '../../ports/engine.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { evictionOrders } from '../../state/eviction-commands.ts'
+import { evictionCommands } from '../../state/eviction-commands.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 import { rootExposedBy } from './exposed-root.ts'
@@ -131,7 +131,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
           .slice(at, at + NODES_PER_ENTRY)
           .flatMap((nodeId) => [
             ...rootExposedBy(state, nodeId, engine, now()),
-            ...evictionOrders(state, nodeId, 'did not come over to the new root in time', now()),
+            ...evictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
           ]),
       )
     if (due.length > 0) recheck()

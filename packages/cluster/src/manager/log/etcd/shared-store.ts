@@ -10,7 +10,7 @@ import { emptyCluster } from '../../state/cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
 import { takesAway } from '../../state/event-kinds.ts'
 import { type Store, snapshotOf } from '../../state/store.ts'
-import { afterEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
+import { applyEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
 import { createSharedCommit } from './shared-commits.ts'
 
 /** What a shared store needs beside its log. */
@@ -98,7 +98,7 @@ export async function openSharedStore(
         let state = durable
         const changes: Change<ClusterState, ClusterEvent>[] = []
         for (const { data, index } of step.entries) {
-          const applied = afterEntry(state, data)
+          const applied = applyEntry(state, data)
           if (isOpen) changes.push({ before: state, after: applied.state, events: applied.events })
           state = applied.state
           if (isOpen && takesAway(applied.events)) takenAt = index

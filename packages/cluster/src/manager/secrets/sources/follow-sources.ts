@@ -3,7 +3,7 @@ import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { keepLeases, type LeaseOptions } from './keep-leases.ts'
 import type { SourceClient } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { isForNobody } from './sourced-secrets.ts'
+import { isOfEndedTask } from './sourced-secrets.ts'
 import type { StoredValues } from './stored-values.ts'
 
 // Limit (Secrets and tasks): time between two reads of a source of secrets | $ | a change waits for the next read
@@ -20,13 +20,13 @@ export interface FollowingOptions extends LeaseOptions {
 /** Removes the secrets that were made for tasks which have ended. */
 async function removeEnded({ store, index, clientOf }: FollowingOptions): Promise<void> {
   const ended = [...index(store.state()).all.values()].filter(
-    (secret) => clientOf(secret.from) !== null && isForNobody(store.state(), secret),
+    (secret) => clientOf(secret.from) !== null && isOfEndedTask(store.state(), secret),
   )
   for (let at = 0; at < ended.length; at += REMOVALS_PER_COMMIT)
     await store.commit((state) =>
       ended
         .slice(at, at + REMOVALS_PER_COMMIT)
-        .filter((secret) => isForNobody(state, secret))
+        .filter((secret) => isOfEndedTask(state, secret))
         .map(({ id }): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })),
     )
 }
@@ -35,7 +35,7 @@ async function reportMissingSources({ store, index, clientOf, staleness }: Follo
   const error = sourceFailed('a manager was started without this source; start each manager with it')
   await staleness.record(
     [...index(store.state()).all.values()]
-      .filter((secret) => clientOf(secret.from) === null && !isForNobody(store.state(), secret))
+      .filter((secret) => clientOf(secret.from) === null && !isOfEndedTask(store.state(), secret))
       .map(({ id }) => ({ id, error })),
   )
 }

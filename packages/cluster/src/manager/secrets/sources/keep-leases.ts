@@ -5,7 +5,7 @@ import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { hasValue } from './commit-readings.ts'
 import type { LeasingClient, SourceClient } from './source-client.ts'
 import type { SourceLimits } from './source-limits.ts'
-import { type HeldLease, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import { type HeldLease, isOfEndedTask, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 import type { Staleness } from './staleness.ts'
 
 export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'store'> {
@@ -115,7 +115,7 @@ async function keepLease(
     if (dueInMs > 0) hasFailed = false
     // A clock that was set back must not make the pause longer.
     if (notBefore - now() > LONGEST_PAUSE_MS) notBefore = now()
-    const waitMs = isForNobody(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
+    const waitMs = isOfEndedTask(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
     if (waitMs > 0) {
       await rest(Math.min(waitMs, LONGEST_PAUSE_MS))
       continue

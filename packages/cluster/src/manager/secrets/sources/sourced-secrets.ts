@@ -132,5 +132,5 @@ export function checkOwnValue({ labels }: Pick<SecretSummary, 'labels'>): void {
 }
 
 /** Whether the secret was made for a task that has ended. */
-export const isForNobody = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
+export const isOfEndedTask = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
   taskId !== null && inspectSecret(secrets, id)?.users.length === 0

@@ -2,7 +2,7 @@ import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
 import { ClusterError, codeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { type Failure, isForNobody, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import { type Failure, isOfEndedTask, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
 /** A secret that does not follow its source now. */
 export interface StaleSecret extends Failure {
@@ -103,7 +103,7 @@ export function createStaleness(
       [...index(store.state()).all.values()]
         .flatMap((secret) => {
           const failure = failureOf(secret)
-          return failure === null || isForNobody(store.state(), secret) ? [] : { secret, failure }
+          return failure === null || isOfEndedTask(store.state(), secret) ? [] : { secret, failure }
         })
         .sort((a, b) => (a.secret.name < b.secret.name ? -1 : 1))
         .map(({ secret, failure: { code, cause, since } }) => ({ secretId: secret.id, code, cause, since })),

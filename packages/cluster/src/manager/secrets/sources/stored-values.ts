@@ -8,7 +8,7 @@ import type { ClusterState } from '../../state/cluster-state.ts'
 import { type CommitOptions, createReadingsCommit, type GroupReading, hasValue } from './commit-readings.ts'
 import type { OutsideValue, ReadingClient, Readings, SourceClient } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { isForNobody, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import { isOfEndedTask, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
 /** Values that were read at one instant. */
 export interface TakenGroup {
@@ -70,7 +70,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
   const groupsOf = (client: ReadingClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
     const [state, groups] = [store.state(), new Map<string, SourcedSecret[]>()]
     for (const secret of index(state).all.values()) {
-      if (clientOf(secret.from) !== client || isForNobody(state, secret)) continue
+      if (clientOf(secret.from) !== client || isOfEndedTask(state, secret)) continue
       const name = client.groupOf(secret.from)
       const group = groups.get(name) ?? []
       groups.set(name, group)
