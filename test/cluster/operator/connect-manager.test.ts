@@ -106,7 +106,7 @@ it('a remote operator cannot write a backup, and is refused once removed', async
   expect(existsSync(join(root, 'backup'))).toBe(false)
   expect(await client.operators.list()).toMatchObject([{ name: 'alice', state: 'active' }])
   await manager.operators.remove('alice')
-  await expect(client.secrets.list()).rejects.toThrowCode('OPERATOR_REFUSED')
+  await expect(client.secrets.list()).rejects.toThrowCode('PEER_EVICTED')
 })
 
 it('connectManager refuses a missing manager, mixed options, and an identity that needs signed managers', async () => {
