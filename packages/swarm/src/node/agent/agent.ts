@@ -21,7 +21,8 @@ import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 /**
- * Connects for the next session while the former one goes on: a manager ends that one when it hears of the next.
+ * Connects for the next session while the former one continues. A manager ends the former session when the next one
+ * registers.
  *
  * @returns false when there is no former session, or when it has ended meanwhile.
  */
@@ -60,7 +61,7 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
     emit(event)
   }
 
-  /** A session with the certificate and the trust of this moment. */
+  /** Prepares a session with the current certificate and trust bundle. */
   const session = (): Successor => {
     const began = current()
     const move = planMove({ current, doubted, certified, registrations, clock, random })
@@ -107,16 +108,17 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
       } catch (error) {
         signal.throwIfAborted()
         if (isEviction(error)) throw error
-        // A server that ends every session at once must not be asked in a tight circle, however well it began.
+        // Only a long session resets the backoff. A server that ends every session at once must not be retried in a
+        // tight loop.
         const good = clock.now() - startedAt >= GOOD_SESSION_MS
         backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
         const limitMs = codeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
-        // Without a certificate there is no session: now and then is enough, and at once when it is back.
+        // An expired node cannot open a session. It retries rarely, and at once after its recovery.
         const retryInMs = expired()
           ? RECOVERY_POLL_MS * (1 - unitOf(random) / 2)
           : Math.max(backoffMs * unitOf(random), limitMs)
         emit({ type: 'disconnected', code: nameOf(error), address, retryInMs })
-        // Nobody to the manager, with a certificate: the next one was granted, and is there to be fetched.
+        // The manager no longer accepts the certificate. So the next one was granted, and can be fetched.
         if (codeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
         await lookAround(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')
@@ -140,14 +142,15 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
 }
 
 /**
- * Runs a node: keeps a session with a manager, applies and reports its tasks, and renews the certificate. It also follows the list of managers and the trust bundle.
+ * Runs a node: keeps a session with a manager, applies and reports its tasks, and renews the certificate. It also
+ * follows the list of managers and the trust bundle.
  *
- * Everything happens while the caller iterates, and ends when it stops. The last event is `evicted` when a verified manager
- * says that the node is out of the cluster: the host then wipes what it holds. Every other failure is an event, too, and tried again; so are
- * failures of the host's own callbacks.
+ * Everything happens while the caller iterates, and ends when it stops. The last event is `evicted` if a verified
+ * manager says that the node was removed. The host should then wipe its data. Every other failure is reported as an
+ * event and retried, including failures of the host's own callbacks.
  *
  * Give it `saveRecoveryKey` and `recoveryKey`, so that the next key is durable before its request is sent. Without
- * them, a crash between the answer and its saving can cost the identity.
+ * them, a crash before the new certificate is saved can lose the identity.
  *
  * @throws the reason of `signal` when it aborts.
  */
