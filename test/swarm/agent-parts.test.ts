@@ -3,11 +3,11 @@ import { formatManagerAddress, parseManagerAddress } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { linkSignals, onAbort, until, within } from '../../packages/swarm/src/abortable.ts'
-import { nextSessionBackoff, statusPollBackoff, unitOf } from '../../packages/swarm/src/agent/backoff.ts'
+import { nextSessionBackoff, randomFraction, statusPollBackoff } from '../../packages/swarm/src/agent/backoff.ts'
 import { createEventQueue } from '../../packages/swarm/src/agent/event-queue.ts'
 import { firstOf } from '../../packages/swarm/src/agent/first-of.ts'
 import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { inSuccession, type Successor } from '../../packages/swarm/src/agent/succession.ts'
+import { runConsecutiveSessions, type Successor } from '../../packages/swarm/src/agent/succession.ts'
 import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
@@ -27,11 +27,11 @@ describe('backoff', () => {
   it('uses random numbers in [0, 1)', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
-        const unit = unitOf(seededRandom(seed))
+        const unit = randomFraction(seededRandom(seed))
         expect(unit >= 0 && unit < 1).toBe(true)
       }),
     )
-    expect(unitOf({ bytes: (length) => new Uint8Array(length).fill(255) })).toBeLessThan(1)
+    expect(randomFraction({ bytes: (length) => new Uint8Array(length).fill(255) })).toBeLessThan(1)
   })
 })
 
@@ -44,7 +44,7 @@ describe('consecutive sessions', () => {
       const number = count
       count += 1
       return {
-        last: async ({ signal, takeOver }) => {
+        run: async ({ signal, takeOver }) => {
           seen.push(`${number} opens`)
           if (begins[number] !== true) throw new Error(`${number} was refused`)
           await takeOver()
@@ -62,7 +62,7 @@ describe('consecutive sessions', () => {
       seen.push((error as Error).message)
       await Promise.resolve()
     }
-    const error: unknown = await inSuccession(new AbortController().signal, next, pause).catch(
+    const error: unknown = await runConsecutiveSessions(new AbortController().signal, next, pause).catch(
       (thrown: unknown) => thrown,
     )
     return { seen, error }

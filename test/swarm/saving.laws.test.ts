@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { unitOf } from '../../packages/swarm/src/agent/backoff.ts'
-import { createSaving, MAX_PAUSE_MS } from '../../packages/swarm/src/node/agent/saving.ts'
+import { randomFraction } from '../../packages/swarm/src/agent/backoff.ts'
+import { createRetryingSaver, MAX_PAUSE_MS } from '../../packages/swarm/src/node/agent/retrying-saver.ts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
@@ -22,10 +22,10 @@ it('the newest value is saved within a minute after saving works again, and no o
       const saved: number[] = []
       let [tries, full] = [0, false]
       let newest: number | null = null
-      const saving = createSaving<number>({
+      const saving = createRetryingSaver<number>({
         save: async (value) => {
           tries += 1
-          await clock.sleep(unitOf(random) * MAX_SAVE_MS, { signal })
+          await clock.sleep(randomFraction(random) * MAX_SAVE_MS, { signal })
           if (full) throw new RangeError(`${value}`)
           saved.push(value)
         },
@@ -37,7 +37,7 @@ it('the newest value is saved within a minute after saving works again, and no o
         clock,
         random,
       })
-      const running: Promise<void>[] = [saving.insist(signal).catch(() => undefined)]
+      const running: Promise<void>[] = [saving.retryFailed(signal).catch(() => undefined)]
       for (const [at, { kind, ms }] of steps.entries()) {
         if (kind === 'take') {
           newest = at

@@ -2,8 +2,8 @@ import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { systemClock } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { nextSessionBackoff, unitOf } from '../../packages/swarm/src/agent/backoff.ts'
-import { createPatience } from '../../packages/swarm/src/agent/patience.ts'
+import { nextSessionBackoff, randomFraction } from '../../packages/swarm/src/agent/backoff.ts'
+import { createSessionTimeout } from '../../packages/swarm/src/agent/session-timeout.ts'
 import { createHandshakes } from '../../packages/swarm/src/node/server/handshakes.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
@@ -147,7 +147,7 @@ function storm(nodes: number, patienceOf: () => { readonly take: () => number })
         if (isIn) return
         connection.destroy()
         backoffMs = nextSessionBackoff(backoffMs)
-        at(now + backoffMs * unitOf(random), come)
+        at(now + backoffMs * randomFraction(random), come)
       })
     }
     at(0, come)
@@ -164,7 +164,7 @@ function storm(nodes: number, patienceOf: () => { readonly take: () => number })
 
 describe('after a restart of the manager', () => {
   it.each([
-    ['nodes of ours', createPatience],
+    ['nodes of ours', createSessionTimeout],
     ['stock engines', () => ({ take: (): number => 5000 })],
   ])('all %s reconnect in a time proportional to their number', (_, patienceOf) => {
     const [few = 0, many = 0] = [500, 5000].map((nodes) => storm(nodes, patienceOf) / nodes)
@@ -194,8 +194,8 @@ it('a node keeps its session when a heartbeat fails because its own process was 
 })
 
 it('a node doubles its timeout with each attempt, and resets it after a session has started', () => {
-  const { take, rewarded } = createPatience()
+  const { take, reset } = createSessionTimeout()
   expect([take(), take(), take(), take(), take(), take()]).toEqual([5000, 10_000, 20_000, 40_000, 60_000, 60_000])
-  rewarded()
+  reset()
   expect(take()).toBe(5000)
 })

@@ -4,7 +4,10 @@ export type NodeRole = 'manager' | 'worker'
 /** Whether new tasks may come to a node. */
 export type Availability = 'active' | 'drain' | 'pause'
 
-/** A plugin that an engine reports; real schedulers ask for some (`Network`/`host`, `Volume`/`local`, `Log`/`json-file`). */
+/**
+ * A plugin that an engine reports; real schedulers ask for some (`Network`/`host`, `Volume`/`local`,
+ * `Log`/`json-file`).
+ */
 export interface NodePlugin {
   readonly type: string
   readonly name: string

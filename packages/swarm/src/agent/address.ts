@@ -2,7 +2,9 @@ import { SwarmError } from '../errors.ts'
 
 /** Where a manager listens. */
 export interface ManagerAddress {
-  /** Host name, IPv4 address, or IPv6 address without brackets; a link-local one with its zone, as in `fe80::1%eth0`. */
+  /**
+   * Host name, IPv4 address, or IPv6 address without brackets; a link-local one with its zone, as in `fe80::1%eth0`.
+   */
   readonly host: string
   readonly port: number
 }

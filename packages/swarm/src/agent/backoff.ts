@@ -19,7 +19,7 @@ export function statusPollBackoff(attempt: number): number {
 }
 
 /** Returns a uniform random number in [0, 1), from four random bytes. */
-export function unitOf(random: { readonly bytes: (length: number) => Uint8Array }): number {
+export function randomFraction(random: { readonly bytes: (length: number) => Uint8Array }): number {
   const [a = 0, b = 0, c = 0, d = 0] = random.bytes(4)
   return (((a << 24) | (b << 16) | (c << 8) | d) >>> 0) / 2 ** 32
 }

@@ -3,7 +3,7 @@ import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { IssuanceState } from '../session-update.ts'
 import { codeOf } from '../wire/status.ts'
-import { statusPollBackoff, unitOf } from './backoff.ts'
+import { randomFraction, statusPollBackoff } from './backoff.ts'
 
 /** A manager's answer to a certificate status request. */
 export interface IssuanceAnswer {
@@ -36,8 +36,8 @@ const MAX_FOREIGN_ANSWERS = 5
  * An answer is accepted only if it contains exactly this CSR. Otherwise a node could receive an earlier certificate, or
  * a certificate for another key.
  *
- * @throws {@link SwarmError} `CERTIFICATE_FAILED` when the manager gave up, `CERTIFICATE_UNACCEPTABLE` when it keeps answering
- * for another CSR.
+ * @throws {@link SwarmError} `CERTIFICATE_FAILED` when the manager gave up, `CERTIFICATE_UNACCEPTABLE` when it keeps
+ * answering for another CSR.
  */
 export async function obtainCertificate(
   manager: IssuingManager,
@@ -65,7 +65,7 @@ export async function obtainCertificate(
           'the manager answers for another certificate request; join through another manager',
         )
     }
-    await clock.sleep(statusPollBackoff(attempt) * unitOf(random), { signal })
+    await clock.sleep(statusPollBackoff(attempt) * randomFraction(random), { signal })
   }
 }
 

@@ -3,8 +3,8 @@ import type { Clock, RandomSource } from '../ports.ts'
 import type { NodeCredentials } from './events.ts'
 import { firstOf } from './first-of.ts'
 import type { RegistrationPace } from './registration-pace.ts'
-import { drawUpTo, REGISTRATION_SPREAD_MS } from './spread.ts'
-import { sameReport, tlsReportOf } from './tls-report.ts'
+import { REGISTRATION_SPREAD_MS, randomUpTo } from './spread.ts'
+import { isSameReport, tlsReportOf } from './tls-report.ts'
 
 // Table (rules of a session):
 // - moves | Our nodes move a session to a new connection after a renewal, after a change of trust, and 5 to 10 minutes
@@ -18,7 +18,7 @@ const MOVE_MS = 7000
 export interface MoveOptions {
   readonly current: () => NodeCredentials
   /** Wakes when the node trusts other roots, or has another issuer. */
-  readonly doubted: Trigger
+  readonly trustChanged: Trigger
   /** Wakes when the node has a new certificate. */
   readonly certified: Trigger
   readonly registrations: RegistrationPace
@@ -34,20 +34,20 @@ export interface Move {
 }
 
 /** Plans the move of a session that begins now, with the present credentials. */
-export function planMove({ current, doubted, certified, registrations, clock, random }: MoveOptions): Move {
+export function planMove({ current, trustChanged, certified, registrations, clock, random }: MoveOptions): Move {
   const initial = current()
   const reported = tlsReportOf(initial)
   const { request, wake } = createTrigger()
   const waitForTrustChange = async (signal: AbortSignal): Promise<void> => {
-    while (sameReport(reported, tlsReportOf(current()))) await doubted.wake({ signal })
-    const pauseMs = Math.max(drawUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
+    while (isSameReport(reported, tlsReportOf(current()))) await trustChanged.wake({ signal })
+    const pauseMs = Math.max(randomUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
     await clock.sleep(pauseMs, { signal })
   }
   // A connection keeps the certificate that it started with. A manager accepts that certificate for a short time after
   // the renewal. The delay lets reports that are in flight arrive before the move.
   const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
-    const moveAt = clock.now() + MOVE_MS + drawUpTo(MOVE_MS, random)
+    const moveAt = clock.now() + MOVE_MS + randomUpTo(MOVE_MS, random)
     while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
   }
   const waitForRequest = async (signal: AbortSignal): Promise<void> => {

@@ -1,5 +1,5 @@
 import type { RandomSource } from '../ports.ts'
-import { unitOf } from './backoff.ts'
+import { randomFraction } from './backoff.ts'
 
 /**
  * An agent whose trust has changed registers again at a random moment within this time, in milliseconds. A new bundle
@@ -8,7 +8,7 @@ import { unitOf } from './backoff.ts'
 export const REGISTRATION_SPREAD_MS = 2000
 
 /** Returns a uniform random duration in (0, `mostMs`], in milliseconds. */
-export const drawUpTo = (mostMs: number, random: RandomSource): number => mostMs * (1 - unitOf(random))
+export const randomUpTo = (mostMs: number, random: RandomSource): number => mostMs * (1 - randomFraction(random))
 
 /**
  * Chooses the pauses between the heartbeats of one session. The first pause is a random part of the period, so the
@@ -24,6 +24,6 @@ export function createHeartbeatPauses(random: RandomSource): (periodMs: number) 
   return (periodMs) => {
     if (!first) return periodMs
     first = false
-    return drawUpTo(periodMs, random)
+    return randomUpTo(periodMs, random)
   }
 }

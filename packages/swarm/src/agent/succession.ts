@@ -7,7 +7,7 @@ export interface Successor {
    * Only then may it use what both sessions share. `formerEnd` resolves when the previous session has ended. It is null
    * for the first session.
    */
-  readonly last: (options: {
+  readonly run: (options: {
     readonly signal: AbortSignal
     readonly takeOver: () => Promise<void>
     readonly formerEnd: Promise<void> | null
@@ -28,7 +28,7 @@ interface Running {
   readonly end: () => Promise<void>
 }
 
-function start({ last }: Successor, former: Running | null, parent: AbortSignal): Running {
+function start({ run }: Successor, former: Running | null, parent: AbortSignal): Running {
   const scope = linkSignals(parent)
   let failure: Failure | null = null
   let reportStart: (refusal: Failure | null) => void = () => undefined
@@ -39,7 +39,7 @@ function start({ last }: Successor, former: Running | null, parent: AbortSignal)
     await former?.end()
     reportStart(null)
   }
-  const over = last({ signal: scope.signal, takeOver, formerEnd: former?.over ?? null })
+  const over = run({ signal: scope.signal, takeOver, formerEnd: former?.over ?? null })
     .catch((error: unknown) => {
       failure = { error }
     })
@@ -67,7 +67,7 @@ function start({ last }: Successor, former: Running | null, parent: AbortSignal)
  * @param pause - Waits after a session has failed to start, while the previous one continues.
  * @throws the error that ended a session before its successor had started.
  */
-export async function inSuccession(
+export async function runConsecutiveSessions(
   signal: AbortSignal,
   next: () => Successor,
   pause: (error: unknown, signal: AbortSignal) => Promise<void>,

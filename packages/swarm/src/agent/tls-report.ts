@@ -4,7 +4,7 @@ import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 
 /** Whether two reports say the same. */
-export function sameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
+export function isSameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
   if (a === null || b === null) return a === b
   return (
     equalBytes(a.trustRoot, b.trustRoot) &&

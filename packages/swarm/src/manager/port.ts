@@ -21,7 +21,8 @@ export interface EnrollRequest {
   /** Untrusted text; at most {@link MAX_TOKEN_CHARS} characters. */
   readonly token: string
   /**
-   * The role that the caller asked for. The token decides; a request for more than the token grants must be refused with
+   * The role that the caller asked for. The token decides; a request for more than the token grants must be refused
+   * with
    * `ROLE_NOT_GRANTED`. Docker's own nodes leave the field at its zero value, which reads as `worker`.
    */
   readonly requestedRole: NodeRole

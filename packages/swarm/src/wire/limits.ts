@@ -17,7 +17,9 @@ export const MAX_SIGNATURE_BYTES = 1024
 /** Longest challenge of a recovery, in bytes. Ours have 40. */
 export const MAX_CHALLENGE_BYTES = 256
 
-/** Longest id (node, session, task, secret, service), in characters. Docker's have 25, task-bound secret ids twice that. */
+/**
+ * Longest id (node, session, task, secret, service), in characters. Docker's have 25, task-bound secret ids twice that.
+ */
 // Limit (Node protocol): id | $ characters | `REQUEST_MALFORMED`
 export const MAX_ID_CHARS = 128
 

@@ -88,7 +88,7 @@ export function codeOf(error: unknown): string | null {
 }
 
 /** Returns the code that an event reports for an error. The error itself is not exposed. */
-export const nameOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
+export const eventCodeOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
 
 /**
  * Converts a host's error for a caller. An error without a code, or with an internal code, becomes `INTERNAL` with a

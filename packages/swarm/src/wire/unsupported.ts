@@ -1,6 +1,9 @@
 import type { UnknownField } from '@bufbuild/protobuf'
 
-/** Field numbers of SwarmKit's ContainerSpec that this package does not pass on, and that change what a task may do or needs. */
+/**
+ * Field numbers of SwarmKit's ContainerSpec that this package does not pass on, and that change what a task may do or
+ * needs.
+ */
 const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
   [8, 'mounts'],
   [11, 'groups'],

@@ -1,10 +1,10 @@
 import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity'
 import { onAbort } from '../../abortable.ts'
-import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { firstOf } from '../../agent/first-of.ts'
 import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
-import { nameOf } from '../../wire/status.ts'
+import { eventCodeOf } from '../../wire/status.ts'
 import { streamOf } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
@@ -54,10 +54,10 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
         using abortion = onAbort(signal)
         await abortion.aborted
       }
-      const code = nameOf(error)
+      const code = eventCodeOf(error)
       if (code === 'NODE_EVICTED') throw error
       backoffMs = nextSessionBackoff(clock.now() - startedAt >= LONG_STREAM_MS ? 0 : backoffMs)
-      const retryInMs = backoffMs * unitOf(random)
+      const retryInMs = backoffMs * randomFraction(random)
       emit({ type: 'evictions-refused', code, retryInMs })
       await clock.sleep(retryInMs, { signal })
     }

@@ -3,16 +3,16 @@ import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals, type Tr
 import { systemVerifier } from '@leastwise/identity/node'
 import { linkSignals, within } from '../../abortable.ts'
 import { acceptTrustBundle } from '../../agent/acceptance.ts'
-import { unitOf } from '../../agent/backoff.ts'
+import { randomFraction } from '../../agent/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
-import { KNOWN_MANAGER_MS } from '../../agent/patience.ts'
-import { sameReport, tlsReportOf } from '../../agent/tls-report.ts'
-import { codeOf, nameOf } from '../../wire/status.ts'
-import { isDisbelief, lookForBridges, ownBridges } from '../server/bridges.ts'
+import { KNOWN_MANAGER_MS } from '../../agent/session-timeout.ts'
+import { isSameReport, tlsReportOf } from '../../agent/tls-report.ts'
+import { codeOf, eventCodeOf } from '../../wire/status.ts'
+import { fetchBridges, isUntrustedManager, ownBridges } from '../server/bridges.ts'
 import { certify } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
 import { createNextKey } from './next-key.ts'
-import { recoverInTime } from './recover.ts'
+import { recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 export const isEviction = (error: unknown): boolean => codeOf(error) === 'NODE_EVICTED'
@@ -22,7 +22,7 @@ export interface AgentIdentity {
   readonly current: () => NodeCredentials
   readonly expired: () => boolean
   /** Fires when the manager needs a new registration to learn of a change. */
-  readonly doubted: Trigger
+  readonly trustChanged: Trigger
   /** Adopts a trust bundle that a manager has sent. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
   /** Adopts a new certificate. */
@@ -31,28 +31,29 @@ export interface AgentIdentity {
   /** Opens a link without a client certificate. */
   readonly linkAnonymously: (address: string, held: NodeCredentials) => ManagerLink
   /** Looks for bridges to a manager's root, if `error` says that TLS has refused the manager. */
-  readonly lookAround: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
+  readonly learnBridges: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
 }
 
 /** Holds a node's credentials. Each change is validated and saved before it is used. */
 export function holdIdentity(options: RunAgentOptions): AgentIdentity {
   const { clock, description, evictions = null, openLink = openManagerLink } = options
-  const doubted = createTrigger()
+  const trustChanged = createTrigger()
   let credentials: NodeCredentials = options.credentials
 
-  // These bridges were in the chain of a manager that TLS refused. They are valid only with the bundle that signed them.
+  // These bridges were in the chain of a manager that TLS refused. They are valid only with the bundle that signed
+  // them.
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
     ...ownBridges(held, clock.now()),
     ...(learned !== null && equalBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
   ]
-  const believed = evictions === null ? {} : { evictions }
+  const evictionOptions = evictions === null ? {} : { evictions }
   const linkTo = (at: string, held: NodeCredentials): ManagerLink =>
-    openLink(at, { kind: 'identity', credentials: held, bridges: bridgesOf(held), ...believed })
-  const lookAround = async (error: unknown, at: string, signal: AbortSignal): Promise<void> => {
-    if (!isDisbelief(error)) return
+    openLink(at, { kind: 'identity', credentials: held, bridges: bridgesOf(held), ...evictionOptions })
+  const learnBridges = async (error: unknown, at: string, signal: AbortSignal): Promise<void> => {
+    if (!isUntrustedManager(error)) return
     const { trustBundle, clusterId } = credentials
-    const bridges = await lookForBridges({ address: at, trustBundle, clusterId, clock, signal })
+    const bridges = await fetchBridges({ address: at, trustBundle, clusterId, clock, signal })
     if (bridges.length > 0) learned = { trustBundle, bridges }
   }
 
@@ -64,12 +65,13 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
       await options.saveCredentials(next)
       const before = credentials
       credentials = next
-      // A manager learns a node's issuer and trust bundle only from a registration. Docker's root rotation waits for it.
-      if (description.tls === null && !sameReport(tlsReportOf(before), tlsReportOf(next))) doubted.request()
+      // A manager learns a node's issuer and trust bundle only from a registration. Docker's root rotation waits for
+      // it.
+      if (description.tls === null && !isSameReport(tlsReportOf(before), tlsReportOf(next))) trustChanged.request()
       return next
     })
 
-  const vouchedBy = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
+  const withTrustBundle = async (pem: Uint8Array, held: NodeCredentials): Promise<NodeCredentials> =>
     equalBytes(pem, held.trustBundle)
       ? held
       : await acceptTrustBundle(pem, held, { now: clock.now(), verifier: systemVerifier })
@@ -77,13 +79,14 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
   return {
     current: (): NodeCredentials => credentials,
     expired: (): boolean => clock.now() > credentials.notAfter,
-    doubted,
-    trust: async (pem: Uint8Array) => await change(async () => await vouchedBy(pem, credentials)),
-    adopt: async (given: NodeCredentials) => await change(async () => await vouchedBy(credentials.trustBundle, given)),
+    trustChanged,
+    trust: async (pem: Uint8Array) => await change(async () => await withTrustBundle(pem, credentials)),
+    adopt: async (given: NodeCredentials) =>
+      await change(async () => await withTrustBundle(credentials.trustBundle, given)),
     linkTo,
     linkAnonymously: (at: string, { trustBundle, clusterId }: NodeCredentials): ManagerLink =>
-      openLink(at, { kind: 'bundle', trustBundle, clusterId, bridges: bridgesOf(credentials), ...believed }),
-    lookAround,
+      openLink(at, { kind: 'bundle', trustBundle, clusterId, bridges: bridgesOf(credentials), ...evictionOptions }),
+    learnBridges,
   }
 }
 
@@ -106,7 +109,7 @@ export interface AgentRenewal {
   /** Fires after each renewal, for the session that must move to the new certificate. */
   readonly certified: Trigger
   /** Fires after each renewal, for the wait of a node whose certificate has expired. */
-  readonly revived: Trigger
+  readonly expiryEnded: Trigger
 }
 
 /** Renews the certificate when it is due or when a manager asks for it, and recovers an expired one. */
@@ -115,9 +118,9 @@ export function createRenewal(
   { identity, address, emit, onEvicted }: RenewalParts,
 ): AgentRenewal {
   const { clock, random } = options
-  const { current, expired, linkTo, lookAround } = identity
+  const { current, expired, linkTo, learnBridges } = identity
   const rotation = createTrigger()
-  const revived = createTrigger()
+  const expiryEnded = createTrigger()
   const certified = createTrigger()
   let renewing = false
   let asked = false
@@ -148,9 +151,9 @@ export function createRenewal(
     const key = await nextKey.take()
     using link = linkTo(address(), current())
     // The deadline of a call is too short for a handshake and an answer of a busy manager.
-    using patience = linkSignals(signal)
-    await within(Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_MS, patience)]), signal).finally(() => {
-      patience.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
+    using handshakeWait = linkSignals(signal)
+    await within(Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_MS, handshakeWait)]), signal).finally(() => {
+      handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
     })
     return await certify(link, {
       key,
@@ -163,11 +166,11 @@ export function createRenewal(
     })
   }
 
-  const comeBack = async (signal: AbortSignal): Promise<NodeCredentials> => {
+  const recoverIdentity = async (signal: AbortSignal): Promise<NodeCredentials> => {
     const began = current()
     const key = await nextKey.take()
     nextKey.hold()
-    return await recoverInTime({
+    return await recoverWhenApproved({
       credentials: current(),
       key,
       clock,
@@ -188,11 +191,11 @@ export function createRenewal(
     requested = false
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
-      const given = reason === 'recovered' ? await comeBack(signal) : await askForNext(held, signal)
+      const given = reason === 'recovered' ? await recoverIdentity(signal) : await askForNext(held, signal)
       const next = await identity.adopt(given)
       asked = false
       nextKey.drop()
-      revived.request()
+      expiryEnded.request()
       certified.request()
       emit({ type: 'renewed', credentials: next, reason })
       return next
@@ -202,7 +205,7 @@ export function createRenewal(
         throw error
       }
       nextKey.failed(error)
-      await lookAround(error, address(), signal)
+      await learnBridges(error, address(), signal)
       throw error
     } finally {
       renewing = false
@@ -213,7 +216,7 @@ export function createRenewal(
     const schedule = renewals(current(), {
       renew,
       clock,
-      jitter: () => unitOf(random),
+      jitter: () => randomFraction(random),
       signal,
       wake: rotation.wake,
       issuerClock,
@@ -224,11 +227,11 @@ export function createRenewal(
           emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
         }
         if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
-        else emit({ type: 'renewal-failed', code: nameOf(lastError), retryAt: nextRenewalAt })
+        else emit({ type: 'renewal-failed', code: eventCodeOf(lastError), retryAt: nextRenewalAt })
       },
     })
     for await (const _renewed of schedule);
   }
 
-  return { renewForever, askForRenewal, wasAsked: nextKey.wasAsked, certified, revived }
+  return { renewForever, askForRenewal, wasAsked: nextKey.wasAsked, certified, expiryEnded }
 }

@@ -1,7 +1,7 @@
 import { Code, ConnectError } from '@connectrpc/connect'
 import { within } from '../../abortable.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
-import { drawUpTo } from '../../agent/spread.ts'
+import { randomUpTo } from '../../agent/spread.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { CALL_TIMEOUT_MS, type ManagerLink } from './manager-link.ts'
 
@@ -140,7 +140,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
     const leftMs = notAfter - clock.now()
     if (leftMs > 2 * NOTICE_MS) return
     // A recent connection is kept for half of its lifetime, because the manager may present the same certificate again.
-    noticeMs ??= Math.min(NOTICE_MS + drawUpTo(NOTICE_MS, random), (notAfter - beganAt) / 2)
+    noticeMs ??= Math.min(NOTICE_MS + randomUpTo(NOTICE_MS, random), (notAfter - beganAt) / 2)
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()
   }
   return {

@@ -4,8 +4,8 @@ import { firstOf } from '../../agent/first-of.ts'
 import type { ManagerPool } from '../../agent/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
-import { codeOf, nameOf } from '../../wire/status.ts'
-import { createSaving } from './saving.ts'
+import { codeOf, eventCodeOf } from '../../wire/status.ts'
+import { createRetryingSaver } from './retrying-saver.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link createNotices}. */
@@ -21,7 +21,7 @@ export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emi
 export interface Notices {
   readonly take: (notice: SessionNotice) => Promise<void>
   /** Retries failed saves until the signal aborts. */
-  readonly insist: (signal: AbortSignal) => Promise<void>
+  readonly retrySaves: (signal: AbortSignal) => Promise<void>
 }
 
 export function createNotices(options: NoticesOptions): Notices {
@@ -29,9 +29,9 @@ export function createNotices(options: NoticesOptions): Notices {
   const failed =
     (what: 'managers' | 'trust-bundle') =>
     (error: unknown, retryInMs: number): void => {
-      emit({ type: 'save-failed', what, code: nameOf(error), retryInMs })
+      emit({ type: 'save-failed', what, code: eventCodeOf(error), retryInMs })
     }
-  const trustBundles = createSaving<Uint8Array>({
+  const trustBundles = createRetryingSaver<Uint8Array>({
     save: async (pem) => {
       try {
         emit({ type: 'trust-bundle', credentials: await trust(pem) })
@@ -44,7 +44,7 @@ export function createNotices(options: NoticesOptions): Notices {
     clock,
     random,
   })
-  const managerLists = createSaving<ManagerList>({
+  const managerLists = createRetryingSaver<ManagerList>({
     save: async (managers) => {
       await saveManagers(managers)
       emit({ type: 'managers', managers })
@@ -63,8 +63,8 @@ export function createNotices(options: NoticesOptions): Notices {
       }
       if (notice.certificate === 'rotate') askForRenewal()
     },
-    insist: async (signal) => {
-      await firstOf(signal, [trustBundles.insist, managerLists.insist])
+    retrySaves: async (signal) => {
+      await firstOf(signal, [trustBundles.retryFailed, managerLists.retryFailed])
     },
   }
 }

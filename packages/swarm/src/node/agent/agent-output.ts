@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf'
 import { type LinkedSignal, linkSignals, onAbort, until } from '../../abortable.ts'
-import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../gen/docker/swarmkit/v1/log_broker_pb.ts'
 import type { LogSubscription, TaskOutput } from '../../task-output.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
@@ -88,6 +88,6 @@ export async function publishOutput(options: PublishOutputOptions): Promise<void
       }
     }
     backoffMs = nextSessionBackoff(backoffMs)
-    await clock.sleep(backoffMs * unitOf(random), { signal })
+    await clock.sleep(backoffMs * randomFraction(random), { signal })
   }
 }

@@ -1,8 +1,8 @@
 import { onAbort } from '../../abortable.ts'
-import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
 import { encodeSecretReport } from '../../wire/secret-report.ts'
-import { nameOf } from '../../wire/status.ts'
+import { eventCodeOf } from '../../wire/status.ts'
 import { call } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
@@ -27,7 +27,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       await call(signal, async (within) => await calls().secretReports.report({ reports }, within))
       backoffMs = 0
     } catch (error) {
-      const code = nameOf(error)
+      const code = eventCodeOf(error)
       if (isRefusedReport(error)) {
         for (const taskId of new Set(batch.map((report) => report.taskId)))
           emit({ type: 'report-refused', taskId, code })
@@ -38,7 +38,7 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       if (code === 'NODE_EVICTED') throw error
       if (isUnimplemented(error)) break
       backoffMs = nextSessionBackoff(backoffMs)
-      await clock.sleep(backoffMs * unitOf(random), { signal })
+      await clock.sleep(backoffMs * randomFraction(random), { signal })
     }
   }
   using abortion = onAbort(signal)

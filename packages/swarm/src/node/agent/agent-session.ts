@@ -1,5 +1,5 @@
 import { linkSignals, onAbort, until } from '../../abortable.ts'
-import { nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { firstOf } from '../../agent/first-of.ts'
 import { createHeartbeatPauses } from '../../agent/spread.ts'
 import { SwarmError } from '../../errors.ts'
@@ -12,7 +12,7 @@ import { encodeDescription } from '../../wire/description.ts'
 import { isId } from '../../wire/fields.ts'
 import { durationMs } from '../../wire/instant.ts'
 import { decodeSessionMessage } from '../../wire/session-message.ts'
-import { codeOf, nameOf } from '../../wire/status.ts'
+import { codeOf, eventCodeOf } from '../../wire/status.ts'
 import { encodeTaskStatus, statusBatches } from '../../wire/task-status.ts'
 import { followEvictions } from './agent-evictions.ts'
 import { publishOutput } from './agent-output.ts'
@@ -34,8 +34,8 @@ type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 const STALL_MS = 1000
 
 /**
- * Returns a check for whether much more than `expectedMs` has passed since this call. The process was then stalled and has
- * not read its input yet, so a timeout is not the manager's fault.
+ * Returns a check for whether much more than `expectedMs` has passed since this call. The process was then stalled and
+ * has not read its input yet, so a timeout is not the manager's fault.
  */
 function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
@@ -70,7 +70,7 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
       if (!isRefusedReport(error)) throw error
       // Do not retry a refused status. It would be refused again, and would end the session of all tasks each time.
       if (batch.length > 1) for (const status of batch) await sendStatuses(running, [status])
-      else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: nameOf(error) })
+      else for (const { taskId } of batch) emit({ type: 'report-refused', taskId, code: eventCodeOf(error) })
     }
 }
 
@@ -151,7 +151,7 @@ async function followAssignments(running: RunningSession): Promise<void> {
       if (SESSION_OVER.has(code)) throw error
       lastFailure = code
       backoffMs = nextSessionBackoff(backoffMs)
-      const retryInMs = backoffMs * unitOf(random)
+      const retryInMs = backoffMs * randomFraction(random)
       emit({ type: 'assignments-failed', code, retryInMs })
       await clock.sleep(retryInMs, { signal })
     }
@@ -177,15 +177,15 @@ async function followEvictionsIfUsed({ evictions, ...running }: RunningSession):
  */
 async function waitForFirstMessage<T>(
   messages: AsyncIterator<T, void>,
-  { clock, patienceMs }: Pick<AgentSessionOptions, 'clock' | 'patienceMs'>,
+  { clock, startTimeoutMs }: Pick<AgentSessionOptions, 'clock' | 'startTimeoutMs'>,
   signal: AbortSignal,
 ) {
   using waiting = linkSignals(signal)
   const waitForTimeout = async (): Promise<void> => {
     let wasStalled: () => boolean
     do {
-      wasStalled = createStallCheck(clock, patienceMs)
-      await clock.sleep(patienceMs, { signal: waiting.signal })
+      wasStalled = createStallCheck(clock, startTimeoutMs)
+      await clock.sleep(startTimeoutMs, { signal: waiting.signal })
     } while (wasStalled())
   }
   const late = waitForTimeout().then(() => {
@@ -205,8 +205,8 @@ async function waitForFirstMessage<T>(
  * Heartbeats, assignments and reports run beside the session stream. The first failure stops all of them.
  */
 export async function runSession(options: AgentSessionOptions): Promise<void> {
-  const { address, streams, description, last, takeOver, emit, onNotice } = options
-  const request = { description: encodeDescription(description), sessionId: last }
+  const { address, streams, description, lastSessionId, takeOver, emit, onNotice } = options
+  const request = { description: encodeDescription(description), sessionId: lastSessionId }
   using scope = linkSignals(options.signal)
   const messages = streamOf(scope.signal, (callOptions) => streams.dispatcher.session(request, callOptions))
   try {

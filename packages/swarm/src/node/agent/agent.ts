@@ -1,16 +1,16 @@
 import { linkSignals, onAbort, within } from '../../abortable.ts'
-import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, unitOf } from '../../agent/backoff.ts'
+import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { createEventQueue } from '../../agent/event-queue.ts'
 import type { AgentEvent } from '../../agent/events.ts'
 import { firstOf } from '../../agent/first-of.ts'
 import { createManagerPool, type ManagerPool } from '../../agent/manager-pool.ts'
-import { createPatience, KNOWN_MANAGER_MS } from '../../agent/patience.ts'
 import { createRegistrationPace } from '../../agent/registration-pace.ts'
 import { planMove } from '../../agent/session-move.ts'
-import { drawUpTo } from '../../agent/spread.ts'
-import { inSuccession, type Successor } from '../../agent/succession.ts'
+import { createSessionTimeout, KNOWN_MANAGER_MS } from '../../agent/session-timeout.ts'
+import { randomUpTo } from '../../agent/spread.ts'
+import { runConsecutiveSessions, type Successor } from '../../agent/succession.ts'
 import { tlsReportOf } from '../../agent/tls-report.ts'
-import { codeOf, nameOf } from '../../wire/status.ts'
+import { codeOf, eventCodeOf } from '../../wire/status.ts'
 import { watchStaleness } from './agent-evictions.ts'
 import { type AgentIdentity, type AgentRenewal, createRenewal, holdIdentity, isEviction } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
@@ -46,17 +46,17 @@ interface SessionParts {
 /** Keeps a session with one manager of the pool. After a failure it waits, and picks a manager again. */
 function createSessions(options: RunAgentOptions, { pool, identity, renewal, notices, emit }: SessionParts) {
   const { clock, random, worker, description, evictions = null } = options
-  const { current, expired, doubted, linkTo, lookAround } = identity
-  const { certified, revived } = renewal
-  let address = pool.pick(unitOf(random))
+  const { current, expired, trustChanged, linkTo, learnBridges } = identity
+  const { certified, expiryEnded } = renewal
+  let address = pool.pick(randomFraction(random))
   const registrations = createRegistrationPace()
-  const patience = createPatience()
-  let last = ''
+  const sessionTimeout = createSessionTimeout()
+  let lastSessionId = ''
   const emitFromSession = (event: AgentEvent): void => {
     if (event.type === 'session') {
       registrations.note(clock.now())
-      patience.rewarded()
-      last = event.sessionId
+      sessionTimeout.reset()
+      lastSessionId = event.sessionId
     }
     emit(event)
   }
@@ -64,9 +64,9 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
   /** Prepares a session with the current certificate and trust bundle. */
   const session = (): Successor => {
     const began = current()
-    const move = planMove({ current, doubted, certified, registrations, clock, random })
+    const move = planMove({ current, trustChanged, certified, registrations, clock, random })
     return {
-      last: async ({ signal, takeOver, formerEnd }) => {
+      run: async ({ signal, takeOver, formerEnd }) => {
         using links = openSessionLinks({ address, current, linkTo, onExpiring: move.request, clock, random })
         const isMove = await connectBeside(links.streams, formerEnd, signal)
         await runSession({
@@ -75,8 +75,8 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
           streams: links.streams,
           calls: links.calls,
           description: { ...description, tls: description.tls ?? tlsReportOf(began) },
-          last,
-          patienceMs: isMove ? KNOWN_MANAGER_MS : patience.take(),
+          lastSessionId,
+          startTimeoutMs: isMove ? KNOWN_MANAGER_MS : sessionTimeout.take(),
           takeOver,
           worker,
           evictions,
@@ -96,14 +96,14 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
     }
   }
 
-  const sessionsForever = async (signal: AbortSignal): Promise<void> => {
+  const keepSession = async (signal: AbortSignal): Promise<void> => {
     for (let backoffMs = 0; ; ) {
       const startedAt = clock.now()
       try {
-        await inSuccession(signal, session, async (error, waiting) => {
+        await runConsecutiveSessions(signal, session, async (error, waiting) => {
           if (isEviction(error)) throw error
-          await lookAround(error, address, waiting)
-          await clock.sleep(drawUpTo(MAX_SESSION_BACKOFF_MS, random), { signal: waiting })
+          await learnBridges(error, address, waiting)
+          await clock.sleep(randomUpTo(MAX_SESSION_BACKOFF_MS, random), { signal: waiting })
         })
       } catch (error) {
         signal.throwIfAborted()
@@ -115,12 +115,12 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
         const limitMs = codeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
         // An expired node cannot open a session. It retries rarely, and at once after its recovery.
         const retryInMs = expired()
-          ? RECOVERY_POLL_MS * (1 - unitOf(random) / 2)
-          : Math.max(backoffMs * unitOf(random), limitMs)
-        emit({ type: 'disconnected', code: nameOf(error), address, retryInMs })
+          ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
+          : Math.max(backoffMs * randomFraction(random), limitMs)
+        emit({ type: 'disconnected', code: eventCodeOf(error), address, retryInMs })
         // The manager no longer accepts the certificate. So the next one was granted, and can be fetched.
         if (codeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
-        await lookAround(error, address, signal)
+        await learnBridges(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')
         if (expired())
           await firstOf(signal, [
@@ -128,17 +128,17 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
               await clock.sleep(retryInMs, { signal: waiting })
             },
             async (waiting) => {
-              await revived.wake({ signal: waiting })
+              await expiryEnded.wake({ signal: waiting })
             },
           ])
         else await clock.sleep(retryInMs, { signal })
         pool.add(options.findManagers?.() ?? [])
-        address = pool.pick(unitOf(random))
+        address = pool.pick(randomFraction(random))
       }
     }
   }
 
-  return { sessionsForever, address: () => address }
+  return { keepSession, address: () => address }
 }
 
 /**
@@ -181,12 +181,12 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   })
   const sessions = createSessions(options, { pool, identity, renewal, notices, emit })
 
-  const watching = async (signal: AbortSignal): Promise<void> => {
+  const watchEvictions = async (signal: AbortSignal): Promise<void> => {
     if (evictions === null) await onAbort(signal).aborted
     else await watchStaleness({ evictions, clock, emit, signal })
   }
 
-  const jobs = [sessions.sessionsForever, renewal.renewForever, watching, notices.insist]
+  const jobs = [sessions.keepSession, renewal.renewForever, watchEvictions, notices.retrySaves]
   const work = firstOf(scope.signal, jobs).then(
     () => {
       queue.close()

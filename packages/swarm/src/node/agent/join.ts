@@ -6,8 +6,8 @@ import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { isWrongTime } from '../../wire/answer.ts'
-import { nameOf } from '../../wire/status.ts'
-import { isDisbelief, lookForBridges } from '../server/bridges.ts'
+import { eventCodeOf } from '../../wire/status.ts'
+import { fetchBridges, isUntrustedManager } from '../server/bridges.ts'
 import { certify, createPendingKey, type PendingKey } from './certificate-request.ts'
 import { type LinkOptions, openManagerLink } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
@@ -94,9 +94,9 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
           `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${validityOf(bundle)}`,
           { cause: error },
         )
-      if (!isDisbelief(error)) throw error
+      if (!isUntrustedManager(error)) throw error
       // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
-      const bridges = await lookForBridges({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
+      const bridges = await fetchBridges({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
       return await requestCertificate(address, bundle, bridges)
     }
@@ -124,7 +124,7 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
       return await attempt(address)
     } catch (error) {
       signal.throwIfAborted()
-      const code = nameOf(error)
+      const code = eventCodeOf(error)
       if (tries >= Math.max(JOIN_ATTEMPTS, addresses.length) || !RETRIED_CODES.has(code)) throw error
       options.onFailed?.({ code, address, retryInMs: JOIN_PAUSE_MS })
     }

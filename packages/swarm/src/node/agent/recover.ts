@@ -1,6 +1,6 @@
 import { parseCertificateChain, parseCsr, signRecovery } from '@leastwise/identity'
 import { openSigner, systemDigest } from '@leastwise/identity/node'
-import { unitOf } from '../../agent/backoff.ts'
+import { randomFraction } from '../../agent/backoff.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
@@ -59,7 +59,7 @@ export async function recover(link: ManagerLink, options: RecoverOptions): Promi
 }
 
 /** {@link RecoverOptions}, and the options for waiting. */
-export interface RecoverInTimeOptions extends RecoverOptions {
+export interface RecoverWhenApprovedOptions extends RecoverOptions {
   /** Opens a connection to the current manager. Called for each attempt. */
   readonly open: () => ManagerLink
   /** Called before each pause. */
@@ -67,7 +67,7 @@ export interface RecoverInTimeOptions extends RecoverOptions {
 }
 
 /** Calls {@link recover} repeatedly until an operator has approved the recovery. */
-export async function recoverInTime(options: RecoverInTimeOptions): Promise<NodeCredentials> {
+export async function recoverWhenApproved(options: RecoverWhenApprovedOptions): Promise<NodeCredentials> {
   const { open, onWait, clock, random, signal } = options
   for (;;) {
     try {
@@ -76,7 +76,7 @@ export async function recoverInTime(options: RecoverInTimeOptions): Promise<Node
     } catch (error) {
       if (codeOf(error) !== 'RECOVERY_AWAITS_APPROVAL') throw error
     }
-    const retryInMs = RECOVERY_POLL_MS * (1 - unitOf(random) / 2)
+    const retryInMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
     onWait(retryInMs)
     await clock.sleep(retryInMs, { signal })
   }

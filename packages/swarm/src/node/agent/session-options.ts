@@ -17,9 +17,9 @@ export interface AgentSessionOptions {
   /**
    * The id of this process's previous session, or ''. The manager uses it to detect a second holder of the identity.
    */
-  readonly last: string
+  readonly lastSessionId: string
   /** How long the manager may take to begin the session, in milliseconds. */
-  readonly patienceMs: number
+  readonly startTimeoutMs: number
   /** Ends the previous session, which uses the same worker. */
   readonly takeOver: () => Promise<void>
   readonly worker: Worker

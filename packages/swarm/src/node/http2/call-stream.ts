@@ -8,7 +8,9 @@ export interface CallStream {
   readonly isRead: boolean
   /** Returns the request bytes that have arrived since the last call, or null if there are none. */
   take(): Uint8Array | null
-  /** Called when more of the request has arrived, when there is room for more of the answer, and when the call is over. */
+  /**
+   * Called when more of the request has arrived, when there is room for more of the answer, and when the call is over.
+   */
   onChange: (() => void) | null
   /** Calls back once when the call is over. */
   whenOver(listener: () => void): void

@@ -1,7 +1,9 @@
 import { createField, type Field, type FieldName, STATIC_FIELDS, sharedField, validateName } from './hpack-field.ts'
 import { readHuffman } from './huffman.ts'
 
-/** A header block that cannot be read. From here on the tables of both sides may differ, so the connection has to end. */
+/**
+ * A header block that cannot be read. From here on the tables of both sides may differ, so the connection has to end.
+ */
 export class HpackError extends Error {}
 
 /** The largest number of bytes of an integer after its first byte. No larger integer is useful in a block. */

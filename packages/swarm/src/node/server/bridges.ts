@@ -20,8 +20,8 @@ export function ownBridges({ certificateChain, trustBundle }: NodeCredentials, n
   )
 }
 
-/** Options of {@link lookForBridges}. */
-export interface LookOptions {
+/** Options of {@link fetchBridges}. */
+export interface FetchBridgesOptions {
   readonly address: string
   readonly trustBundle: Uint8Array
   /** `null` for a node that joins. */
@@ -36,13 +36,13 @@ export interface LookOptions {
  *
  * @throws the reason of `signal`.
  */
-export async function lookForBridges({
+export async function fetchBridges({
   address,
   trustBundle,
   clusterId,
   clock,
   signal,
-}: LookOptions): Promise<readonly string[]> {
+}: FetchBridgesOptions): Promise<readonly string[]> {
   using scope = linkSignals(signal)
   const { host, port } = parseManagerAddress(address)
   const looking = learnBridges({
@@ -69,4 +69,4 @@ export async function lookForBridges({
 }
 
 /** Whether an error says that TLS does not trust the manager. */
-export const isDisbelief = (error: unknown): boolean => codeOf(error) === 'MANAGER_UNTRUSTED'
+export const isUntrustedManager = (error: unknown): boolean => codeOf(error) === 'MANAGER_UNTRUSTED'

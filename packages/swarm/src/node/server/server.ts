@@ -21,8 +21,9 @@ import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 /** The node protocol on a host's server. */
 export interface SwarmServer {
   /**
-   * Settings that the server needs; spread them into `tls.createServer` or `http2.createSecureServer` beside key, certificate and `ca`.
-   * Callers without a certificate get through the handshake because that is how a node asks for its first one.
+   * Settings that the server needs; spread them into `tls.createServer` or `http2.createSecureServer` beside key,
+   * certificate and `ca`. Callers without a certificate get through the handshake because that is how a node asks for
+   * its first one.
    */
   readonly serverOptions: SecureServerOptions
   /**

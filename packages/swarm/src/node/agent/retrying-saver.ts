@@ -1,5 +1,5 @@
 import { createTrigger } from '@leastwise/identity'
-import { unitOf } from '../../agent/backoff.ts'
+import { randomFraction } from '../../agent/backoff.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 
 /** The pause before the first retry of a failed save, in milliseconds. It doubles with each failure. */
@@ -7,8 +7,8 @@ const FIRST_PAUSE_MS = 1000
 /** The longest pause. When a full disk has space again, the save succeeds within a minute. */
 export const MAX_PAUSE_MS = 60_000
 
-/** Options of {@link createSaving}. */
-export interface SavingOptions<T> {
+/** Options of {@link createRetryingSaver}. */
+export interface RetryingSaverOptions<T> {
   readonly save: (value: T) => Promise<void>
   readonly onFailure: (error: unknown, retryInMs: number) => void
   readonly clock: Clock
@@ -16,18 +16,19 @@ export interface SavingOptions<T> {
 }
 
 /** Saves, with retries, a value that a manager has sent once and may not send again soon. */
-export interface Saving<T> {
+export interface RetryingSaver<T> {
   /**
-   * Saves the value, which replaces any unsaved value. After a failure, {@link Saving.insist} retries. Never rejects.
+   * Saves the value, which replaces any unsaved value. After a failure, {@link RetryingSaver.retryFailed} retries.
+   * Never rejects.
    */
   readonly take: (value: T) => Promise<void>
   /** Discards the unsaved value. */
   readonly forget: () => void
   /** Retries failed saves until the signal aborts. */
-  readonly insist: (signal: AbortSignal) => Promise<void>
+  readonly retryFailed: (signal: AbortSignal) => Promise<void>
 }
 
-export function createSaving<T>({ save, onFailure, clock, random }: SavingOptions<T>): Saving<T> {
+export function createRetryingSaver<T>({ save, onFailure, clock, random }: RetryingSaverOptions<T>): RetryingSaver<T> {
   let unsaved: { readonly value: T } | null = null
   let pauseMs = 0
   let retryInMs = 0
@@ -44,7 +45,7 @@ export function createSaving<T>({ save, onFailure, clock, random }: SavingOption
     } catch (error) {
       if (unsaved !== attempted) return
       pauseMs = Math.min(Math.max(FIRST_PAUSE_MS, 2 * pauseMs), MAX_PAUSE_MS)
-      retryInMs = pauseMs * (1 - unitOf(random) / 2)
+      retryInMs = pauseMs * (1 - randomFraction(random) / 2)
       onFailure(error, retryInMs)
       failed.request()
     }
@@ -63,7 +64,7 @@ export function createSaving<T>({ save, onFailure, clock, random }: SavingOption
     forget: () => {
       unsaved = null
     },
-    insist: async (signal) => {
+    retryFailed: async (signal) => {
       for (;;) {
         await failed.wake({ signal })
         await clock.sleep(retryInMs, { signal })

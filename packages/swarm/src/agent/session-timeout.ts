@@ -11,11 +11,11 @@ const MAX_TIMEOUT_MS = 60_000
 export const KNOWN_MANAGER_MS = 15_000
 
 /** How long a node waits for a manager to begin its session. */
-export interface Patience {
+export interface SessionTimeout {
   /** Returns the timeout for the next attempt, in milliseconds. */
   readonly take: () => number
   /** Resets the timeout, after a session has started. */
-  readonly rewarded: () => void
+  readonly reset: () => void
 }
 
 /**
@@ -23,7 +23,7 @@ export interface Patience {
  * thousands of nodes reconnect at once, they do not retry constantly, which would cost the manager more than answering
  * them.
  */
-export function createPatience(): Patience {
+export function createSessionTimeout(): SessionTimeout {
   let nextMs = FIRST_TIMEOUT_MS
   return {
     take: () => {
@@ -31,7 +31,7 @@ export function createPatience(): Patience {
       nextMs = Math.min(2 * ms, MAX_TIMEOUT_MS)
       return ms
     },
-    rewarded: () => {
+    reset: () => {
       nextMs = FIRST_TIMEOUT_MS
     },
   }
