@@ -63,6 +63,12 @@ describe('a template', () => {
     expect(() => renderTemplate(bomb, secret('%'.repeat(511_999)))).toThrow(expect.objectContaining(unfit))
   })
 
+  it.each([4094, 4095, 4096, 511_997])('renders a value of %i bytes between its neighbours', async (length) => {
+    const value = 'v'.repeat(length)
+    const file = renderTemplate(await parseTemplate('a{{ a }}z', 'url'), secret(value))
+    expect(file.expose((bytes) => Buffer.from(bytes).toString())).toBe(`a${value}z`)
+  })
+
   it('says which secret its format cannot hold', async () => {
     const template = await parseTemplate('password={{ a }}', 'ini')
     for (const [value, why] of [

@@ -7,6 +7,9 @@ import type { Placeholder, Template } from './placeholder.ts'
 
 const encoder = new TextEncoder()
 
+/** Most files fit. A buffer of the largest size takes longer to allocate than a file takes to render. */
+const FIRST_BUFFER_BYTES = 4096
+
 const PERCENT = 0x25
 const NO_PERCENT =
   "a percent sign, which Python's configparser reads differently than other programs; give the format configparser for Python, or cnf for the others"
@@ -45,8 +48,7 @@ export const filesOf = (template: Template): readonly string[] => [
  * @throws {@link SecretsError} `SECRET_NOT_GRANTED` when there is no secret for a place.
  */
 export function renderTemplate(template: Template, secrets: ReadonlyMap<string, Secret>): Secret {
-  // The most that a file may have, so that no value is left behind in a buffer that was too small.
-  const file = new Uint8Array(MAX_SECRET_BYTES)
+  let file = new Uint8Array(FIRST_BUFFER_BYTES)
   let size = 0
   const write = (bytes: Uint8Array): void => {
     if (size + bytes.length > MAX_SECRET_BYTES)
@@ -54,6 +56,12 @@ export function renderTemplate(template: Template, secrets: ReadonlyMap<string, 
         'TEMPLATE_VALUE_UNFIT',
         `the file of a template has at most ${MAX_SECRET_BYTES} bytes; put less into it`,
       )
+    if (size + bytes.length > file.length) {
+      const small = file
+      file = new Uint8Array(MAX_SECRET_BYTES)
+      file.set(small)
+      small.fill(0)
+    }
     file.set(bytes, size)
     size += bytes.length
   }
