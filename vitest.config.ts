@@ -1,10 +1,29 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type Plugin } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const conditions = ['@leastwise/source', 'import', 'module', 'node', 'default']
-const fromSources = { resolve: { conditions }, ssr: { resolve: { conditions } } }
+
+/**
+ * Vite makes each export a getter, and each re-export another one. That costs a tenth of the time of the tests.
+ * The exports of the packages are constants, so a module can replace its getters by their values once it has run.
+ */
+const constantExports: Plugin = {
+  name: 'constant-exports',
+  enforce: 'post',
+  transform: (code, path) =>
+    /\/packages\/[a-z-]+\/src\/.+\.ts$/.test(path) && !/^export let /m.test(code)
+      ? {
+          code: `${code}
+            for (const [name, value] of Object.entries(__vite_ssr_exports__))
+              Object.defineProperty(__vite_ssr_exports__, name, { value })`,
+          map: null,
+        }
+      : null,
+}
+
+export const fromSources = { resolve: { conditions }, ssr: { resolve: { conditions } }, plugins: [constantExports] }
 
 /** Tests that start processes of the orchestrator take most of the time, which they wait. Those with mocked modules want these for themselves. */
 const isApart = (path: string): boolean => /\/cluster-processes\.ts'|vi\.mock\(/.test(readFileSync(path, 'utf8'))

@@ -1,10 +1,8 @@
 import { defineConfig } from 'vitest/config'
-
-const conditions = ['@leastwise/source', 'import', 'module', 'node', 'default']
+import { fromSources } from './vitest.config.ts'
 
 export default defineConfig({
-  resolve: { conditions },
-  ssr: { resolve: { conditions } },
+  ...fromSources,
   test: {
     include: ['test/peers/**/*.test.ts'],
     setupFiles: ['test/support/matchers.ts'],
