@@ -1,11 +1,12 @@
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { createMemberKey, openSharedLog, type SharedLog } from '@leastwise/raftlog-etcd'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { decodeValue } from '../../packages/raftlog-etcd/src/keys/sealed-value.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { testCluster, text, utf8 } from './etcd-support.ts'
 import { type Fate, faultyClient } from './faulty-client.ts'
+import { useNativeX25519 } from './native-x25519.ts'
 
 const call = { signal: new AbortController().signal }
 const MANAGERS = 3
@@ -159,6 +160,8 @@ function expectSound({ acknowledged, states, keyIds }: Awaited<ReturnType<typeof
 }
 
 describe('managers that append, remove members, change the data key and save snapshots at the same moments', () => {
+  beforeEach(useNativeX25519)
+
   it('get what they ask for, or a refusal that says what is the matter', { timeout: 30_000 }, async () => {
     let rotations = 0
     await fc.assert(

@@ -18,6 +18,7 @@ import { openSharedStore } from '../../../../packages/cluster/src/manager/log/et
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { CLUSTER, testCluster } from '../../../raftlog-etcd/etcd-support.ts'
+import { useNativeX25519 } from '../../../raftlog-etcd/native-x25519.ts'
 
 const NOW = Date.now()
 const WAIT_MS = 400
@@ -179,6 +180,7 @@ describe('admission of a manager to the shared log', () => {
   })
 
   it('refuses a manager while the log has its maximum of members, and admits it when there is room', async () => {
+    useNativeX25519()
     const here = await setting()
     const { membership } = here.log
     for (let count = membership.members.length; count < MAX_MEMBERS; count += 1)
