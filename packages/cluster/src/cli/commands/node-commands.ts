@@ -10,6 +10,7 @@ import {
   renewNode,
 } from '../../contract/operations/nodes.ts'
 import type { OperatorCommand } from '../flags/command.ts'
+import { formatNodes } from '../output/node-table.ts'
 import { command } from './define-command.ts'
 
 const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
@@ -51,26 +52,7 @@ export const nodeCommands: readonly OperatorCommand[] = [
   command(listNodes, {
     name: 'node ls',
     summary: 'list the members of the cluster',
-    // New columns come last, since scripts read the others by position. With the serial number a line would be too wide
-    // for a terminal.
-    show: (nodes, { command: called, instant, list }) => {
-      const serial = called === 'leastwise' ? (): readonly string[] => [] : (text: string) => [text]
-      return list(
-        ['ID', 'ROLE', 'STATE', 'CERTIFICATE', 'VALID UNTIL', ...serial('SERIAL'), 'ZONE', 'HOST', 'LAST HEARD'],
-        nodes.map((node) => [
-          node.thisManager ? `${node.id} *` : node.id,
-          node.role,
-          node.state,
-          node.certificate,
-          instant(node.notAfter),
-          ...serial(node.serial),
-          node.zone ?? '-',
-          node.host ?? '-',
-          node.state === 'ready' ? 'now' : instant(node.heardAt ?? null),
-        ]),
-        'The cluster has no members.',
-      )
-    },
+    show: formatNodes,
   }),
   command(pinManagerKey, {
     name: 'node pin',

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import type { AwaitedTask, TaskAnswer, TaskDetails, TaskLine, TaskProgress } from '../../contract/answers.ts'
+import type { AwaitedTask, TaskDetails, TaskLine, TaskProgress } from '../../contract/answers.ts'
 import type { CommandName } from '../../contract/command-name.ts'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
 import {
@@ -16,8 +16,9 @@ import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
 import { listOf, type OperatorCommand, type Style } from '../flags/command.ts'
 import { byNames, splitPair } from '../flags/field-flags.ts'
-import { facts } from '../output/table.ts'
-import { reasonFor, waitsFor } from '../output/task-in-words.ts'
+import { facts, hostInWords } from '../output/table.ts'
+import { reasonFor, waitsFor, workOf } from '../output/task-in-words.ts'
+import { formatTasks } from '../output/task-table.ts'
 import { command, requestOf } from './define-command.ts'
 
 const showLine = ({ text, missed }: TaskLine): string =>
@@ -59,14 +60,15 @@ const endOf = (task: AwaitedTask): string | null =>
 
 const joined = (words: readonly string[]): string => words.join(',') || '-'
 
-/** What the task does, as its command or its specification says. */
-const workOf = ({ command: words, spec }: TaskAnswer): string =>
-  spec === undefined ? words.join(' ') : JSON.stringify(spec)
-
 function showDetails(task: TaskDetails, { command: called, instant }: Style): string {
+  const place = [
+    ['HOST', hostInWords(task.host, Infinity)],
+    ['SERVICE', task.service ?? '-'],
+  ] as const
   const shown = facts([
     ['ID', task.id],
     ['NODE', task.nodeId],
+    ...(called === 'leastwise' ? place : []),
     ['ZONE', task.zone ?? '-'],
     ['STATE', task.state],
     ['EXIT', task.exitCode === null ? '-' : String(task.exitCode)],
@@ -123,21 +125,8 @@ export const taskCommands: readonly OperatorCommand[] = [
   }),
   command(listTasks, {
     name: 'task ls',
-    summary: 'list tasks and their states',
-    show: (tasks, { instant, list }) =>
-      list(
-        ['ID', 'NODE', 'STATE', 'EXIT', 'SECRETS', 'CREATED', 'COMMAND'],
-        tasks.map((task) => [
-          task.id,
-          task.nodeId,
-          task.state,
-          task.exitCode === null ? '-' : String(task.exitCode),
-          joined(task.secrets.map((secret) => secret.name)),
-          instant(task.createdAt),
-          workOf(task).slice(0, 40),
-        ]),
-        'There are no tasks. To run one: leastwise task run -- COMMAND',
-      ),
+    summary: 'list tasks with their state, host and service, and why they wait or have failed',
+    show: formatTasks,
   }),
   command(inspectTask, {
     name: 'task inspect',

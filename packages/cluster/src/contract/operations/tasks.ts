@@ -1,4 +1,4 @@
-import type { AwaitedTask, Removed, TaskAnswer, TaskDetails, TaskLine, TaskProgress } from '../answers.ts'
+import type { AwaitedTask, ListedTask, Removed, TaskAnswer, TaskDetails, TaskLine, TaskProgress } from '../answers.ts'
 import { type Abortable, type Caller, firstPart, type Place, type Reading } from '../caller.ts'
 import type { TemplateSource } from '../field-kinds.ts'
 import type { NewTask } from '../new-task.ts'
@@ -89,7 +89,7 @@ export const runTaskToItsEnd: Stream<TaskRequest, TaskLine | TaskProgress> = {
   fields: NEW_TASK,
 }
 
-export const listTasks: List<TaskFilter, TaskAnswer> = list({
+export const listTasks: List<TaskFilter, ListedTask> = list({
   path: 'task/ls',
   method: 'tasks.list',
   filters: ['id', 'node', 'secret', 'state'],
@@ -139,7 +139,7 @@ export interface TaskCalls<Where extends Place = 'here'> {
    * ```
    */
   readonly create: (task: NewTask, options?: { readonly readyWithinMs?: number } & Abortable) => Promise<TaskAnswer>
-  readonly list: (filter?: TaskFilter) => Reading<Where, readonly TaskAnswer[]>
+  readonly list: (filter?: TaskFilter) => Reading<Where, readonly ListedTask[]>
   /** Describes one task, with its times and the state of its node. */
   readonly inspect: (id: string) => Reading<Where, TaskDetails>
   /**

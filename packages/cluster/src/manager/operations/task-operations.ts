@@ -2,7 +2,7 @@ import { nodeOf, parseZone } from '@leastwise/identity'
 import { parseService } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { AwaitedTask, TaskAnswer } from '../../contract/answers.ts'
+import type { AwaitedTask, ListedTask, TaskAnswer } from '../../contract/answers.ts'
 import {
   awaitTask,
   inspectTask,
@@ -67,6 +67,10 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
     // Without the reports of the other managers, the node may be connected to one of them.
     const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
     return { ...taskAnswer(task), ...(isAway && !hasEnded(task) ? { nodeState } : {}) }
+  }
+  const listed = (task: TaskRecord): ListedTask => {
+    const { host } = presence.seen(task.nodeId)
+    return { ...awaited(task), ...(host === null ? {} : { host }) }
   }
   const run = async (request: TaskRequest): Promise<AwaitedTask> => {
     const { command = [], secrets = [], stopGraceMs } = request
@@ -137,7 +141,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
       answerList(input, {
         items: valuesOf(store.state().tasks.byId),
         keyOf: ({ createdAt, id }) => placeInTime(createdAt, id),
-        answerOf: taskAnswer,
+        answerOf: listed,
         filters: {
           id: ({ id }, value) => id.startsWith(value),
           node: ({ nodeId }, value) => nodeId.startsWith(value),
@@ -152,7 +156,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
       const zone = nodeOf(membership, task.nodeId)?.zone
       const { startedAt = null, endedAt = null } = task
       return {
-        ...awaited(task),
+        ...listed(task),
         ...(zone === undefined ? {} : { zone }),
         startedAt,
         endedAt,
