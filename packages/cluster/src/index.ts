@@ -29,6 +29,7 @@ export type { NewToken, TokenCalls, TokenRotation } from './contract/operations/
 export type { Receipt, ReceiptsCheck } from './contract/receipt.ts'
 export type { RotateSecret, RotationEnd } from './contract/rotation-stage.ts'
 export { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from './errors.ts'
+export type { ManagerHttp } from './manager/server/manager-http.ts'
 export type { ManagerOptions } from './manager/startup/manager-options.ts'
 export type { Restored, RestoreOptions } from './manager/startup/restore.ts'
 export type { ManagerCalls } from './operator/manager-calls.ts'

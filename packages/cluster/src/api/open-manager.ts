@@ -3,6 +3,7 @@ import { RaftLogError } from '@leastwise/raftlog'
 import type { ManagerAnnouncement } from '../contract/events.ts'
 import { ClusterError, codeOf } from '../errors.ts'
 import type { EventStream } from '../events/event-stream.ts'
+import type { ManagerHttp } from '../manager/server/manager-http.ts'
 import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
 import { resolveManagerOptions } from '../manager/startup/manager-settings.ts'
 import type { Serving } from '../manager/startup/serving.ts'
@@ -30,6 +31,8 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly trustBundle: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
+  /** The manager on the application's own HTTP server. It needs the option `url`. */
+  readonly http: ManagerHttp
   /** Events for operators: the recent ones, and then each new one until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
@@ -79,7 +82,7 @@ export async function openManager<
 
 /** A manager as a host has it, on one that serves. The signal ends what waits. */
 export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
-  { store, operations, clock, services, events, address, clusterId, nodeId }: Serving,
+  { store, operations, clock, services, http, events, address, clusterId, nodeId }: Serving,
   { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: Deciders },
 ): Manager<States> {
   const closed = createSharedAbort()
@@ -102,6 +105,7 @@ export function managerOf<const States extends Readonly<Record<string, AnyDecide
       return trustBundleOf(foundedCluster(store.state()))
     },
     tls: services,
+    http,
     events: events.read,
     state: own.state as Manager<States>['state'],
     commit: own.commit as Manager<States>['commit'],

@@ -34,3 +34,21 @@ export function formatAddress(address: Address): string {
   const { host, port } = address
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
+
+// Limit (Connections to a manager): length of a manager's URL | $ characters | `ADDRESS_INVALID`
+const MAX_URL_CHARS = 255
+
+/**
+ * Validates the URL of a manager, and returns its normal form. That form has no default port and no trailing slash. The
+ * error does not repeat the URL, which may hold a password.
+ */
+export function parseManagerUrl(text: string): string {
+  const url = /^\s*https?:\/\/[^\s?#@\\/][^\s?#@\\]*\s*$/i.test(text) ? URL.parse(text.trim()) : null
+  const normal = url === null ? '' : url.origin + url.pathname.replace(/\/+$/, '')
+  if (url === null || url.port === '0' || normal.length > MAX_URL_CHARS)
+    throw new ClusterError(
+      'ADDRESS_INVALID',
+      `the URL of the manager is not valid; write it as https://HOST/PATH, without user, query or fragment, in at most ${MAX_URL_CHARS} characters`,
+    )
+  return normal
+}

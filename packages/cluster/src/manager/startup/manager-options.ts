@@ -4,6 +4,7 @@ import type { ManagerEvent } from '../../contract/events.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
+import { parseManagerUrl } from '../../system/address.ts'
 import { checkMember, knownOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/outside.ts'
@@ -15,6 +16,8 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly directory: string
   /** `HOST:PORT` for nodes; port 0 lets the system choose. */
   readonly listen: string
+  /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. */
+  readonly url?: string
   /** Needed once the manager is locked. */
   readonly unlockKey?: string
   /** Where secrets are kept outside of the cluster, such as `{ vault: vaultSource(…) }` of `leastwise/sources`. Give each manager the same. */
@@ -78,11 +81,12 @@ const OPTIONS = {
   trustDomain: 'a string?',
   trustPublic: 'the path of a directory?',
   unlockKey: 'a string or bytes?',
+  url: 'a string?',
 } as const
 
 /** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
-  const { ownCa, log, root, sources } = knownOptions('openManager', options, OPTIONS)
+  const { ownCa, log, root, sources, url } = knownOptions('openManager', options, OPTIONS)
   if (ownCa !== undefined)
     knownOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // With any other value the root key or the log would silently stay in this directory.
@@ -91,5 +95,6 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
   if (log !== undefined && !('anchor' in log))
     checkMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
+  if (url !== undefined) parseManagerUrl(url)
   return options
 }

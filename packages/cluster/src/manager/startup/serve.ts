@@ -3,6 +3,7 @@ import type { OperatorTrust } from '@leastwise/identity/node'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
+import { parseManagerUrl } from '../../system/address.ts'
 import { operationsOf } from '../operations/all-operations.ts'
 import { createConditionBoard } from '../operations/health/condition-board.ts'
 import { createEraser } from '../secrets/eraser.ts'
@@ -67,6 +68,7 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     store,
     clock,
     services: services.tls,
+    http: { url: settings.url === undefined ? null : parseManagerUrl(settings.url) },
     events,
     serveOperators: async (at, offered) => {
       const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })

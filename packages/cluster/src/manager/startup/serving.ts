@@ -5,6 +5,7 @@ import type { EventStream } from '../../events/event-stream.ts'
 import type { ServiceTls } from '../../services/service-types.ts'
 import type { Address } from '../../system/address.ts'
 import type { Operations } from '../operations/dispatch.ts'
+import type { ManagerHttp } from '../server/manager-http.ts'
 import type { Store } from '../state/store.ts'
 
 /** A manager that serves its cluster. */
@@ -22,6 +23,7 @@ export interface Serving {
   readonly clock: Clock
   /** TLS for the host's own services between its nodes. */
   readonly services: ServiceTls
+  readonly http: ManagerHttp
   readonly events: EventStream<ManagerAnnouncement>
   /** Serves remote operators until the manager is closed. Returns the address. */
   readonly serveOperators: (where: Address, find: (path: string) => Responder | undefined) => Promise<string>
