@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type Node, openManager, openNode, type TaskLine } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -95,6 +95,20 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(await reasonOf(killed)).toMatch(/SIGKILL/)
     for (const id of ['unknown', failed.slice(0, 3)])
       expect(refusalCode(await askForData(['task', 'inspect', id]))).toBe('NOT_FOUND')
+  })
+
+  it('task ls and task inspect show the host, the service and the reason', async () => {
+    const id = await run('exit 3', '--service', 'shop')
+    await manager.tasks.ended(id)
+    const shown = async (...args: readonly string[]): Promise<string> =>
+      (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
+    const [, row = ''] = (await shown('task', 'ls', '--filter', `id=${id}`)).split('\n')
+    expect(row).toMatch(
+      new RegExp(`^${id} +${node.id.slice(0, 8)} +failed +3 +${hostname().slice(0, 8)}\\S* +shop .* exit code 3$`),
+    )
+    expect(await shown('task', 'inspect', id)).toContain(`\nHOST     ${hostname()}\nSERVICE  shop\n`)
+    expect((await ask(['task', 'inspect', id])).stdout).not.toMatch(/^(HOST|SERVICE)/m)
+    expect(manager.tasks.list({ id })).toMatchObject([{ host: hostname(), service: 'shop' }])
   })
 
   it('--zone limits a secret to a zone, and runs a task in a zone', async () => {
