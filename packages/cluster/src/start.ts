@@ -1,4 +1,4 @@
-import type { CommandName } from './contract/command-name.ts'
+import type { Profile } from './cli/profile.ts'
 import { keepDebuggerShut } from './system/debugger.ts'
 
 /** Those that run until they are stopped. */
@@ -7,7 +7,7 @@ const SERVERS: readonly string[] = ['manager', 'worker']
 const LONGEST_READ_MS = 2000
 
 /** Carries out what the command line of this process says. */
-export async function start(command: CommandName): Promise<void> {
+export async function start(command: Profile['command']): Promise<void> {
   keepDebuggerShut()
   // Whoever waits for a write is told of its failure; a process goes on although nobody reads what it announces.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)

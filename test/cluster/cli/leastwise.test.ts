@@ -8,6 +8,7 @@ import { openManager } from '@leastwise/cluster'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
 import { lineOf } from '../../../packages/cluster/src/cli/output/announce.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { serveOperator } from '../../../packages/cluster/src/manager/server/operator-server.ts'
@@ -37,7 +38,7 @@ describe('the help of leastwise', () => {
   it('lists every command, in lines of at most 100 characters', async () => {
     const text = await shown('help')
     const names = ['manager', 'worker', 'restore', 'operator request']
-    for (const name of [...names, ...operatorCommands('leastwise').map((command) => command.name)])
+    for (const name of [...names, ...operatorCommands(PROFILES.leastwise).map((command) => command.name)])
       expect(text).toMatch(new RegExp(`^  ${name}  `, 'm'))
     for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(100)
     expect(text).not.toContain('leastwise-orchestrator')
@@ -112,9 +113,9 @@ describe('the help of leastwise', () => {
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
     ])
-    const explained = operatorCommands('leastwise').flatMap(({ name, options }) => {
+    const explained = operatorCommands(PROFILES.leastwise).flatMap(({ name, options }) => {
       const shown = Array.from(
-        helpOn('leastwise', name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
+        helpOn(PROFILES.leastwise, name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
         ([, option]) => option,
       )
       if (shown.length > 0) expect([...new Set(shown)].sort(), name).toEqual(Object.keys(options).sort())
@@ -138,13 +139,13 @@ describe('what leastwise prints of an event', () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
   it('has timestamps and durations in readable form, and other numbers unchanged', () => {
-    expect(lineOf(event, { command: 'leastwise' })).toBe(
+    expect(lineOf(event, PROFILES.leastwise)).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=2027-02-24T17:39:52Z retryIn=2m 11s count=2',
     )
   })
 
   it('differs from leastwise-orchestrator, which prints times as raw numbers', () => {
-    expect(lineOf(event, { command: 'leastwise-orchestrator' })).toBe(
+    expect(lineOf(event, PROFILES['leastwise-orchestrator'])).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
   })

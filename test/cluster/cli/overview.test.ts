@@ -8,6 +8,7 @@ import { overviewCommand } from '../../../packages/cluster/src/cli/commands/over
 import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
 import { rootInWords } from '../../../packages/cluster/src/cli/output/root-in-words.ts'
 import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { OverviewAnswer, RootAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { twoHoldersSeen } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
@@ -28,7 +29,7 @@ const DAY_MS = 86_400_000
 
 const page = (cluster: OverviewAnswer): readonly string[] => {
   const show = overviewCommand.show as (answer: object, style: Style) => string
-  return show({ state: 'ready', clusterId: 'c1', cluster }, styleOf('leastwise', new PassThrough())).split('\n')
+  return show({ state: 'ready', clusterId: 'c1', cluster }, styleOf(PROFILES.leastwise, new PassThrough())).split('\n')
 }
 
 it('the overview of a cluster begins with what needs an operator, and counts workers by zone and state', async () => {

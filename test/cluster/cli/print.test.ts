@@ -6,6 +6,7 @@ import { taskCommands } from '../../../packages/cluster/src/cli/commands/task-co
 import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
 import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
 import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { json, onOneLine, readable, traceOf } from '../../../packages/cluster/src/system/print.ts'
 
 /** Clears the screen, colours, begins a new line, turns the direction of text, and ends a line in yet another way. */
@@ -35,7 +36,7 @@ describe('text that a user or node chose', () => {
 
   it('takes one row in a table', () => {
     const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (answer: unknown, style: Style) => string
-    const rows = show(readable([task, task]), styleOf('leastwise', new PassThrough())).split('\n')
+    const rows = show(readable([task, task]), styleOf(PROFILES.leastwise, new PassThrough())).split('\n')
     expect(rows).toHaveLength(3)
     expect(rows[1]).toContain(String.raw`/bin/echo \u001b[2J`)
     expect(rows.map(stripVTControlCharacters)).toEqual(rows)
@@ -60,7 +61,7 @@ describe('text that a user or node chose', () => {
 
   it('takes one line in what a process announces, in words and in JSON', () => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    for (const asJson of [false, true]) announcer(asJson, 'leastwise')({ event: 'task', host: HOSTILE })
+    for (const asJson of [false, true]) announcer(asJson, PROFILES.leastwise)({ event: 'task', host: HOSTILE })
     const [words = '', record = ''] = write.mock.calls.map(([text]) => String(text))
     expect(words).toMatch(/^[^\n]+\n$/)
     expect(words).toContain(`host=${SHOWN}`)

@@ -4,12 +4,13 @@ import { describe, expect, it } from 'vitest'
 import { formatNodes } from '../../../packages/cluster/src/cli/output/node-table.ts'
 import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
 import { formatTasks } from '../../../packages/cluster/src/cli/output/task-table.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { type ListedTask, NODE_STATES, type NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { readable } from '../../../packages/cluster/src/system/print.ts'
 import { nodeId } from '../support/cluster-support.ts'
 
-const forPeople = styleOf('leastwise', new PassThrough())
-const forScripts = styleOf('leastwise-orchestrator', new PassThrough())
+const forPeople = styleOf(PROFILES.leastwise, new PassThrough())
+const forScripts = styleOf(PROFILES['leastwise-orchestrator'], new PassThrough())
 const NOON = new Date(2026, 2, 2, 12).getTime()
 const NOON_UTC = new Date(NOON).toISOString().replace('.000', '')
 const cellsOf = (text: string): readonly (readonly string[])[] => text.split('\n').map((line) => line.split(/ {2,}/))

@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
 import { instant, table } from '../../../packages/cluster/src/cli/output/table.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { ClusterError, toPublicError } from '../../../packages/cluster/src/errors.ts'
 import { formatAddress, parseAddress } from '../../../packages/cluster/src/system/address.ts'
 import { formatDuration, parseDuration } from '../../../packages/cluster/src/system/duration.ts'
@@ -140,7 +141,10 @@ describe('an announcement', () => {
   })
   const printed = (json: boolean): string => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    announcer(json, 'leastwise-orchestrator')({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
+    announcer(
+      json,
+      PROFILES['leastwise-orchestrator'],
+    )({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
     return write.mock.calls.map(([chunk]) => String(chunk)).join('')
   }
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
+import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { inputOf } from '../../../packages/cluster/src/contract/caller.ts'
 import type { FieldTypes } from '../../../packages/cluster/src/contract/field-kinds.ts'
 import { type AnyOperation, fieldsOf, type Operation } from '../../../packages/cluster/src/contract/operation.ts'
@@ -104,7 +105,7 @@ describe.each(operations)('the operation $path', (operation) => {
   })
 })
 
-it.each(operatorCommands('leastwise'))('the command $name refuses an unknown flag', async ({ name }) => {
+it.each(operatorCommands(PROFILES.leastwise))('the command $name refuses an unknown flag', async ({ name }) => {
   const { code, stderr } = await operate([...name.split(' '), '--data', directory, '--bogus'], '', 'leastwise')
   expect([code, stderr]).toEqual([2, expect.stringContaining('the option --bogus is unknown')])
 })

@@ -1,6 +1,6 @@
 import { Readable, Writable } from 'node:stream'
 import { run } from '../../../packages/cluster/src/cli/command-line.ts'
-import type { CommandName } from '../../../packages/cluster/src/contract/command-name.ts'
+import type { CommandName } from '../../../packages/cluster/src/cli/profile.ts'
 
 export interface Outcome {
   readonly code: number | null

@@ -1,6 +1,5 @@
 import type { Writable } from 'node:stream'
 import { type ParseArgsConfig, parseArgs } from 'node:util'
-import type { CommandName } from '../contract/command-name.ts'
 import { ClusterError, codeOf, toPublicError } from '../errors.ts'
 import { callManager, followManager, listFromManager, onceStarted, RefusedError } from '../operator/client.ts'
 import type { RemoteManager } from '../operator/remote-manager.ts'
@@ -11,6 +10,7 @@ import { readStandardInput } from './flags/standard-input.ts'
 import { targetOf, targetOptions } from './flags/target.ts'
 import { nearest } from './help/nearest.ts'
 import { styleOf } from './output/style.ts'
+import { type CommandName, PROFILES, type Profile } from './profile.ts'
 import { whenStopped } from './when-stopped.ts'
 
 /** The streams of an operator's command. Managers, workers and `restore` use the streams of their process. */
@@ -24,7 +24,7 @@ type Options = NonNullable<ParseArgsConfig['options']>
 
 /** @param name - The name of the command that the options belong to, as help lists it. */
 function readOptions(
-  command: CommandName,
+  profile: Profile,
   name: string,
   args: readonly string[],
   options: Options,
@@ -32,7 +32,7 @@ function readOptions(
 ): Given {
   const end = args.indexOf('--')
   const mine = end < 0 ? args : args.slice(0, end)
-  const { values, positionals, tokens } = parse(command, name, mine, options, takesRest && end < 0)
+  const { values, positionals, tokens } = parse(profile, name, mine, options, takesRest && end < 0)
   const seen = new Set<string>()
   for (const token of tokens) {
     if (token.kind !== 'option' || options[token.name]?.multiple === true) continue
@@ -46,22 +46,22 @@ function readOptions(
 }
 
 /** The first release accepted key files of any mode, so its command only warns about a world-readable one. */
-function withWarnings(given: Given, command: CommandName, stderr: Writable): Given {
-  if (command === 'leastwise') return given
+function withWarnings(given: Given, profile: Profile, stderr: Writable): Given {
+  if (profile.refusesOpenKeyFiles) return given
   const warnOfOpenFile = (message: string): void => {
-    stderr.write(`${command}: warning: ${message}\n`)
+    stderr.write(`${profile.command}: warning: ${message}\n`)
   }
   return { ...given, warnOfOpenFile }
 }
 
-function parse(command: CommandName, name: string, args: readonly string[], options: Options, lacksRest: boolean) {
+function parse(profile: Profile, name: string, args: readonly string[], options: Options, lacksRest: boolean) {
   try {
     return parseArgs({ args: [...args], options, allowPositionals: true, strict: true, tokens: true })
   } catch (error) {
     // Only the option's name is echoed, never a value that was given.
     const option = error instanceof Error ? /'(?:-\w, )?(--?[a-z-]+)/.exec(error.message)?.[1] : undefined
     const given = option ?? 'given'
-    const see = `see ${command} help${command === 'leastwise' ? ` ${name}` : ''}`
+    const see = `see ${profile.command} help${profile.hasFullHelp ? ` ${name}` : ''}`
     const word = given.replace(/^-+/, '')
     if (codeOf(error) !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION')
       throw new ClusterError(
@@ -90,41 +90,41 @@ function commandFirst(args: readonly string[]): readonly string[] {
 }
 
 async function runOperator(
-  called: CommandName,
+  profile: Profile,
   command: OperatorCommand,
   args: readonly string[],
   streams: StandardStreams,
 ): Promise<number> {
   const options = { ...command.options, ...targetOptions, json: { type: 'boolean' } } as const
   const given = withWarnings(
-    readOptions(called, command.name, args, options, command.takesRest),
-    called,
+    readOptions(profile, command.name, args, options, command.takesRest),
+    profile,
     streams.stderr,
   )
   const words = given.positionals
   if (words.length !== command.positionals || (given.rest.length > 0 && command.takesRest !== true)) {
     const isBare = command.takesRest === true && words.length > command.positionals
     const wrong = isBare ? 'put the command after --; ' : misfit(given, [], command.positionals)
-    throw new ClusterError('USAGE', `${wrong}usage: ${called} ${command.usage}`)
+    throw new ClusterError('USAGE', `${wrong}usage: ${profile.command} ${command.usage}`)
   }
   const meant = async (): Promise<string | RemoteManager> => await targetOf(given)
   const target = command.isLocal === true ? '' : await meant()
-  const call = await command.ask(given, async (maxBytes) => await readStandardInput(maxBytes, streams.stdin), called)
+  const call = await command.ask(given, async (maxBytes) => await readStandardInput(maxBytes, streams.stdin), profile)
   const isFiltered = 'list' in call && call.filters.length > 0
   let [exitCode, hasBegun] = [0, false]
   const tell = async (answer: never): Promise<void> => {
     const { pem, to } = command
-    const show = called === 'leastwise' ? (command.inWords ?? command.show) : command.show
+    const show = profile.isForScripts ? command.show : (command.inWords ?? command.show)
     exitCode = command.exitCode?.(answer) ?? 0
     hasBegun = true
     if (given.options['json'] === true) {
       await print(json(answer), streams.stdout)
       return
     }
-    const notice = command.notice?.(readable(answer), called) ?? null
-    if (notice !== null) streams.stderr.write(`${called}: ${notice}\n`)
+    const notice = command.notice?.(readable(answer), profile) ?? null
+    if (notice !== null) streams.stderr.write(`${profile.command}: ${notice}\n`)
     const text =
-      show === 'json' ? json(answer, 2) : show(readable(answer, pem), styleOf(called, streams.stdout, isFiltered))
+      show === 'json' ? json(answer, 2) : show(readable(answer, pem), styleOf(profile, streams.stdout, isFiltered))
     if (to === undefined) await print(text, streams.stdout)
     else await print(text, streams[to(answer)], '')
   }
@@ -143,7 +143,7 @@ async function runOperator(
     sayUnsure(null)
   })
   try {
-    await (called === 'leastwise' ? onceStarted(ask) : ask())
+    await (profile.waitsForStart ? onceStarted(ask) : ask())
   } catch (error) {
     // A reader such as `head` has closed the pipe, which is not an error.
     if ('inParts' in call && error instanceof ClusterError && codeOf(error.cause) === 'EPIPE') return exitCode
@@ -153,60 +153,60 @@ async function runOperator(
   return exitCode
 }
 
-async function dispatch(command: CommandName, typed: readonly string[], streams: StandardStreams): Promise<number> {
-  const args = command === 'leastwise' ? commandFirst(typed) : typed
+async function dispatch(profile: Profile, typed: readonly string[], streams: StandardStreams): Promise<number> {
+  const args = profile.takesOptionsFirst ? commandFirst(typed) : typed
   const words = ownWords(args)
   const isHelp = args[0] === 'help' || words.some((word) => word === '--help' || word === '-h')
-  if (isHelp || (command === 'leastwise' && args.length === 0)) {
+  if (isHelp || (profile.hasFullHelp && args.length === 0)) {
     // The modules below load lazily, since most commands need none of them.
     const { helpOn } = await import('./help/help-on.ts')
-    await print(helpOn(command, words), streams.stdout)
+    await print(helpOn(profile, words), streams.stdout)
     return 0
   }
-  if (command === 'leastwise' && (args[0] === '--version' || args[0] === 'version')) {
+  if (profile.hasFullHelp && (args[0] === '--version' || args[0] === 'version')) {
     const { VERSION } = await import('../system/version.ts')
     await print(VERSION, streams.stdout)
     return 0
   }
   const given = (words: number, options: Options): Given =>
-    readOptions(command, args.slice(0, words).join(' '), args.slice(words), options)
+    readOptions(profile, args.slice(0, words).join(' '), args.slice(words), options)
   if (args[0] === 'manager') {
     const { managerOptions, runManager } = await import('./commands/run-manager.ts')
-    return await runManager(withWarnings(given(1, managerOptions), command, streams.stderr), command)
+    return await runManager(withWarnings(given(1, managerOptions), profile, streams.stderr), profile)
   }
   if (args[0] === 'worker') {
     const { runWorker, workerOptions } = await import('./commands/run-worker.ts')
-    return await runWorker(given(1, workerOptions), command)
+    return await runWorker(given(1, workerOptions), profile)
   }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./commands/run-restore.ts')
-    return await runRestore(withWarnings(given(1, restoreOptions), command, streams.stderr), command)
+    return await runRestore(withWarnings(given(1, restoreOptions), profile, streams.stderr), profile)
   }
   if (args[0] === 'operator' && args[1] === 'request') {
     const { requestIdentity, requestOptions } = await import('./commands/request.ts')
-    return await requestIdentity(given(2, requestOptions), command, streams.stdout)
+    return await requestIdentity(given(2, requestOptions), profile.command, streams.stdout)
   }
   if (args[0] === 'trust') {
     const { runTrust } = await import('./commands/trust-commands.ts')
-    return await runTrust(args[1], (options) => given(2, options), command, streams.stdout)
+    return await runTrust(args[1], (options) => given(2, options), profile, streams.stdout)
   }
-  const all = operatorCommands(command)
+  const all = operatorCommands(profile)
   const found = all.find(({ name }) => name.split(' ').every((word, at) => args[at] === word))
   if (found === undefined) {
     const { unknownCommand } = await import('./help/unknown-command.ts')
     const end = words.findIndex((word) => word.startsWith('-'))
-    throw unknownCommand(command, end < 0 ? words : words.slice(0, end))
+    throw unknownCommand(profile, end < 0 ? words : words.slice(0, end))
   }
-  return await runOperator(command, found, args.slice(found.name.split(' ').length), streams)
+  return await runOperator(profile, found, args.slice(found.name.split(' ').length), streams)
 }
 
 /**
  * Returns the code and message to print for an error. The library never repeats an address in an error, so the command
  * adds the address that the user typed.
  */
-async function faceOf(error: unknown, command: CommandName, args: readonly string[]) {
+async function faceOf(error: unknown, profile: Profile, args: readonly string[]) {
   const face = error instanceof RefusedError ? { code: error.code, message: error.message } : toPublicError(error)
-  if (face.code !== 'ADDRESS_INVALID' || command !== 'leastwise') return face
+  if (face.code !== 'ADDRESS_INVALID' || !profile.givesHints) return face
   const { wrongAddressIn } = await import('./help/wrong-address.ts')
   const address = wrongAddressIn(ownWords(args))
   return address === null ? face : { ...face, message: face.message.replace('the address', `the address "${address}"`) }
@@ -224,10 +224,11 @@ export async function run(
   args: readonly string[],
   streams: StandardStreams = process,
 ): Promise<number> {
+  const profile = PROFILES[command]
   try {
-    return await dispatch(command, args, streams)
+    return await dispatch(profile, args, streams)
   } catch (error) {
-    const face = await faceOf(error, command, args)
+    const face = await faceOf(error, profile, args)
     if (ownWords(args).includes('--json')) streams.stdout.write(`${json({ error: face })}\n`)
     streams.stderr.write(`${command}: ${onOneLine(`${face.code}: ${face.message}`)}\n`)
     if (face.code === 'INTERNAL') streams.stderr.write(`${traceOf(error)}\n`)

@@ -6,7 +6,7 @@ import type { OperationContext } from '../../../../packages/cluster/src/manager/
 import { readersOf } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { findSecret, secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
-import type { Needs } from '../../../../packages/cluster/src/manager/ports/parts.ts'
+import type { ManagerParts } from '../../../../packages/cluster/src/manager/ports/parts.ts'
 import { rotationOf, versionHolders } from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
 import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
@@ -33,7 +33,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
   const eraser = { erase: async () => undefined }
-  const context = { store, now: Date.now, eraser } as unknown as Needs<'sleep'> & OperationContext
+  const context = { store, now: Date.now, eraser } as unknown as Pick<ManagerParts, 'sleep'> & OperationContext
   const calls = rotationCalls('db', callerOf(secretOperations(context), rotationOperations(context)))
   const work = (async () => {
     for await (const { secrets } of store.watch({ signal })) {

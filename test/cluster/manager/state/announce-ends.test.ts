@@ -2,6 +2,7 @@ import { parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
 import { isPrinted } from '../../../../packages/cluster/src/cli/output/announce.ts'
+import { PROFILES } from '../../../../packages/cluster/src/cli/profile.ts'
 import type { ManagerAnnouncement } from '../../../../packages/cluster/src/contract/events.ts'
 import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { announceEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
@@ -90,6 +91,6 @@ it('a task that a manager of release 0.2 removes with its node is announced as o
 
 it("leastwise-orchestrator prints a worker's ended tasks, and not a manager's ended tasks or removed nodes", () => {
   const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
-  expect(events.map((event) => isPrinted(event, 'leastwise-orchestrator'))).toEqual([true, false, false])
-  expect(events.map((event) => isPrinted(event, 'leastwise'))).toEqual([true, true, true])
+  expect(events.map((event) => isPrinted(event, PROFILES['leastwise-orchestrator']))).toEqual([true, false, false])
+  expect(events.map((event) => isPrinted(event, PROFILES.leastwise))).toEqual([true, true, true])
 })

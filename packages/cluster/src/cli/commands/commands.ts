@@ -1,5 +1,5 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import type { OperatorCommand } from '../flags/command.ts'
+import type { Profile } from '../profile.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
@@ -16,8 +16,8 @@ import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
 /** The commands that an operator can send to a manager, in the order in which help lists them. */
-export const operatorCommands = (command: CommandName): readonly OperatorCommand[] => [
-  command === 'leastwise' ? overviewCommand : statusCommand,
+export const operatorCommands = (profile: Profile): readonly OperatorCommand[] => [
+  profile.isForScripts ? statusCommand : overviewCommand,
   ...clusterCommands,
   ...eventCommands,
   ...backupCommands,

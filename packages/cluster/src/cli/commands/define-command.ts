@@ -1,8 +1,8 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import { type Field, fieldsOf, type ListInput, type Operation, type Received } from '../../contract/operation.ts'
 import { encodeRequest } from '../../contract/wire-form.ts'
 import type { AnyCall, Given, OperatorCommand, Style } from '../flags/command.ts'
 import { flagName, isRepeated, readFields } from '../flags/field-flags.ts'
+import type { Profile } from '../profile.ts'
 
 /** What a command can read beyond the fields of its operation. */
 export interface CommandLine {
@@ -26,7 +26,7 @@ export interface CommandOf<Input, Answer>
   readonly inWords?: (answer: Answer, style: Style) => string
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
   readonly to?: (answer: Answer) => 'stderr' | 'stdout'
-  readonly notice?: (answer: Answer, command: CommandName) => string | null
+  readonly notice?: (answer: Answer, profile: Profile) => string | null
   readonly exitCode?: (answer: Answer) => number
 }
 
@@ -64,8 +64,8 @@ export function command<Input, Answer>(
     positionals: positionals.length,
     options: Object.fromEntries(help.map(([flag]) => optionOf(flag))),
     help,
-    ask: async (given, readInput, called) =>
-      await ask(readFields(operation, given, called === 'leastwise') as Received<Input>, { given, readInput }),
+    ask: async (given, readInput, { hasPresets }) =>
+      await ask(readFields(operation, given, hasPresets) as Received<Input>, { given, readInput }),
     ...words,
   }
 }

@@ -1,5 +1,4 @@
 import type { RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
-import type { CommandName } from '../../contract/command-name.ts'
 import { pinManagerKey } from '../../contract/operations/keys.ts'
 import {
   demoteNode,
@@ -11,12 +10,13 @@ import {
 } from '../../contract/operations/nodes.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import { formatNodes } from '../output/node-table.ts'
+import type { Profile } from '../profile.ts'
 import { command } from './define-command.ts'
 
 const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
 
 /** Tells the operator what to do after a manager's pinned key was replaced. */
-export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, called: CommandName): string | null =>
+export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, { command: called }: Profile): string | null =>
   unpinned === undefined
     ? null
     : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
@@ -26,8 +26,8 @@ export const nodeCommands: readonly OperatorCommand[] = [
     name: 'node promote',
     summary: 'make a node a manager; it gets a new certificate, and the old ones are refused',
     show: showRole,
-    notice: (_answer, called) =>
-      called === 'leastwise'
+    notice: (_answer, { givesHints }) =>
+      givesHints
         ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
         : null,
   }),

@@ -1,9 +1,9 @@
 import type { Writable } from 'node:stream'
-import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import { createIdentityFile } from '../../operator/identity-file.ts'
 import { json, print } from '../../system/print.ts'
 import { type Given, misfit, textOf } from '../flags/command.ts'
+import type { CommandName } from '../profile.ts'
 
 export const requestOptions = { identity: { type: 'string' }, json: { type: 'boolean' } } as const
 

@@ -18,7 +18,7 @@ const inCodes = (root: RootAnswer): readonly string[] => [
 
 const show = (root: RootAnswer, style: Style): string =>
   [
-    ...(style.command === 'leastwise' ? rootInWords(root, style) : inCodes(root)),
+    ...(style.isForScripts ? inCodes(root) : rootInWords(root, style)),
     ...(root.stragglers.length === 0
       ? []
       : [

@@ -1,5 +1,4 @@
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
-import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import { ROOT_KEY_FILE } from '../../manager/ca/root/root-key-file.ts'
 import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
@@ -22,6 +21,7 @@ import { sourcesIn } from '../flags/source-flags.ts'
 import { tokenFrom } from '../flags/token-flags.ts'
 import { afterFounding, whileLocked } from '../help/next-steps.ts'
 import { announcer } from '../output/announce.ts'
+import type { CommandName, Profile } from '../profile.ts'
 
 export const managerOptions = parserOptionsOf(managerFlags)
 
@@ -99,10 +99,11 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
 }
 
 /** Runs a manager until it is told to stop. */
-export async function runManager(given: Given, command: CommandName): Promise<number> {
+export async function runManager(given: Given, profile: Profile): Promise<number> {
+  const { command } = profile
   const settings = settingsFrom(given, command)
   const { directory } = settings
-  const print = announcer(given.options['json'] === true, command)
+  const print = announcer(given.options['json'] === true, profile)
   const stop = new AbortController()
   const halt = (): void => {
     stop.abort()
@@ -112,7 +113,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
   const isNew = !isFounded(directory)
   const manager = await startManager({
     ...settings,
-    tokensFor: command === 'leastwise' ? [] : ['worker', 'manager'],
+    tokensFor: profile.foundingTokens,
     onToken: ({ role, token }) => {
       print({ event: 'join-token', role, token })
     },
@@ -121,7 +122,7 @@ export async function runManager(given: Given, command: CommandName): Promise<nu
     command,
     signal: stop.signal,
   })
-  if (command === 'leastwise' && given.options['json'] !== true) {
+  if (profile.givesHints && given.options['json'] !== true) {
     if (manager.serving() === null) process.stdout.write(whileLocked(directory))
     else if (isNew && settings.join === null) process.stdout.write(afterFounding(directory))
   }

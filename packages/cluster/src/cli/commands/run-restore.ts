@@ -1,4 +1,3 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { parseDigest, restoreManager } from '../../manager/startup/restore.ts'
@@ -10,11 +9,12 @@ import { restoreFlags } from '../flags/process-flags.ts'
 import { readStandardInput } from '../flags/standard-input.ts'
 import { typedUnlockKey } from '../flags/unlock-key.ts'
 import { afterRestoring } from '../help/next-steps.ts'
+import type { Profile } from '../profile.ts'
 
 export const restoreOptions = parserOptionsOf(restoreFlags)
 
 /** Restores a manager from a backup. The unlock key is read from standard input. */
-export async function runRestore(given: Given, command: CommandName): Promise<number> {
+export async function runRestore(given: Given, { command, givesHints }: Profile): Promise<number> {
   const [file, ...more] = given.positionals
   const data = textOf(given, 'data')
   if (file === undefined || more.length > 0 || data === undefined)
@@ -35,7 +35,7 @@ export async function runRestore(given: Given, command: CommandName): Promise<nu
     ...(etcd === null ? {} : { log: etcdLog(etcd) }),
   })
   const words = `cluster ${restored.clusterId}  node ${restored.nodeId}  up to entry ${restored.entries}`
-  const next = command === 'leastwise' ? `\n${afterRestoring(data)}` : ''
+  const next = givesHints ? `\n${afterRestoring(data)}` : ''
   await print(given.options['json'] === true ? json(restored) : `${words}${next}`)
   return 0
 }

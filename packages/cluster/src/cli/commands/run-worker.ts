@@ -1,4 +1,3 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import type { NodeAnnouncement } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
@@ -12,23 +11,24 @@ import { sharedDirectories } from '../flags/shared-directories.ts'
 import { tokenFrom } from '../flags/token-flags.ts'
 import { trustGiven } from '../flags/trust-flags.ts'
 import { announcer } from '../output/announce.ts'
+import type { Profile } from '../profile.ts'
 
 export const workerOptions = parserOptionsOf(workerFlags)
 
 /** Runs a worker until it is told to stop or is evicted. */
-export async function runWorker(given: Given, command: CommandName): Promise<number> {
+export async function runWorker(given: Given, profile: Profile): Promise<number> {
   const data = textOf(given, 'data')
   const address = textOf(given, 'join')
   if (data === undefined || address === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
-      `${misfit(given, ['data', 'join'])}usage: ${command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
+      `${misfit(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
     )
   }
   const serveText = textOf(given, 'serve')
   const serveAt = serveText === undefined ? null : parseAddress(serveText)
   const share = sharedDirectories(given)
-  const print = announcer(given.options['json'] === true, command)
+  const print = announcer(given.options['json'] === true, profile)
   const { announce } = createEventStream<NodeAnnouncement>('node', print)
   const stop = new AbortController()
   const trust = trustGiven(given, stop.signal, { hasManagers: true })

@@ -1,6 +1,5 @@
 import { basename } from 'node:path'
 import type { AwaitedTask, TaskDetails, TaskLine, TaskProgress } from '../../contract/answers.ts'
-import type { CommandName } from '../../contract/command-name.ts'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
 import {
   inspectTask,
@@ -19,6 +18,7 @@ import { byNames, splitPair } from '../flags/field-flags.ts'
 import { facts, hostInWords } from '../output/table.ts'
 import { reasonFor, waitsFor, workOf } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
+import type { CommandName } from '../profile.ts'
 import { command, requestOf } from './define-command.ts'
 
 const showLine = ({ text, missed }: TaskLine): string =>
@@ -60,7 +60,7 @@ const endOf = (task: AwaitedTask): string | null =>
 
 const joined = (words: readonly string[]): string => words.join(',') || '-'
 
-function showDetails(task: TaskDetails, { command: called, instant }: Style): string {
+function showDetails(task: TaskDetails, { command: called, instant, isForScripts }: Style): string {
   const place = [
     ['HOST', hostInWords(task.host, Infinity)],
     ['SERVICE', task.service ?? '-'],
@@ -68,7 +68,7 @@ function showDetails(task: TaskDetails, { command: called, instant }: Style): st
   const shown = facts([
     ['ID', task.id],
     ['NODE', task.nodeId],
-    ...(called === 'leastwise' ? place : []),
+    ...(isForScripts ? [] : place),
     ['ZONE', task.zone ?? '-'],
     ['STATE', task.state],
     ['EXIT', task.exitCode === null ? '-' : String(task.exitCode)],
@@ -110,9 +110,9 @@ export const taskCommands: readonly OperatorCommand[] = [
     show: (answer) =>
       'text' in answer ? showLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
     to: (answer) => ('text' in answer ? answer.stream : 'stdout'),
-    notice: (answer, called) => {
+    notice: (answer, { command: called, givesHints }) => {
       if ('text' in answer) return null
-      if (!('task' in answer)) return called === 'leastwise' ? newsOf(answer, called) : null
+      if (!('task' in answer)) return givesHints ? newsOf(answer, called) : null
       if (answer.isBack === true) return 'the node is back'
       return answer.hasEnded ? endOf(answer.task) : newsOf(answer.task, called)
     },

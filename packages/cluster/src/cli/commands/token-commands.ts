@@ -4,7 +4,7 @@ import type { OperatorCommand, Style } from '../flags/command.ts'
 import { command } from './define-command.ts'
 
 function showNew(made: NewTokenAnswer, style: Style): string {
-  if (style.command !== 'leastwise') return showFormerly(made, style)
+  if (style.isForScripts) return showFormerly(made, style)
   const { token, id, role, managers = [], expiresAt, maxUses, zone } = made
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
   const [manager = 'HOST:PORT'] = managers

@@ -12,7 +12,6 @@ import {
   type PublisherOptions,
   type PublisherStatus,
 } from '@leastwise/trust/node'
-import type { CommandName } from '../../contract/command-name.ts'
 import { asError, ClusterError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import { json, print, readable } from '../../system/print.ts'
@@ -23,6 +22,7 @@ import { namedSecretLine } from '../flags/file-flags.ts'
 import { trustHelp } from '../help/trust-help.ts'
 import { styleOf } from '../output/style.ts'
 import { table } from '../output/table.ts'
+import type { Profile } from '../profile.ts'
 import { takeTurn } from '../take-turn.ts'
 
 /** The draft that waits for other operators' signatures; null when everything is published. */
@@ -135,11 +135,11 @@ function optionsOf(directory: string, given: Given): PublisherOptions {
 export async function runTrust(
   name: string | undefined,
   read: (options: NonNullable<ParseArgsConfig['options']>) => Given,
-  called: CommandName,
+  profile: Profile,
   stdout: Writable,
 ): Promise<number> {
   const help = trustHelp.find((each) => each.name === `trust ${name}`)
-  if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${called} help trust`)
+  if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${profile.command} help trust`)
   const command = Object.hasOwn(COMMANDS, name ?? '') ? COMMANDS[name ?? ''] : undefined
   const { options = {}, words: [least, most] = [0, 0], takesRest = false } = command ?? {}
   const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
@@ -148,7 +148,7 @@ export async function runTrust(
     const lacksRest = takesRest && given.rest.length === 0
     throw new ClusterError(
       'USAGE',
-      `${lacksRest ? 'put the command after --; ' : misfit(given, [], least + 1)}usage: ${called} ${help.usage}`,
+      `${lacksRest ? 'put the command after --; ' : misfit(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
     )
   }
   const directory = resolve(place)
@@ -157,7 +157,7 @@ export async function runTrust(
     const settings = optionsOf(directory, given)
     if (name === 'status') {
       const status = await (await openPublisher(settings)).status()
-      await print(isJson ? json(status) : showStatus(readable(status), styleOf(called, stdout)), stdout)
+      await print(isJson ? json(status) : showStatus(readable(status), styleOf(profile, stdout)), stdout)
       return 0
     }
     const leave = await takeTurn(directory)

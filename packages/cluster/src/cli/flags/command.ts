@@ -1,14 +1,13 @@
 import type { ParseArgsConfig } from 'node:util'
-import type { CommandName } from '../../contract/command-name.ts'
 import type { OperatorCall } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ListCall, PartsCall } from '../../operator/client.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseDuration } from '../../system/duration.ts'
+import type { Profile } from '../profile.ts'
 
 /** How answers are written for people. */
-export interface Style {
-  readonly command: CommandName
+export interface Style extends Profile {
   readonly instant: (at: number | null) => string
   /** Formats a table, or returns the message `none` if there are no rows. */
   readonly list: (headings: readonly string[], rows: readonly (readonly string[])[], none: string) => string
@@ -52,7 +51,7 @@ export interface OperatorCommand {
   readonly ask: (
     given: Given,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
-    command: CommandName,
+    profile: Profile,
   ) => Promise<AnyCall>
   /**
    * Formats the answer, or each part of it, for people. Each string in the answer is escaped to one line first. `json`
@@ -66,7 +65,7 @@ export interface OperatorCommand {
   /** For the output of tasks: the stream that gets the result of `show`, with no line break added. */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
-  readonly notice?: (answer: never, command: CommandName) => string | null
+  readonly notice?: (answer: never, profile: Profile) => string | null
   /** The exit code after this answer, or this part of it. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**

@@ -1,4 +1,5 @@
 import { operatorCommands } from '../commands/commands.ts'
+import { PROFILES } from '../profile.ts'
 
 /** What `leastwise-orchestrator help` has printed since the first release. */
 export const formerUsage = (): string =>
@@ -30,7 +31,7 @@ export const formerUsage = (): string =>
     '--manager HOST:PORT --identity FILE; --json prints for machines',
     '  operator request --identity FILE\n      make a key in a new file, and print the request for operator issue',
     // `task run --help` has the options for which a line has no room here.
-    ...operatorCommands('leastwise-orchestrator').map(
+    ...operatorCommands(PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
         `  ${usage.replaceAll(/ \[--(wait|service SERVICE|stop-grace DURATION|secret-signal SIGNAL)\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,
     ),

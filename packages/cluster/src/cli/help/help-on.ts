@@ -1,7 +1,7 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import { json } from '../../system/print.ts'
 import { operatorCommands } from '../commands/commands.ts'
 import type { OperatorCommand } from '../flags/command.ts'
+import type { Profile } from '../profile.ts'
 import { formerUsage } from './former-usage.ts'
 import type { ProcessHelp } from './process-help.ts'
 import { processes } from './processes.ts'
@@ -64,11 +64,11 @@ const summariesOf = (commands: readonly { readonly name: string; readonly summar
   columns(commands.map(({ name, summary }) => [name, summary]))
 
 /** Everything about one command. */
-const explained = (command: CommandName, { name, usage, summary, options = [] }: Explained): string =>
+const explained = (profile: Profile, { name, usage, summary, options = [] }: Explained): string =>
   [
-    `usage: ${command} ${usage}`,
+    `usage: ${profile.command} ${usage}`,
     summary,
-    ...(command === 'leastwise' && MORE[name] !== undefined ? [linesOf(MORE[name], WIDTH).join('\n')] : []),
+    ...(profile.hasFullHelp && MORE[name] !== undefined ? [linesOf(MORE[name], WIDTH).join('\n')] : []),
     ...(options.length === 0 ? [] : [columns(options)]),
   ].join('\n\n')
 
@@ -84,13 +84,13 @@ function grouped(commands: readonly OperatorCommand[]): readonly OperatorCommand
   return [...groups.values()].flat()
 }
 
-const allOf = (command: CommandName): readonly Explained[] => [
+const allOf = (profile: Profile): readonly Explained[] => [
   ...processes,
-  ...grouped(operatorCommands(command)).map(({ name, usage, summary, help }) => ({
+  ...grouped(operatorCommands(profile)).map(({ name, usage, summary, help }) => ({
     name,
     usage,
     summary,
-    ...(command === 'leastwise' && help.length > 0 ? { options: help } : {}),
+    ...(profile.hasFullHelp && help.length > 0 ? { options: help } : {}),
   })),
 ]
 
@@ -99,11 +99,11 @@ const allOf = (command: CommandName): readonly Explained[] => [
  *
  * @throws ClusterError `USAGE` if there is no such command.
  */
-export function helpOn(command: CommandName, words: readonly string[]): string {
+export function helpOn(profile: Profile, words: readonly string[]): string {
   const asked = words.filter((word) => word !== 'help' && !word.startsWith('-'))
-  const all = allOf(command)
+  const all = allOf(profile)
   if (words.length === 0) return FIRST_STEPS
-  if (command === 'leastwise-orchestrator' && (asked.length === 0 || words[0] === 'help')) return formerUsage()
+  if (!profile.hasFullHelp && (asked.length === 0 || words[0] === 'help')) return formerUsage()
   if (words[0] === 'help' && words.includes('--json'))
     return json(all.map((each) => ({ ...each, ...(MORE[each.name] === undefined ? {} : { more: MORE[each.name] }) })))
   if (asked.length === 0)
@@ -111,11 +111,11 @@ export function helpOn(command: CommandName, words: readonly string[]): string {
       'usage: leastwise COMMAND; leastwise help COMMAND explains one',
       summariesOf(processes),
       `The other commands ask a manager:\n${columns(ABOUT_MANAGERS)}`,
-      summariesOf(grouped(operatorCommands(command))),
+      summariesOf(grouped(operatorCommands(profile))),
     ].join('\n\n')
   const one = all.find(({ name }) => name.split(' ').every((word, at) => asked[at] === word))
-  if (one !== undefined) return explained(command, one)
+  if (one !== undefined) return explained(profile, one)
   const group = all.filter(({ name }) => asked.length === 1 && name.split(' ')[0] === asked[0])
-  if (group.length > 0 && command === 'leastwise') return summariesOf(group)
-  throw unknownCommand(command, asked)
+  if (group.length > 0 && profile.hasFullHelp) return summariesOf(group)
+  throw unknownCommand(profile, asked)
 }

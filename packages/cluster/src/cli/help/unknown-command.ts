@@ -1,6 +1,6 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import { ClusterError } from '../../errors.ts'
 import { operatorCommands } from '../commands/commands.ts'
+import type { Profile } from '../profile.ts'
 import { nearest } from './nearest.ts'
 import { processes } from './processes.ts'
 
@@ -8,10 +8,10 @@ import { processes } from './processes.ts'
 const WORD = /^[A-Za-z-]{1,20}$/
 
 /** The refusal of a command that does not exist. */
-export function unknownCommand(called: CommandName, words: readonly string[]): ClusterError {
-  const see = `see ${called} help`
-  if (called === 'leastwise-orchestrator') return new ClusterError('USAGE', `no such command; ${see}`)
-  const names = [...processes, ...operatorCommands(called)].map(({ name }) => name)
+export function unknownCommand(profile: Profile, words: readonly string[]): ClusterError {
+  const see = `see ${profile.command} help`
+  if (!profile.givesHints) return new ClusterError('USAGE', `no such command; ${see}`)
+  const names = [...processes, ...operatorCommands(profile)].map(({ name }) => name)
   const [group = '', second = ''] = words
   const isGroup = names.some((name) => name.startsWith(`${group} `))
   if (isGroup && second === '')

@@ -1,7 +1,7 @@
-import type { CommandName } from '../../contract/command-name.ts'
 import type { Announcement } from '../../contract/events.ts'
 import { formatDuration } from '../../system/duration.ts'
 import { json as inJson, onOneLine } from '../../system/print.ts'
+import type { Profile } from '../profile.ts'
 
 const shown = (value: unknown): string => {
   if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)
@@ -17,18 +17,18 @@ function forPeople(name: string, value: unknown): readonly [string, unknown] {
 }
 
 /** Whether a command prints this event. Scripts read `leastwise-orchestrator`, which lacks two kinds. */
-export const isPrinted = (announcement: Announcement, command: CommandName): boolean =>
-  command === 'leastwise' ||
+export const isPrinted = (announcement: Announcement, profile: Profile): boolean =>
+  !profile.isForScripts ||
   // A worker has always printed its own `task-ended`, which has no `nodeId`.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
 /** An event as a line for people; `leastwise-orchestrator` writes numbers as they are. */
 export function lineOf(
   { at, event, ...facts }: Announcement & { readonly at: number },
-  { command }: { readonly command: CommandName },
+  { isForScripts }: Profile,
 ): string {
   const rest = Object.entries(facts)
-    .map(([name, value]) => (command === 'leastwise' ? forPeople(name, value) : ([name, value] as const)))
+    .map(([name, value]) => (isForScripts ? ([name, value] as const) : forPeople(name, value)))
     .map(([name, value]) => `${name}=${shown(value)}`)
   return onOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
 }
@@ -60,11 +60,11 @@ function lineWriter(write: (text: string) => void): (line: string) => void {
 }
 
 /** Prints the events of a process, one per line: for people, or as JSON objects. */
-export function announcer(json: boolean, command: CommandName): (announcement: Announcement) => void {
+export function announcer(json: boolean, profile: Profile): (announcement: Announcement) => void {
   const write = lineWriter((text) => process.stdout.write(text))
   return (announcement) => {
-    if (!isPrinted(announcement, command)) return
+    if (!isPrinted(announcement, profile)) return
     const event = { at: Date.now(), ...announcement }
-    write(`${json ? inJson(event) : lineOf(event, { command })}\n`)
+    write(`${json ? inJson(event) : lineOf(event, profile)}\n`)
   }
 }

@@ -27,7 +27,7 @@ const formatForScripts = (nodes: readonly NodeAnswer[], style: Style): string =>
  * certificate is left out first, and then the names are cut.
  */
 export function formatNodes(nodes: readonly NodeAnswer[], style: Style): string {
-  if (style.command !== 'leastwise') return formatForScripts(nodes, style)
+  if (style.isForScripts) return formatForScripts(nodes, style)
   const column = (heading: string, cellOf: (node: NodeAnswer) => string): string[] => [heading, ...nodes.map(cellOf)]
   const start = [column('ID', idOf), column('ROLE', ({ role }) => role), column('STATE', ({ state }) => state)]
   const heard = column('LAST HEARD', (node) => lastHeard(node, style))

@@ -1,8 +1,8 @@
 import type { Writable } from 'node:stream'
 import type { WriteStream } from 'node:tty'
 import { styleText } from 'node:util'
-import type { CommandName } from '../../contract/command-name.ts'
 import type { Style } from '../flags/command.ts'
+import type { Profile } from '../profile.ts'
 import { instant, table } from './table.ts'
 
 /** Formats a timestamp in local time, to the minute. A missing timestamp is a dash. */
@@ -17,13 +17,13 @@ function localInstant(at: number | null): string {
  *
  * @param isFiltered - Whether the user has filtered the list.
  */
-export function styleOf(command: CommandName, to: Writable, isFiltered = false): Style {
+export function styleOf(profile: Profile, to: Writable, isFiltered = false): Style {
   const hasColors = (to as Partial<WriteStream>).hasColors?.() === true
   return {
-    command,
-    instant: command === 'leastwise' ? localInstant : instant,
+    ...profile,
+    instant: profile.isForScripts ? instant : localInstant,
     list: (headings, rows, none) =>
-      rows.length > 0 || command !== 'leastwise'
+      rows.length > 0 || profile.isForScripts
         ? table(headings, rows)
         : isFiltered
           ? 'Nothing matches the filter.'

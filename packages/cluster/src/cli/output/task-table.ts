@@ -30,7 +30,7 @@ const formatForScripts = (tasks: readonly ListedTask[], { instant }: Style): str
 
 /** Formats the answer of `task ls`. `task inspect` shows whole what is cut here. */
 export function formatTasks(tasks: readonly ListedTask[], style: Style): string {
-  if (style.command !== 'leastwise') return formatForScripts(tasks, style)
+  if (style.isForScripts) return formatForScripts(tasks, style)
   return style.list(
     ['ID', 'NODE', 'STATE', 'EXIT', 'HOST', 'SERVICE', 'SECRETS', 'CREATED', 'COMMAND', 'REASON'],
     tasks.map((task) => [

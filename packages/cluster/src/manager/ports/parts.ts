@@ -31,6 +31,3 @@ export interface ManagerParts extends Clock {
   /** Authorizes every open connection again, and returns how many were closed. */
   readonly recheck: () => number
 }
-
-/** What one part needs of the others, by their names. */
-export type Needs<Name extends keyof ManagerParts> = Pick<ManagerParts, Name>

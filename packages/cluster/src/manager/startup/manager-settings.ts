@@ -3,7 +3,6 @@ import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { type Anchoring, RaftLogError } from '@leastwise/raftlog'
 import type { Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
-import type { CommandName } from '../../contract/command-name.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
 import { ClusterError } from '../../errors.ts'
 import { type Address, parseAddress } from '../../system/address.ts'
@@ -53,7 +52,7 @@ interface Converted {
    */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
   /** The name of the command that messages tell the operator to run. */
-  readonly command: CommandName
+  readonly command: string
   /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
 }

@@ -1,0 +1,52 @@
+import type { Role } from '@leastwise/tokens'
+
+/** The names under which the command is installed. */
+export type CommandName = 'leastwise' | 'leastwise-orchestrator'
+
+/** The defaults and the output that differ between the command's names. */
+export interface Profile {
+  /** The name that messages tell the user to run. */
+  readonly command: CommandName
+  /** A flag that is not given has its preset, such as one hour for a token. Otherwise the manager's default applies. */
+  readonly hasPresets: boolean
+  /** A new cluster prints a join token that never expires for each of these roles. */
+  readonly foundingTokens: readonly Role[]
+  /** A key file that every user can read is refused. Otherwise it only causes a warning. */
+  readonly refusesOpenKeyFiles: boolean
+  /** A command asks again while the manager is starting. */
+  readonly waitsForStart: boolean
+  /** Options may come before the command's words. */
+  readonly takesOptionsFirst: boolean
+  /** The output keeps the columns, raw numbers and events of the first release, because scripts read them. */
+  readonly isForScripts: boolean
+  /** The output suggests next steps, and errors name a mistyped command or address. */
+  readonly givesHints: boolean
+  /** The help explains each command and its flags, and `version` exists. Otherwise the help is one page. */
+  readonly hasFullHelp: boolean
+}
+
+/** The profile of each name. `leastwise-orchestrator` behaves as it did in the first release. */
+export const PROFILES: Readonly<Record<CommandName, Profile>> = {
+  leastwise: {
+    command: 'leastwise',
+    hasPresets: true,
+    foundingTokens: [],
+    refusesOpenKeyFiles: true,
+    waitsForStart: true,
+    takesOptionsFirst: true,
+    isForScripts: false,
+    givesHints: true,
+    hasFullHelp: true,
+  },
+  'leastwise-orchestrator': {
+    command: 'leastwise-orchestrator',
+    hasPresets: false,
+    foundingTokens: ['worker', 'manager'],
+    refusesOpenKeyFiles: false,
+    waitsForStart: false,
+    takesOptionsFirst: false,
+    isForScripts: true,
+    givesHints: false,
+    hasFullHelp: false,
+  },
+}
