@@ -22,13 +22,13 @@ export type Reading<Where extends Place, Value> = { readonly here: Value; readon
  * The input of a method: its own arguments, and then the program's options. The options can hold every field that the
  * arguments do not.
  */
-export type Given<Input, Name extends keyof Input> = [args: Pick<Input, Name>, options?: Omit<Input, Name>]
+export type MethodInput<Input, Name extends keyof Input> = [args: Pick<Input, Name>, options?: Omit<Input, Name>]
 
 /** Carries operations to a manager. Each function validates its input first. */
 export interface Caller<Where extends Place> {
   readonly call: <Input, Answer, Name extends keyof Input = never>(
     operation: Call<Input, Answer> | Read<Input, Answer>,
-    ...given: Given<NoInfer<Input>, Name>
+    ...given: MethodInput<NoInfer<Input>, Name>
   ) => Promise<Answer>
   /** @param pick - Converts the answer to the result of the method. */
   readonly read: <Input, Answer, Result = Answer>(

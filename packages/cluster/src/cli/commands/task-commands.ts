@@ -125,7 +125,7 @@ export const taskCommands: readonly OperatorCommand[] = [
   }),
   command(listTasks, {
     name: 'task ls',
-    summary: 'list tasks with their state, host and service, and why they wait or have failed',
+    summary: 'list tasks and their states',
     show: formatTasks,
   }),
   command(inspectTask, {

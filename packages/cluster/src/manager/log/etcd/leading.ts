@@ -65,9 +65,9 @@ async function lead(log: SharedLog, signal: AbortSignal): Promise<Leadership> {
  * Runs the jobs, and restarts each one that fails, until the signal fires. A failed job never stops the manager. If the
  * log becomes unusable, the log's reader stops the manager.
  */
-export async function untilAllEnd<Given extends readonly unknown[]>(
-  jobs: readonly ((...given: Given) => Promise<void>)[],
-  given: Given,
+export async function untilAllEnd<Args extends readonly unknown[]>(
+  jobs: readonly ((...given: Args) => Promise<void>)[],
+  given: Args,
   announce: Announce,
   ends: AbortSignal,
 ): Promise<void> {
