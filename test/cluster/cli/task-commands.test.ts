@@ -111,6 +111,16 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     expect(manager.tasks.list({ id })).toMatchObject([{ host: hostname(), service: 'shop' }])
   })
 
+  it('leastwise events prints an ended task, and leastwise-orchestrator events does not', async () => {
+    const { id } = await manager.tasks.ended(await run('true'))
+    const { stdout } = await operate(['events', '--data', join(directory, 'manager')], '', 'leastwise')
+    expect(stdout).toMatch(new RegExp(`task-ended +taskId=${id} nodeId=${node.id} state=complete exitCode=0\\n`))
+    for (const printed of [await ask(['events']), await askForData(['events'])]) {
+      expect(printed.stdout).toContain('node-connected')
+      expect(printed.stdout).not.toContain('task-ended')
+    }
+  })
+
   it('--zone limits a secret to a zone, and runs a task in a zone', async () => {
     answerOf(await askForData(['secret', 'create', 'inner', '--zone', 'other'], 'value'))
     answerOf(await askForData(['secret', 'create', 'own', '--zone', 'jobs'], 'value'))

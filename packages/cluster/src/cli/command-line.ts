@@ -113,6 +113,7 @@ async function runOperator(
   const isFiltered = 'list' in call && call.filters.length > 0
   let [exitCode, hasBegun] = [0, false]
   const tell = async (answer: never): Promise<void> => {
+    if (command.isPrinted?.(answer, profile) === false) return
     const { pem, to } = command
     const show = profile.isForScripts ? command.show : (command.inWords ?? command.show)
     exitCode = command.exitCode?.(answer) ?? 0

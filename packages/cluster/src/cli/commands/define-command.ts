@@ -27,6 +27,7 @@ export interface CommandOf<Input, Answer>
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
   readonly to?: (answer: Answer) => 'stderr' | 'stdout'
   readonly notice?: (answer: Answer, profile: Profile) => string | null
+  readonly isPrinted?: (answer: Answer, profile: Profile) => boolean
   readonly exitCode?: (answer: Answer) => number
 }
 

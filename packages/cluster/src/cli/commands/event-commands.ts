@@ -1,6 +1,6 @@
 import { followEvents, readMetrics } from '../../contract/operations/health.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { lineOf } from '../output/announce.ts'
+import { isPrinted, lineOf } from '../output/announce.ts'
 import { command } from './define-command.ts'
 
 export const eventCommands: readonly OperatorCommand[] = [
@@ -8,6 +8,7 @@ export const eventCommands: readonly OperatorCommand[] = [
     name: 'events',
     summary: 'print recent events of the manager, and with --follow new ones; with --json one object a line',
     show: lineOf,
+    isPrinted,
   }),
   command(readMetrics, {
     name: 'metrics',

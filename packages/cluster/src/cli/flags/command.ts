@@ -66,6 +66,8 @@ export interface OperatorCommand {
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
   readonly notice?: (answer: never, profile: Profile) => string | null
+  /** Whether this part of the answer is printed at all. By default each part is. */
+  readonly isPrinted?: (answer: never, profile: Profile) => boolean
   /** The exit code after this answer, or this part of it. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**
