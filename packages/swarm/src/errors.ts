@@ -1,6 +1,6 @@
 /** Every code that this package gives; `docs/reference/errors.md` explains each. */
 export const SWARM_ERROR_CODES = [
-  // The text is not the address of a manager. Cause: The port is missing, or it is a URL. Remedy: Write `HOST:PORT`.
+  // The text is not the address of a manager. Cause: The port is missing, or a URL has a user or a query. Remedy: Write `HOST:PORT` or `https://HOST/PATH`.
   'ADDRESS_MALFORMED',
   // A message about tasks is missing before this one. Cause: It was lost on the way. Remedy: Nothing. The agent opens a new stream.
   'ASSIGNMENT_GAP',
@@ -63,6 +63,10 @@ export const SWARM_ERROR_CODES = [
   'TRUST_BUNDLE_UNRELATED',
   // The cluster does not keep the unlock key. Cause: A node asked for it. Remedy: Ask the operator.
   'UNLOCK_KEY_NOT_KEPT',
+  // The request reached the manager's URL without its `Upgrade` header. Cause: A proxy does not pass WebSockets on. Remedy: Configure the proxy as in [one port](../guides/one-port.md).
+  'UPGRADE_MISSING',
+  // No WebSocket to the manager's URL was opened. The message names the cause. Cause: A proxy answered with an error page, a login or a redirect, the path is wrong, or the HTTPS certificate is not trusted. Remedy: Do what the message says.
+  'UPGRADE_REFUSED',
   // The host failed to take its tasks, and gave no error code. Cause: A fault in its `applyAssignments`. Remedy: Look at the output of the worker.
   'WORKER_FAILED',
 ] as const
@@ -84,3 +88,6 @@ export class SwarmError extends Error {
     this.code = code
   }
 }
+
+/** The failure to open a WebSocket to the URL of a manager. */
+export class TunnelError extends SwarmError {}

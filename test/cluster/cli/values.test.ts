@@ -91,7 +91,12 @@ describe('an address', () => {
     'a b:1',
     'h/p:1',
     'h:123456',
-    'http://h:1',
+    'tcp://h:1',
+    'https://',
+    'https://user:password@h/p',
+    'https://h/p?query',
+    'https://h/p#fragment',
+    'https://h:0/p',
   ])('is refused for "%s"', (words) => {
     expect(() => parseAddress(words)).toThrowCode('ADDRESS_INVALID')
   })

@@ -25,7 +25,7 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
     AsyncDisposable {
   readonly id: string
   readonly clusterId: string
-  /** Where nodes reach it: `HOST:PORT`. */
+  /** Where nodes reach it: `HOST:PORT`, or the URL if the manager has no `listen`. */
   readonly address: string
   /** PEM of the cluster's roots, for clients that have no identity here. */
   readonly trustBundle: string

@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { ListPage } from '../contract/answers.ts'
 import type { OperatorCall } from '../contract/wire-form.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
+import { isUrl, parseAddress } from '../system/address.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { operatorSocket } from '../system/socket-paths.ts'
 import type { RemoteManager } from './remote-manager.ts'
@@ -78,14 +79,18 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
     }
   checkArgument('callManager', 'target', target, 'an object')
   // Without an address Node would connect to the web server on this machine.
-  checkArgument('callManager', 'address', target.address, 'an address { host, port }')
+  const given: unknown = target.address
+  const address = typeof given === 'string' && isUrl(given) ? parseAddress(given) : target.address
+  checkArgument('callManager', 'address', address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')
   // These modules load lazily, since most commands are local and do not need them.
-  const [{ request: send }, { remoteFailure, remoteOptions }] = await Promise.all([
+  const [{ request: send }, { remoteFailure, remoteOptions, tunnelOptions }] = await Promise.all([
     import('node:https'),
     import('./remote-manager.ts'),
   ])
-  return { send, where: remoteOptions(target), failure: (error) => remoteFailure(error, target) }
+  const remote = { ...target, address }
+  const where = address.url === undefined ? remoteOptions(remote) : await tunnelOptions(remote, address.url)
+  return { send, where, failure: (error) => remoteFailure(error, remote) }
 }
 
 interface Answered {

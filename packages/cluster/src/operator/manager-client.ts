@@ -19,7 +19,7 @@ import type { RemoteManager } from './remote-manager.ts'
 export interface ConnectOptions {
   /** The directory of a manager on this machine. The program has to run as the manager's user. */
   readonly directory?: string
-  /** `HOST:PORT` of the `operatorListen` of a manager. */
+  /** `HOST:PORT` of the `operatorListen` of a manager, or the manager's `url`. */
   readonly address?: Address | string
   /** The path of an operator's identity file, or the key and the certificates themselves. */
   readonly identity?: OperatorTlsIdentity | string

@@ -1,11 +1,13 @@
 import type { RequestOptions } from 'node:https'
+import { type ConnectionOptions, connect } from 'node:tls'
 import { clientContextOptions } from '@leastwise/identity/node'
-import { ClusterError, codeOf } from '../errors.ts'
+import { asError, ClusterError, codeOf } from '../errors.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 
 /** A remote manager, and the identity with which to connect. */
 export interface RemoteManager {
+  /** The result of `parseAddress`, for `HOST:PORT` or for the manager's URL. */
   readonly address: Address
   readonly identity: OperatorTlsIdentity
 }
@@ -22,19 +24,33 @@ export const remoteOptions = ({ address, identity }: RemoteManager): RequestOpti
   agent: false,
 })
 
+/** The same options for a manager at a URL. The TLS connection runs inside a WebSocket. */
+export async function tunnelOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
+  const { openTunnel } = await import('@leastwise/swarm/node')
+  const options = remoteOptions(manager)
+  return {
+    ...options,
+    agent: undefined,
+    createConnection: () => connect({ ...(options as ConnectionOptions), socket: openTunnel(url, 'operators') }),
+  }
+}
+
 const GONE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ENOTFOUND', 'ETIMEDOUT'])
 
 /** Turns a connection error into the error for the caller. */
 export function remoteFailure(error: unknown, { address }: RemoteManager): unknown {
   const code = codeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error
+  // The errors of a tunnel name their cause.
+  if (code.startsWith('UPGRADE_') || code === 'ADDRESS_MALFORMED') return error
+  if (code === 'MANAGER_UNREACHABLE') return new ClusterError('MANAGER_NOT_RUNNING', asError(error).message)
   const where = formatAddress(address)
   if (GONE.has(code))
     return new ClusterError('MANAGER_NOT_RUNNING', `no manager answers operators at ${where}; check the address`)
   if (code === 'ECONNRESET' || code === 'EPIPE' || code.includes('ALERT'))
     return new ClusterError(
       'OPERATOR_REFUSED',
-      `the manager at ${where} does not take this identity; check that the port is that of --operator-listen and the identity of the same cluster, or get a new one`,
+      `the manager at ${where} does not take this identity; check that ${address.url === undefined ? 'the port is that of --operator-listen and the identity' : 'the identity is'} of the same cluster, or get a new one`,
     )
   return new ClusterError(
     'MANAGER_UNTRUSTED',

@@ -3,7 +3,11 @@ import type { ListenAddress } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
 import { checkArgument } from './options.ts'
 
-export type Address = ListenAddress
+/** A host and a port. The address of a manager may also be a URL. */
+export interface Address extends ListenAddress {
+  /** Set for a manager that is reached through a WebSocket. `host` and `port` are then those of the URL. */
+  readonly url?: string
+}
 
 /**
  * Accepts the same hosts as `parseManagerAddress` of `@leastwise/swarm`. That package loads too slowly for most
@@ -16,7 +20,7 @@ const SHAPE =
  * Parses `host:port`, `192.0.2.1:port` or `[2001:db8::1]:port`. Whitespace around it, as in a file, is ignored. Port 0
  * lets the system choose.
  */
-export function parseAddress(text: string): Address {
+export function parseHostAndPort(text: string): Address {
   const [, bracketed, plain, digits] = SHAPE.exec(text) ?? []
   const host = bracketed ?? plain?.replace(/\.$/, '')
   const port = Number(digits)
@@ -29,9 +33,27 @@ export function parseAddress(text: string): Address {
   return { host, port }
 }
 
+/** Whether the text is meant as the URL of a manager. */
+export const isUrl = (text: string): boolean => /^\s*https?:\/\//i.test(text)
+
+/**
+ * Parses `host:port`, `[ipv6]:port`, or the URL of a manager such as `https://app.example/leastwise`. Whitespace around
+ * it is ignored.
+ *
+ * @throws ClusterError `ADDRESS_INVALID`
+ */
+export function parseAddress(text: string): Address {
+  if (!isUrl(text)) return parseHostAndPort(text)
+  const url = parseManagerUrl(text)
+  const { hostname, port, protocol } = new URL(url)
+  const defaultPort = protocol === 'https:' ? 443 : 80
+  return { host: hostname.replace(/^\[|\]$/g, ''), port: port === '' ? defaultPort : Number(port), url }
+}
+
 export function formatAddress(address: Address): string {
   checkArgument('formatAddress', 'address', address, 'an address { host, port }')
-  const { host, port } = address
+  const { host, port, url } = address
+  if (url !== undefined) return url
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 

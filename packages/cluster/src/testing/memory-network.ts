@@ -10,36 +10,39 @@ export interface NodeConnections extends Required<LinkOptions> {
   readonly cut: () => () => void
 }
 
-/** A network in memory. It finds a manager by its port alone. */
+/** A network in memory. It finds a manager by its port alone, or by its URL. */
 export interface MemoryNetwork {
-  /** The manager is also reached at the port of `advertise`. */
-  readonly listenerFor: (advertise: Address | null) => OpenNodeDoor
+  /** The manager is also reached at the port of `advertise`, and at `url`. */
+  readonly listenerFor: (advertise: Address | null, url: string | undefined) => OpenNodeDoor
   readonly connectNode: () => NodeConnections
 }
 
 const FIRST_FREE_PORT = 49_152
 
 export function createMemoryNetwork(): MemoryNetwork {
-  const servers = new Map<number, LocalSwarmServer>()
+  const servers = new Map<number | string, LocalSwarmServer>()
   const advertised = new Map<number, number>()
   let nextPort = FIRST_FREE_PORT
   return {
-    listenerFor: (advertise) => async (where, options) => {
+    listenerFor: (advertise, url) => async (where, options) => {
       while (servers.has(nextPort)) nextPort += 1
-      const port = where.port === 0 ? nextPort++ : where.port
+      const port = where?.port === 0 ? nextPort++ : (where?.port ?? 0)
       if (servers.has(port))
         throw new ClusterError(
           'ADDRESS_IN_USE',
           `port ${port} is taken; close what listens there, or choose another port`,
         )
-      const server = createLocalSwarmServer(`${where.host}:${port}`, options)
-      servers.set(port, server)
+      if (url !== undefined && servers.has(url))
+        throw new ClusterError('ADDRESS_IN_USE', `${url} is taken; close the manager there, or choose another URL`)
+      const server = createLocalSwarmServer(where === null ? (url ?? '') : `${where.host}:${port}`, options)
+      const keys = [...(where === null ? [] : [port]), ...(url === undefined ? [] : [url])]
+      for (const key of keys) servers.set(key, server)
       if (advertise !== null) advertised.set(advertise.port, port)
       return await Promise.resolve({
         ...server,
         port,
         close: async (closing) => {
-          servers.delete(port)
+          for (const key of keys) servers.delete(key)
           await server.close(closing)
         },
       })
@@ -50,8 +53,8 @@ export function createMemoryNetwork(): MemoryNetwork {
       return {
         openLink: (address, trust) => {
           if (cuts.size > 0) throw new SwarmError('MANAGER_UNREACHABLE', 'the test has disconnected this node')
-          const { port } = parseAddress(address)
-          const server = servers.get(port) ?? servers.get(advertised.get(port) ?? port)
+          const { port, url } = parseAddress(address)
+          const server = servers.get(url ?? port) ?? servers.get(url ?? advertised.get(port) ?? port)
           if (server === undefined)
             throw new SwarmError('MANAGER_UNREACHABLE', 'no manager of the testbed listens there')
           const link = server.openLink(trust)

@@ -96,7 +96,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
         settings: { ...settings, sources: sourceCalls.watch(sources) },
         clock,
         events,
-        openListener: network.listenerFor(advertise),
+        openListener: network.listenerFor(advertise, settings.url),
         ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
         fail: (error) => {
           failure ??= asError(error)

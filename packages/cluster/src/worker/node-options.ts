@@ -18,7 +18,7 @@ export interface NodeOptions {
    */
   readonly directory: string
   /**
-   * The managers, as `HOST:PORT`. One is enough, because the node learns the others. A function is called again while
+   * The managers, as `HOST:PORT` or URL. One is enough, as the node learns the others. A function is called again while
    * no manager can be reached, since their addresses may have changed.
    */
   readonly managers: readonly string[] | (() => readonly string[])

@@ -38,3 +38,19 @@ export function parseManagerAddress(text: string): ManagerAddress {
 export function formatManagerAddress({ host, port }: ManagerAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
+
+/** Whether a manager's address is a URL. Such a manager is reached through a WebSocket. */
+export const isManagerUrl = (address: string): boolean => /^https?:\/\//i.test(address)
+
+/**
+ * Validates the URL of a manager, and returns it.
+ *
+ * @throws {@link SwarmError} `ADDRESS_MALFORMED`
+ */
+export function checkManagerUrl(url: string): string {
+  if (/^https?:\/\/[^\s?#@\\/][^\s?#@\\]*$/.test(url) && URL.canParse(url)) return url
+  throw new SwarmError(
+    'ADDRESS_MALFORMED',
+    'the URL of the manager is not valid; write it as https://HOST/PATH, without user, query or fragment',
+  )
+}

@@ -1,9 +1,11 @@
 import { classifyAddress } from '@leastwise/identity'
+import { isManagerUrl } from '../agent/address.ts'
 import type { ManagerList, ManagerPeer } from '../session-update.ts'
 
 // Table (rules of a session):
 // - addresses | In place of `0.0.0.0`, `::` or port 0, a manager names the address that the connection came in by. Our
 //   nodes also keep the addresses that they were started with.
+// - URLs | Only a node that came through a URL is told URLs, and it is told no `HOST:PORT`.
 
 const UNDIALABLE = /^(.*):(\d+)$/
 
@@ -17,14 +19,17 @@ export function isUndialable(address: string): boolean {
  * Returns the managers with addresses that a node can dial.
  *
  * @param reached - The address on which the node's connection arrived. It replaces addresses that cannot be dialed.
+ * A node behind a proxy can dial only URLs. Docker's engines and older nodes cannot read them.
  */
 export function withDialableAddresses(managers: ManagerList, reached: string | null): ManagerList {
   if (reached === null) return managers
   const byAddress = new Map<string, ManagerPeer>()
   for (const manager of managers) {
-    const address = isUndialable(manager.address) ? reached : manager.address
+    if (isManagerUrl(manager.address) && !isManagerUrl(reached)) continue
+    const isDialable = isManagerUrl(reached) ? isManagerUrl(manager.address) : !isUndialable(manager.address)
+    const address = isDialable ? manager.address : reached
     if (!byAddress.has(address)) byAddress.set(address, { ...manager, address })
   }
-  const [first = managers[0], ...rest] = byAddress.values()
+  const [first = { ...managers[0], address: reached }, ...rest] = byAddress.values()
   return [first, ...rest]
 }

@@ -1,5 +1,5 @@
 import { Code, ConnectError } from '@connectrpc/connect'
-import { SwarmError, type SwarmErrorCode } from '../errors.ts'
+import { SwarmError, type SwarmErrorCode, TunnelError } from '../errors.ts'
 import { CODE_TRAILER, codeOf } from './status.ts'
 
 // The message of Docker's manager for a wrong token. It has no machine-readable code for that.
@@ -138,6 +138,8 @@ export function toNodeError(error: unknown): Error {
     })
   // The host's own `authorize` callback refused the manager. Keep its error.
   for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
+  // The error of a tunnel names its cause, such as the answer of a proxy.
+  for (const at of causes(error.cause)) if (at instanceof TunnelError) return at
   for (const code of causeCodes(error.cause)) {
     if (WRONG_TIME.test(code))
       return new SwarmError(

@@ -7,7 +7,7 @@ import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { isFounded } from '../../manager/startup/found.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../../manager/startup/manager-settings.ts'
 import { startManager } from '../../manager/startup/start-manager.ts'
-import { parseAddress } from '../../system/address.ts'
+import { parseHostAndPort } from '../../system/address.ts'
 import { anchorSettings } from '../flags/anchor-flags.ts'
 import { type Given, listOf, misfit, textOf } from '../flags/command.ts'
 import { etcdSettings } from '../flags/etcd-flags.ts'
@@ -51,7 +51,7 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
     )
   }
   // A wrong address is reported before any file is read.
-  for (const address of [listen, ...listOf(given, 'operator-listen')]) parseAddress(address)
+  for (const address of [listen, ...listOf(given, 'operator-listen')]) parseHostAndPort(address)
   const etcd = etcdSettings(given, command)
   const anchoring = anchorSettings(given)
   const issueFrom = issueFromIn(given)

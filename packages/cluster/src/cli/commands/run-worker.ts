@@ -1,7 +1,7 @@
 import type { NodeAnnouncement } from '../../contract/events.ts'
 import { ClusterError } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
-import { parseAddress } from '../../system/address.ts'
+import { parseHostAndPort } from '../../system/address.ts'
 import { resolveNodeOptions } from '../../worker/node-settings.ts'
 import { evictedError, runNode } from '../../worker/run-node.ts'
 import { type Given, misfit, textOf } from '../flags/command.ts'
@@ -26,7 +26,7 @@ export async function runWorker(given: Given, profile: Profile): Promise<number>
     )
   }
   const serveText = textOf(given, 'serve')
-  const serveAt = serveText === undefined ? null : parseAddress(serveText)
+  const serveAt = serveText === undefined ? null : parseHostAndPort(serveText)
   const share = sharedDirectories(given)
   const print = announcer(given.options['json'] === true, profile)
   const { announce } = createEventStream<NodeAnnouncement>('node', print)

@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os'
 import { classifyAddress } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
-import { type Address, formatAddress, parseAddress } from '../../system/address.ts'
+import { type Address, formatAddress, parseHostAndPort } from '../../system/address.ts'
 
 /** Where nodes find a manager. */
 export interface Advertised {
@@ -18,7 +18,7 @@ const isEverywhere = (host: string): boolean => classifyAddress(host) === 'unspe
 
 /** Parses the address that a manager should advertise. Nodes store it, so they must be able to dial it. */
 export function parseAdvertised(text: string): Address {
-  const address = parseAddress(text)
+  const address = parseHostAndPort(text)
   if (address.port !== 0 && !isEverywhere(address.host) && classifyAddress(address.host) !== 'multicast') return address
   throw new ClusterError(
     'ADDRESS_INVALID',

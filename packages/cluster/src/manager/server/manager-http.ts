@@ -1,5 +1,34 @@
+import type { Server } from 'node:http'
+import type { Http2SecureServer } from 'node:http2'
+
 /** The part of a manager that works with the application's own HTTP server. */
 export interface ManagerHttp {
   /** The option `url` in its normal form; null without it. */
   readonly url: string | null
+  /**
+   * Serves nodes and operators at the path of `url`, until the manager is closed. They run their mutual TLS inside a
+   * WebSocket, so a proxy reads nothing.
+   *
+   * The server's own listeners get every other request and upgrade, and none for this path. A second call with the
+   * same server does nothing. Close the manager before you wait for `server.close()`, which waits for WebSockets. An
+   * HTTP/2 server needs `allowHTTP1`.
+   *
+   * A connection that arrives on a public address of this machine is refused, unless the manager was opened with
+   * `dangerouslyExposeManagerToTheInternet`. A proxy that connects to a private address needs no option.
+   *
+   * @throws ClusterError `ADDRESS_IN_USE` if another manager has this path on the server, `MANAGER_NOT_RUNNING`.
+   *
+   * @example
+   * ```ts
+   * import { createServer } from 'node:http'
+   * import { openManager } from 'leastwise'
+   *
+   * const server = createServer((request, response) => response.end('the application'))
+   * const behindProxy = await openManager({ directory: 'behind-proxy', url: 'https://app.example/leastwise' })
+   * behindProxy.http.attach(server)
+   * assert.equal(behindProxy.address, 'https://app.example/leastwise')
+   * await behindProxy.close()
+   * ```
+   */
+  readonly attach: (server: Server | Http2SecureServer) => void
 }

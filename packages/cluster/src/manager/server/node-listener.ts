@@ -1,29 +1,30 @@
-import { createServer } from 'node:tls'
-import { dangerouslyExposeManagerToTheInternet, type HotTls } from '@leastwise/identity/node'
-import { createSwarmServer, type SwarmServer, type SwarmServerOptions } from '@leastwise/swarm/node'
+import { createServer, type Server } from 'node:tls'
+import type { HotTls } from '@leastwise/identity/node'
+import { createSwarmServer, type SwarmServer, type SwarmServerOptions, type TunnelServer } from '@leastwise/swarm/node'
 import type { Address } from '../../system/address.ts'
 import { listen } from './listen.ts'
 
 /** The listener to which nodes connect. */
 export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+  /** Zero for a manager that has no port of its own. */
   readonly port: number
 }
 
 /** Opens a manager's listener for nodes: {@link openNodeDoor}, or one that stays inside this process. */
 export type OpenNodeDoor = (
-  where: Address,
-  options: SwarmServerOptions & { readonly tls: HotTls },
+  where: Address | null,
+  options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
 ) => Promise<NodeListener>
 
-/** Listens for nodes on the network. */
-export const openNodeDoor: OpenNodeDoor = async (where, { tls, ...options }) => {
-  const swarm = createSwarmServer({
-    ...options,
-    ...(where[dangerouslyExposeManagerToTheInternet] === true ? { [dangerouslyExposeManagerToTheInternet]: true } : {}),
-  })
-  const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
-  tls.serve(server)
-  swarm.attach(server)
-  const { port } = await listen(server, where)
-  return { ...swarm, port }
+/** Serves nodes on a port, at the manager's URL, or both. The limits count the connections of both together. */
+export const openNodeDoor: OpenNodeDoor = async (where, { tls, tunnels, ...options }) => {
+  const swarm = createSwarmServer(options)
+  const tlsServer = (): Server => {
+    const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
+    tls.serve(server)
+    swarm.attach(server)
+    return server
+  }
+  tunnels?.serve('nodes', tlsServer())
+  return { ...swarm, port: where === null ? 0 : (await listen(tlsServer(), where)).port }
 }

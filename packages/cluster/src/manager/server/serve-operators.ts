@@ -1,14 +1,12 @@
-import { TLSSocket } from 'node:tls'
+import { type Server, TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
 import { isInParts, type Responder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
-import { type Address, formatAddress } from '../../system/address.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { Store } from '../state/store.ts'
 import { askedBy } from './asking.ts'
-import { listen } from './listen.ts'
 import { createOperatorPort } from './operator-port.ts'
 import { answerOperator } from './operator-server.ts'
 
@@ -20,9 +18,9 @@ export interface OperatorEndpointOptions {
   readonly announce: Announce
 }
 
-/** An endpoint that listens. */
+/** A server for remote operators. It does not listen yet. */
 export interface OperatorEndpoint {
-  readonly address: string
+  readonly server: Server
   readonly close: () => void
 }
 
@@ -30,11 +28,10 @@ export interface OperatorEndpoint {
  * Serves remote operators the operations of the local socket, over TLS. The client's certificate must belong to an
  * active operator at the time of each request. Nodes are refused, including managers.
  */
-export async function serveOperators(
-  where: Address,
+export function createOperatorEndpoint(
   find: (path: string) => Responder | undefined,
   { tls, trust, store, announce }: OperatorEndpointOptions,
-): Promise<OperatorEndpoint> {
+): OperatorEndpoint {
   const judge = (operator: OperatorIdentity, state: ClusterState): void => {
     const { now } = trust()
     if (now > operator.notAfter)
@@ -86,9 +83,8 @@ export async function serveOperators(
   })
   // A renewed certificate of this manager, or a new trust bundle, applies from the next connection.
   const leave = tls.serve(server)
-  const { port } = await listen(server, where)
   return {
-    address: formatAddress({ host: where.host, port }),
+    server,
     close: () => {
       leave()
       server.close()

@@ -1,7 +1,8 @@
 import type { TLSSocket } from 'node:tls'
 import { createTrigger, type PeerIdentity } from '@leastwise/identity'
-import { hotTls, systemRandom } from '@leastwise/identity/node'
+import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node'
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
+import type { TunnelServer } from '@leastwise/swarm/node'
 import { codeOf } from '../../errors.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
 import { pinnedKey } from '../ca/issuing/pinned-key.ts'
@@ -15,7 +16,7 @@ import { createIdentifying } from '../nodes/identify.ts'
 import { noteUse } from '../nodes/note-use.ts'
 import { createStanding } from '../nodes/standing.ts'
 import { createTrustedRoots } from '../nodes/trusted-roots.ts'
-import { advertisedAt } from '../server/advertised.ts'
+import { type Advertised, advertisedAt } from '../server/advertised.ts'
 import { connectionLimits } from '../server/connection-limits.ts'
 import { createManagerTls } from '../server/manager-tls.ts'
 import { type OpenNodeDoor, openNodeDoor } from '../server/node-listener.ts'
@@ -29,6 +30,8 @@ export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
   readonly openListener?: OpenNodeDoor
+  /** Accepts connections at the manager's URL; null if it has none. */
+  readonly tunnels: TunnelServer | null
   /** Fires when the manager stops. */
   readonly signal: AbortSignal
 }
@@ -39,7 +42,9 @@ export type Listening = Awaited<ReturnType<typeof listenForNodes>>
 /** Connects the manager's certificate, the authorization of peers and the node protocol, and starts to listen. */
 export async function listenForNodes(parts: OpenParts, { settings, signal, ...ports }: ListenOptions) {
   const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
-  const { listen: where, advertise } = settings
+  const { listen: where, advertise, url = '' } = settings
+  const addressAt = (port: number): Advertised =>
+    where === null ? { here: url, elsewhere: url } : advertisedAt(advertise ?? where, port)
   const tls = hotTls(tlsOf(keys.identity()))
   const trustedRoots = createTrustedRoots(store)
   const identifying = createIdentifying({ state: store.state, clusterId, trustedRoots, now })
@@ -55,7 +60,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   }
 
   // The address is known only after listening has begun, and nodes must never get an empty list.
-  let address = advertisedAt(advertise ?? where, where.port)
+  let address = addressAt(where?.port ?? 0)
   const manager = createSwarmManager({
     store,
     issuing,
@@ -123,6 +128,10 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
   const swarm = await (ports.openListener ?? openNodeDoor)(where, {
     tls,
+    tunnels: ports.tunnels,
+    ...(settings[dangerouslyExposeManagerToTheInternet] === true
+      ? { [dangerouslyExposeManagerToTheInternet]: true }
+      : {}),
     routes: createSwarmRoutes(
       { ...manager, evictions: pushing, assignmentsFailed, ...metadata },
       { clock, sessions, logs, ...standing },
@@ -135,7 +144,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
       announce({ event: 'connection-refused', from, ...whose, code: codeOf(error) ?? 'INTERNAL' })
     },
   })
-  address = advertisedAt(advertise ?? where, swarm.port)
+  address = addressAt(swarm.port)
   return {
     address: address.elsewhere,
     swarm,

@@ -4,7 +4,6 @@ import type { ManagerEvent } from '../../contract/events.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
-import { parseManagerUrl } from '../../system/address.ts'
 import { checkMember, knownOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/outside.ts'
@@ -14,9 +13,9 @@ import type { SharedLog } from './shared-log.ts'
 export interface ManagerOptions<States extends Readonly<Record<string, AnyDecider>>> {
   /** The manager's own directory; its last part is made when it is missing. One of `leastwise-orchestrator` opens, too. */
   readonly directory: string
-  /** `HOST:PORT` for nodes; port 0 lets the system choose. */
-  readonly listen: string
-  /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. */
+  /** `HOST:PORT` for nodes; port 0 lets the system choose. Optional with `url`. Docker's engines and nodes of release 0.2 need it. */
+  readonly listen?: string
+  /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
   readonly url?: string
   /** Needed once the manager is locked. */
   readonly unlockKey?: string
@@ -24,7 +23,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly sources?: Readonly<Record<string, SecretSource>>
   /** Deciders of your own, by name. Their state is kept in the manager's log. Commands, events and states are plain data. */
   readonly state?: States
-  /** Where other nodes reach it, if that is not the address on which it listens. Not port 0 or `0.0.0.0`. */
+  /** Where other nodes reach it, if that is not the address on which it listens. Not port 0 or `0.0.0.0`. It needs `listen`. */
   readonly advertise?: string
   /** `HOST:PORT` for operators on other machines. Each needs an identity of their own. */
   readonly operatorListen?: string
@@ -64,7 +63,7 @@ const OPTIONS = {
   advertise: 'a string?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
-  listen: 'a string',
+  listen: 'a string?',
   log: 'an object?',
   managers: 'a list of strings?',
   maxConnections: 'a whole number from 1 up?',
@@ -86,7 +85,7 @@ const OPTIONS = {
 
 /** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
-  const { ownCa, log, root, sources, url } = knownOptions('openManager', options, OPTIONS)
+  const { ownCa, log, root, sources, url, listen, advertise } = knownOptions('openManager', options, OPTIONS)
   if (ownCa !== undefined)
     knownOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // With any other value the root key or the log would silently stay in this directory.
@@ -95,6 +94,9 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
   if (log !== undefined && !('anchor' in log))
     checkMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
-  if (url !== undefined) parseManagerUrl(url)
+  if (listen === undefined && url === undefined)
+    throw new TypeError('openManager: listen is undefined; give a string, or give url')
+  if (listen === undefined && advertise !== undefined)
+    throw new TypeError('openManager: advertise needs listen; leave it out, since nodes are told the url')
   return options
 }

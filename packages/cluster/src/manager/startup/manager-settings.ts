@@ -5,7 +5,7 @@ import type { Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
 import { ClusterError } from '../../errors.ts'
-import { type Address, parseAddress } from '../../system/address.ts'
+import { type Address, parseAddress, parseHostAndPort, parseManagerUrl } from '../../system/address.ts'
 import { privateKeyIn } from '../../system/private-key.ts'
 import { typedCredential } from '../../system/typed-text.ts'
 import type { OwnCa } from '../ca/root/new-root.ts'
@@ -23,7 +23,8 @@ export type ManagerSettings = Converted & Omit<AnyManagerOptions, keyof Converte
 
 /** The settings that are parsed, have a default, or differ between a program and the command. */
 interface Converted {
-  readonly listen: Address
+  /** Null for a manager that has no port of its own. */
+  readonly listen: Address | null
   /** The address for remote operators; null for none. */
   readonly operatorListen: Address | null
   /** Null advertises the address on which the manager listens. */
@@ -98,8 +99,9 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
   const reach = expose === undefined ? {} : { [dangerouslyExposeManagerToTheInternet]: expose }
   return {
     ...given,
-    listen: { ...parseAddress(given.listen), ...reach },
-    operatorListen: operatorListen === undefined ? null : { ...parseAddress(operatorListen), ...reach },
+    listen: given.listen === undefined ? null : { ...parseHostAndPort(given.listen), ...reach },
+    ...(given.url === undefined ? {} : { url: parseManagerUrl(given.url) }),
+    operatorListen: operatorListen === undefined ? null : { ...parseHostAndPort(operatorListen), ...reach },
     advertise: advertise === undefined ? null : parseAdvertised(advertise),
     ...(log !== null && 'anchor' in log ? { anchoring: log, shared: null } : { anchoring: null, shared: log }),
     root: given.root ?? null,

@@ -1,15 +1,18 @@
 import { setMaxListeners } from 'node:events'
 import type { OperatorTrust } from '@leastwise/identity/node'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
+import type { Responder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import { parseManagerUrl } from '../../system/address.ts'
+import { formatAddress } from '../../system/address.ts'
 import { operationsOf } from '../operations/all-operations.ts'
 import { createConditionBoard } from '../operations/health/condition-board.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createOutside } from '../secrets/sources/outside.ts'
 import { judging } from '../server/asking.ts'
-import { type OperatorEndpoint, serveOperators } from '../server/serve-operators.ts'
+import { listen } from '../server/listen.ts'
+import { attachTo, tunnelsAt } from '../server/manager-url.ts'
+import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
 import { logsAnywhere } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
@@ -18,8 +21,10 @@ import type { Serving } from './serving.ts'
 import type { Opened } from './unlocking.ts'
 
 /** Options of {@link serveCluster}. */
-export interface ServeOptions extends Omit<ListenOptions & PartsOptions, 'announce' | 'signal'> {
+export interface ServeOptions extends Omit<ListenOptions & PartsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
+  /** Routes the requests of remote operators. By default they get the manager's operations. */
+  readonly find?: (path: string) => Responder | undefined
 }
 
 /** Opens the state, and serves nodes and operators until it is closed. */
@@ -30,9 +35,10 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
   const { signal } = stop
   // Each background job of the manager listens to this signal.
   setMaxListeners(0, signal)
+  const tunnels = await tunnelsAt(settings)
   const parts = await openParts(opened, { ...options, announce, signal })
   const { nodeId, clusterId, engine, keys, store, presence, clock, now, sleep, isReadOnly } = parts
-  const listening = await listenForNodes(parts, { ...options, signal })
+  const listening = await listenForNodes(parts, { ...options, tunnels, signal })
   const { address, swarm, tls, services, identity, recheck } = listening
   await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address } }])
   if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
@@ -58,7 +64,14 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
   }
   const operations = operationsOf(context, signal)
-  let endpoint: OperatorEndpoint | null = null
+  const endpoints: OperatorEndpoint[] = []
+  const operatorServer = (): OperatorEndpoint['server'] => {
+    const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })
+    const endpoint = createOperatorEndpoint(options.find ?? operations.find, { tls, trust, store, announce })
+    endpoints.push(endpoint)
+    return endpoint.server
+  }
+  tunnels?.serve('operators', operatorServer())
   return {
     clusterId,
     nodeId,
@@ -68,19 +81,18 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     store,
     clock,
     services: services.tls,
-    http: { url: settings.url === undefined ? null : parseManagerUrl(settings.url) },
+    http: { url: settings.url ?? null, attach: attachTo(tunnels, signal) },
     events,
-    serveOperators: async (at, offered) => {
-      const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })
-      endpoint = await serveOperators(at, offered, { tls, trust, store, announce })
-      return endpoint.address
+    serveOperators: async (at) => {
+      const { port } = await listen(operatorServer(), at)
+      return formatAddress({ host: at.host, port })
     },
     close: async () => {
-      endpoint?.close()
+      for (const endpoint of endpoints) endpoint.close()
       services.end(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
       stop.abort(new ClusterError('INTERNAL', 'stopping'))
       await jobs
-      await swarm.close({ graceMs: 500 })
+      await Promise.all([swarm.close({ graceMs: 500 }), tunnels?.close({ graceMs: 500 })])
       await eraser.close()
       await engine.close()
     },

@@ -1,6 +1,5 @@
 import type { Clock } from '@leastwise/identity'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import type { Responder } from '../../contract/wire-form.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { ServiceTls } from '../../services/service-types.ts'
 import type { Address } from '../../system/address.ts'
@@ -26,6 +25,6 @@ export interface Serving {
   readonly http: ManagerHttp
   readonly events: EventStream<ManagerAnnouncement>
   /** Serves remote operators until the manager is closed. Returns the address. */
-  readonly serveOperators: (where: Address, find: (path: string) => Responder | undefined) => Promise<string>
+  readonly serveOperators: (where: Address) => Promise<string>
   readonly close: () => Promise<void>
 }

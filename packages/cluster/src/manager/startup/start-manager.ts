@@ -92,7 +92,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     const opened = await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal })
     let opening: Serving
     try {
-      opening = await serveCluster(opened, { settings, externalCa, rootSigner, events, fail, ...metadata })
+      opening = await serveCluster(opened, { settings, externalCa, rootSigner, events, fail, find, ...metadata })
     } catch (error) {
       await opened.engine.close()
       throw error
@@ -100,7 +100,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     let operatorAddress: string | null = null
     try {
       if (join !== null && hadIdentity) await checkJoinToken(join, opened, opening, { signal, refuse: fail })
-      if (operatorListen !== null) operatorAddress = await opening.serveOperators(operatorListen, find)
+      if (operatorListen !== null) operatorAddress = await opening.serveOperators(operatorListen)
       signal.throwIfAborted()
     } catch (error) {
       await opening.close()
@@ -159,7 +159,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     if (!hadIdentity) {
       // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
-      await proveAddresses(operatorListen === null ? [listen] : [listen, operatorListen])
+      await proveAddresses([listen, operatorListen].filter((address) => address !== null))
       const tokens = await firstStart(directory, { ...settings, externalCa, rootSigner, signal })
       tokens.forEach(settings.onToken)
     }

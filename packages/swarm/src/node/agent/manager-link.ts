@@ -1,6 +1,6 @@
 import type { SecureClientSessionOptions } from 'node:http2'
 import { isIP } from 'node:net'
-import { connect, type TLSSocket } from 'node:tls'
+import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { type Client, Code, ConnectError, createClient, type Transport } from '@connectrpc/connect'
 import { ClientSession } from '@leastwise/base/node/connect'
 import {
@@ -24,7 +24,7 @@ import {
   systemVerifier,
 } from '@leastwise/identity/node'
 import { linkSignals } from '../../abortable.ts'
-import { parseManagerAddress } from '../../agent/address.ts'
+import { checkManagerUrl, isManagerUrl, parseManagerAddress } from '../../agent/address.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import { Dispatcher } from '../../gen/docker/swarmkit/v1/dispatcher_pb.ts'
@@ -39,6 +39,7 @@ import { toNodeError } from '../../wire/answer.ts'
 import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES } from '../../wire/limits.ts'
 import { createCallTransport } from '../grpc/call-transport.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
+import { openTunnel } from '../tunnel/open-tunnel.ts'
 
 /** The timeout of a unary call, in milliseconds. Docker's nodes use the same timeout. */
 export const CALL_TIMEOUT_MS = 5000
@@ -166,18 +167,28 @@ export const clientsOf = (
   secretReports: createClient(SecretReports, transport),
 })
 
+/** Validates an address, and returns the function that starts TLS to it. */
+function dialerFor(address: string): (options: ConnectionOptions) => TLSSocket {
+  if (isManagerUrl(address)) {
+    const url = checkManagerUrl(address)
+    return (options) => connect({ ...options, socket: openTunnel(url, 'nodes') })
+  }
+  const where = parseManagerAddress(address)
+  const servername = isIP(where.host) === 0 ? where.host : ''
+  return (options) => enableKeepAlive(connect({ servername, ...options, ...where }))
+}
+
 /**
- * Prepares a connection; nothing is sent before the first call.
+ * Prepares a connection to `host:port` or to a URL; nothing is sent before the first call.
  *
  * @throws {@link SwarmError} `ADDRESS_MALFORMED`
  */
 export function openManagerLink(address: string, trust: LinkTrust): ManagerLink {
-  const where = parseManagerAddress(address)
+  const dial = dialerFor(address)
   const options = sessionOptions(trust)
-  const servername = isIP(where.host) === 0 ? where.host : ''
   const gate = gateFor(trust)
   const createConnection = (): TLSSocket => {
-    const socket = secureWithin(MAX_HANDSHAKE_MS, enableKeepAlive(connect({ servername, ...options, ...where })))
+    const socket = secureWithin(MAX_HANDSHAKE_MS, dial(options))
     socket.once('secureConnect', () => {
       try {
         gate?.admit(socket)

@@ -1,7 +1,7 @@
 import { type ClusterId, parseCertificateChain, parseTrustBundle, selfIssuedBridges } from '@leastwise/identity'
 import { learnBridges, systemVerifier } from '@leastwise/identity/node'
 import { linkSignals } from '../../abortable.ts'
-import { parseManagerAddress } from '../../agent/address.ts'
+import { isManagerUrl, parseManagerAddress } from '../../agent/address.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import type { Clock } from '../../ports.ts'
 import { codeOf } from '../../wire/status.ts'
@@ -43,6 +43,8 @@ export async function fetchBridges({
   clock,
   signal,
 }: FetchBridgesOptions): Promise<readonly string[]> {
+  // Only Docker's managers present such roots, and they have no URL.
+  if (isManagerUrl(address)) return []
   using scope = linkSignals(signal)
   const { host, port } = parseManagerAddress(address)
   const looking = learnBridges({

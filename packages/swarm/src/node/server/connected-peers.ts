@@ -7,6 +7,7 @@ import { SwarmError } from '../../errors.ts'
 import { createLogRateLimit } from '../agent/log-rate-limit.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { ServerLimits } from '../limits.ts'
+import { tunnelOf } from '../tunnel/accepted-tunnel.ts'
 import { createCallHandler } from './adapter.ts'
 import { createCallQueues } from './call-queues.ts'
 import { type ConnectionSlots, createConnectionSlots, networkOf } from './connection-slots.ts'
@@ -106,10 +107,12 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         member,
         share: shares.enter(member),
         queueName: member ?? networkOf(address),
-        reached: formatManagerAddress({
-          host: (socket.localAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''),
-          port: socket.localPort ?? 0,
-        }),
+        reached:
+          tunnelOf(socket)?.url ??
+          formatManagerAddress({
+            host: (socket.localAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''),
+            port: socket.localPort ?? 0,
+          }),
       }
     },
     enter: (connection, connected) => {

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../../errors.ts'
+import { isUrl } from '../../../system/address.ts'
 import { EVENT_GENERATION } from '../event-generation.ts'
 import type { StatePart } from '../state-part.ts'
 
@@ -34,6 +35,18 @@ export type ManagerListEvent =
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64
 
+/** The first generation whose managers keep URLs from nodes that cannot read them. */
+const URL_GENERATION = 3
+
+function checkUrlIsUnderstood(managers: Managers, announcing: string): void {
+  for (const [nodeId, { address, reads }] of managers)
+    if (nodeId !== announcing && reads < URL_GENERATION)
+      throw new ClusterError(
+        'MANAGER_TOO_OLD',
+        `the manager ${nodeId} at ${address} runs an older release, which does not know URLs; update it, or give this manager the option listen`,
+      )
+}
+
 /** The managers of the cluster and their addresses. */
 export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEvent> = {
   initial: new Map<string, ListedManager>(),
@@ -46,6 +59,7 @@ export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEve
         if (before?.address === address && before.reads === EVENT_GENERATION && !again) return []
         if (before === undefined && managers.size >= MAX_MANAGERS)
           throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
+        if (isUrl(address) && before?.address !== address) checkUrlIsUnderstood(managers, nodeId)
         return [{ type: 'manager-announced', nodeId, address, reads: EVENT_GENERATION }]
       }
       case 'withdraw':

@@ -1,0 +1,29 @@
+import { Server } from 'node:net'
+import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import { createTunnelServer, type TunnelServer } from '@leastwise/swarm/node'
+import { ClusterError } from '../../errors.ts'
+import type { ManagerHttp } from './manager-http.ts'
+
+/** Creates the WebSocket server for the option `url`; null without that option. */
+export async function tunnelsAt(settings: {
+  readonly url?: string
+  readonly [dangerouslyExposeManagerToTheInternet]?: true
+}): Promise<TunnelServer | null> {
+  const { url } = settings
+  return url === undefined ? null : await createTunnelServer({ ...settings, url })
+}
+
+/** Returns {@link ManagerHttp.attach}. The signal fires when the manager stops. */
+export const attachTo =
+  (tunnels: TunnelServer | null, signal: AbortSignal): ManagerHttp['attach'] =>
+  (server) => {
+    if (!(server instanceof Server))
+      throw new TypeError('http.attach: give a server of node:http or node:https, such as the result of app.listen()')
+    if (tunnels === null) throw new TypeError('http.attach: the manager has no url; give openManager that option')
+    if (signal.aborted) throw new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again')
+    if (!tunnels.attach(server))
+      throw new ClusterError(
+        'ADDRESS_IN_USE',
+        'another manager has this path on the server; close it, or choose another path',
+      )
+  }

@@ -1,0 +1,54 @@
+import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
+import { Tunnel } from './tunnel.ts'
+
+let accepted = 0
+
+/** A tunnel on the manager's side. It has the members of a TCP socket that the limits for connections use. */
+export class AcceptedTunnel extends Tunnel {
+  /** The URL at which the tunnel was accepted. */
+  readonly url: string
+  /** The address of the TCP peer, which is usually the proxy. Forwarded headers can be forged, and are not read. */
+  readonly remoteAddress: string
+  /** A serial number that identifies the connection. A Unix socket has no ports. */
+  readonly remotePort: number = ++accepted
+  readonly localAddress: string
+  readonly localPort = 0
+
+  constructor(url: string, { remoteAddress = '127.0.0.1', localAddress = '127.0.0.1' }: Socket) {
+    super()
+    this.url = url
+    this.remoteAddress = remoteAddress
+    this.localAddress = localAddress
+  }
+
+  /** Does nothing, because a tunnel sends pings. */
+  setKeepAlive(): this {
+    return this
+  }
+
+  /** Does nothing, because `ws` has set this on the TCP socket. */
+  setNoDelay(): this {
+    return this
+  }
+
+  /** Does nothing, because the deadline of the TLS handshake also closes a silent tunnel. */
+  setTimeout(): this {
+    return this
+  }
+}
+
+/** Returns the tunnel that a server's TLS socket runs in, or null. Node has no public member for this. */
+export function tunnelOf(socket: TLSSocket): AcceptedTunnel | null {
+  const handle = Reflect.get(socket, '_handle') as Readonly<Record<string, { readonly stream?: unknown }>> | null
+  const stream = handle?.['_parentWrap']?.stream
+  return stream instanceof AcceptedTunnel ? stream : null
+}
+
+/** Gives a TLS socket the addresses of its tunnel. Node reads them only from a TCP socket. */
+export function adoptAddresses(socket: TLSSocket): void {
+  const tunnel = tunnelOf(socket)
+  if (tunnel === null) return
+  for (const name of ['localAddress', 'localPort', 'remoteAddress', 'remotePort'] as const)
+    Object.defineProperty(socket, name, { value: tunnel[name], configurable: true })
+}

@@ -1,0 +1,87 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Server } from 'node:net'
+import type { Duplex } from 'node:stream'
+
+/** Takes some requests of an HTTP server before the server's listeners see them. */
+export interface Claim {
+  /** Two claims on one server cannot have the same path. */
+  readonly path: string
+  readonly matches: (request: IncomingMessage) => boolean
+  readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void
+  readonly onRequest: (response: ServerResponse) => void
+}
+
+/** Node 22.21 and 24.9 added this callback. It decides whether a request is an upgrade. */
+type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
+
+const claimsByServer = new WeakMap<Server, Map<string, Claim>>()
+
+/** Node emits `upgrade` only if the event has a listener. */
+const enableUpgrades = (): void => undefined
+
+/**
+ * Lets the server parse an upgrade request again, as an ordinary request. A server without an `upgrade` listener treats
+ * it that way, and some clients offer `Upgrade: h2c` with every request.
+ */
+function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  const { method = '', url = '', httpVersion, rawHeaders } = request
+  const headers = rawHeaders.flatMap((name, at) =>
+    at % 2 === 1 || /^(?:proxy-)?connection\s*$/i.test(name) ? [] : [`${name}: ${rawHeaders[at + 1] ?? ''}`],
+  )
+  // Node may have dropped headers over its limit, so no further request is read from this connection.
+  const lines = [`${method} ${url} HTTP/${httpVersion}`, 'Connection: close', ...headers, '', '']
+  socket.unshift(Buffer.concat([Buffer.from(lines.join('\r\n'), 'latin1'), head]))
+  server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)
+}
+
+/**
+ * Routes the server's events through its claims. A listener would not do, because all listeners get each event, and
+ * WebSocket libraries answer or close upgrades for paths that they do not know.
+ */
+function intercept(server: HttpServer): Map<string, Claim> {
+  const claims = new Map<string, Claim>()
+  const claimOf = (request: IncomingMessage): Claim | undefined =>
+    [...claims.values()].find(({ matches }) => matches(request))
+  const emit = server.emit.bind(server) as (event: string | symbol, ...values: unknown[]) => boolean
+  const shouldUpgrade = server.shouldUpgradeCallback?.bind(server)
+
+  const take = (event: 'request' | 'upgrade', values: readonly unknown[]): boolean => {
+    const [request, socket, head] = values as [IncomingMessage, Duplex, Buffer]
+    const claim = claimOf(request)
+    if (event === 'request') claim?.onRequest(values[1] as ServerResponse)
+    else claim?.onUpgrade(request, socket, head)
+    if (claim !== undefined) return true
+    if (event === 'request' || server.listeners('upgrade').some((listener) => listener !== enableUpgrades)) return false
+    if (shouldUpgrade === undefined) declineUpgrade(server, request, socket, head)
+    else socket.destroy()
+    return true
+  }
+  server.emit = (event: string | symbol, ...values: unknown[]): boolean =>
+    (claims.size > 0 && (event === 'request' || event === 'upgrade') && take(event, values)) || emit(event, ...values)
+
+  if (shouldUpgrade !== undefined)
+    server.shouldUpgradeCallback = (request) => {
+      if (claims.size === 0) return shouldUpgrade(request)
+      // The default callback counts the listeners, and must count only those of the application.
+      server.off('upgrade', enableUpgrades)
+      try {
+        return claimOf(request) !== undefined || shouldUpgrade(request)
+      } finally {
+        server.on('upgrade', enableUpgrades)
+      }
+    }
+  claimsByServer.set(server, claims)
+  return claims
+}
+
+/** Adds a claim to a server. Returns the function that removes it, or null if another claim has the path. */
+export function claimPath(server: Server, claim: Claim): (() => void) | null {
+  const claims = claimsByServer.get(server) ?? intercept(server)
+  if (claims.has(claim.path)) return null
+  if (claims.size === 0) server.on('upgrade', enableUpgrades)
+  claims.set(claim.path, claim)
+  return () => {
+    claims.delete(claim.path)
+    if (claims.size === 0) server.off('upgrade', enableUpgrades)
+  }
+}

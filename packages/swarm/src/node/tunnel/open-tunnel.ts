@@ -1,0 +1,66 @@
+import type { Duplex } from 'node:stream'
+import { patientConnect } from '@leastwise/identity/node'
+import { checkManagerUrl } from '../../agent/address.ts'
+import { TunnelError } from '../../errors.ts'
+import { forwardProxyFor } from './proxy-agent.ts'
+import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
+import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
+
+async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
+  const opening = new AbortController()
+  const abort = (): void => {
+    opening.abort()
+  }
+  tunnel.once('close', abort)
+  const [{ WebSocket }, proxy] = await Promise.all([import('ws'), forwardProxyFor(url, opening.signal)])
+  if (tunnel.destroyed) return
+  let hasUpgraded = false
+  const options = { ...WEBSOCKET_OPTIONS, ...patientConnect, secureEndpoint: url.startsWith('https:') }
+  const socket = new WebSocket(url, subprotocol, {
+    ...options,
+    ...(proxy === null ? {} : { agent: proxy.agent }),
+    followRedirects: false,
+    finishRequest: (request) => {
+      request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
+        if (statusCode !== 200) tunnel.destroy(connectRefusal(url, proxy?.host ?? '', statusCode))
+      })
+      request.end()
+    },
+  })
+  opening.signal.addEventListener('abort', () => {
+    socket.terminate()
+  })
+  const fail = (error: Error): void => {
+    tunnel.destroy(hasUpgraded ? foreignWebSocket(url) : connectionFailure(url, proxy?.host ?? null, error))
+  }
+  socket.on('error', fail)
+  socket.once('unexpected-response', (_request, response) => tunnel.destroy(upgradeRefusal(url, response)))
+  socket.once('upgrade', ({ headers }) => {
+    hasUpgraded = true
+    // Many WebSocket servers accept any subprotocol, so a manager also names it in a header of its own.
+    if (headers['leastwise-tunnel'] !== subprotocol) tunnel.destroy(foreignWebSocket(url))
+  })
+  socket.once('open', () => {
+    if (tunnel.destroyed) return
+    tunnel.off('close', abort)
+    socket.off('error', fail)
+    tunnel.carry(socket)
+  })
+}
+
+/**
+ * Opens a byte stream to the URL of a manager, inside a WebSocket. Pass it as `socket` to `tls.connect`: the stream
+ * itself authenticates neither side. It heeds `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, and follows no redirect.
+ *
+ * The stream fails with `UPGRADE_MISSING`, `UPGRADE_REFUSED` or `MANAGER_UNREACHABLE`. It has no timeout for opening.
+ *
+ * @throws {@link SwarmError} `ADDRESS_MALFORMED`
+ */
+export function openTunnel(url: string, service: 'nodes' | 'operators'): Duplex {
+  const target = checkManagerUrl(url)
+  const tunnel = new Tunnel()
+  connect(tunnel, target, subprotocolOf(service)).catch((error: unknown) => {
+    tunnel.destroy(error instanceof TunnelError ? error : connectionFailure(target, null, error))
+  })
+  return tunnel
+}

@@ -1,0 +1,49 @@
+import type { Agent } from 'node:http'
+import { TunnelError } from '../../errors.ts'
+
+/** The forward proxy that the environment names for a URL. */
+export interface ForwardProxy {
+  /** Host and port, without credentials. */
+  readonly host: string
+  readonly agent: Agent
+}
+
+const unusableProxy = (): TunnelError =>
+  new TunnelError(
+    'UPGRADE_REFUSED',
+    'the proxy in HTTPS_PROXY, HTTP_PROXY or ALL_PROXY is not an HTTP proxy; write it as http://USER:PASSWORD@HOST:PORT with special characters percent-encoded, or add the manager to NO_PROXY',
+  )
+
+function authorizationOf({ username, password }: URL): Record<string, string> {
+  if (username === '' && password === '') return {}
+  try {
+    const credentials = decodeURIComponent(`${username}:${password}`)
+    return { 'Proxy-Authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }
+  } catch {
+    throw unusableProxy()
+  }
+}
+
+/**
+ * Reads `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`. Returns null for a direct connection.
+ *
+ * @param signal - Closes the connection to the proxy.
+ */
+export async function forwardProxyFor(url: string, signal: AbortSignal): Promise<ForwardProxy | null> {
+  const { getProxyForUrl } = await import('proxy-from-env')
+  const named = getProxyForUrl(url)
+  if (named === '') return null
+  // The library gives a value without a scheme that of the target. Other tools read it as `http:`.
+  const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')
+  const proxy = URL.canParse(text) ? new URL(text) : null
+  // With an unescaped `/`, `?` or `#` in the password, the credentials would be parsed as host and port.
+  if (
+    proxy === null ||
+    !/^https?:$/.test(proxy.protocol) ||
+    `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@')
+  )
+    throw unusableProxy()
+  const { HttpsProxyAgent } = await import('https-proxy-agent')
+  // The agent's debug output prints its URL, so the credentials are passed as a header.
+  return { host: proxy.host, agent: new HttpsProxyAgent(proxy.origin, { headers: authorizationOf(proxy), signal }) }
+}

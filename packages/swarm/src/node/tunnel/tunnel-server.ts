@@ -1,0 +1,111 @@
+import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import type { Server } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Server as TlsServer } from 'node:tls'
+import { dangerouslyExposeManagerToTheInternet, isExposedConnection } from '@leastwise/identity/node'
+import { checkManagerUrl } from '../../agent/address.ts'
+import { CODE_TRAILER } from '../../wire/status.ts'
+import { AcceptedTunnel, adoptAddresses } from './accepted-tunnel.ts'
+import { type Claim, claimPath } from './claim-path.ts'
+import { subprotocolOf, WEBSOCKET_OPTIONS } from './tunnel.ts'
+
+/** Accepts the streams of {@link openTunnel} at one URL, and passes them to TLS servers that need not listen. */
+export interface TunnelServer {
+  /** Passes the tunnels of a service to this server from now on. Until then their callers get HTTP 503. */
+  readonly serve: (service: 'nodes' | 'operators', server: TlsServer) => void
+  /**
+   * Takes the requests for the URL's path from an HTTP or HTTPS server. A second call with that server does nothing.
+   *
+   * @returns False if another tunnel server has this path there.
+   */
+  readonly attach: (server: Server) => boolean
+  /** Gives the path back to each server. Closes the tunnels that are still open after `graceMs` milliseconds. */
+  readonly close: (options: { readonly graceMs: number }) => Promise<void>
+}
+
+const UPGRADE_MISSING = 'This path takes only WebSockets. A proxy must pass the headers Upgrade and Connection on.\n'
+
+function refuse(socket: Duplex, status: number, headers = ''): void {
+  const head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nconnection: close\r\ncontent-length: 0\r\n`
+  socket.on('error', () => undefined).end(`${head}${headers}\r\n`, () => socket.destroy())
+}
+
+const subprotocolIn = ({ headers }: IncomingMessage): string => headers['sec-websocket-protocol'] ?? ''
+
+/**
+ * Creates the manager's side of {@link openTunnel}. It refuses a connection that arrives on a public address of this
+ * machine, unless the options allow it.
+ *
+ * @throws {@link SwarmError} `ADDRESS_MALFORMED`
+ */
+export async function createTunnelServer(options: {
+  readonly url: string
+  readonly [dangerouslyExposeManagerToTheInternet]?: true
+}): Promise<TunnelServer> {
+  const url = checkManagerUrl(options.url)
+  const path = new URL(url).pathname.replace(/\/$/, '')
+  const { WebSocketServer } = await import('ws')
+  const sockets = new WebSocketServer({ ...WEBSOCKET_OPTIONS, noServer: true, clientTracking: false })
+  sockets.on('headers', (headers, request) => headers.push(`leastwise-tunnel: ${subprotocolIn(request)}`))
+  const services = new Map<string, TlsServer>()
+  const attached = new Map<Server, () => void>()
+  const tunnels = new Set<AcceptedTunnel>()
+
+  const claim: Claim = {
+    path,
+    matches: (request) => {
+      const [asked] = (request.url ?? '').split('?', 1)
+      // The root path is shared with the application's home page.
+      return (
+        (asked === path || asked === `${path}/`) && (path !== '' || subprotocolIn(request).startsWith('leastwise.'))
+      )
+    },
+    onRequest: (response) => {
+      response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', upgrade: 'websocket' })
+      response.end(UPGRADE_MISSING)
+    },
+    onUpgrade: (request, socket, head) => {
+      const subprotocol = subprotocolIn(request)
+      const server = services.get(subprotocol)
+      const tunnel = new AcceptedTunnel(url, request.socket)
+      if (options[dangerouslyExposeManagerToTheInternet] !== true && isExposedConnection(tunnel.localAddress))
+        refuse(socket, 403, `${CODE_TRAILER}: ADDRESS_EXPOSED\r\n`)
+      else if (server === undefined) refuse(socket, subprotocol.startsWith('leastwise.') ? 503 : 400)
+      else
+        sockets.handleUpgrade(request, socket, head, (opened) => {
+          tunnels.add(tunnel.once('close', () => tunnels.delete(tunnel)))
+          tunnel.carry(opened)
+          server.emit('connection', tunnel)
+        })
+    },
+  }
+
+  return {
+    serve: (service, server) => {
+      services.set(subprotocolOf(service), server.prependListener('secureConnection', adoptAddresses))
+      // An HTTPS server enforces its request timeouts only after this event.
+      if (!server.listening) server.emit('listening')
+    },
+    attach: (server) => {
+      const release = attached.get(server) ?? claimPath(server, claim)
+      if (release !== null) attached.set(server, release)
+      return release !== null
+    },
+    close: async ({ graceMs }) => {
+      for (const release of attached.values()) release()
+      attached.clear()
+      services.clear()
+      const late = setTimeout(() => {
+        for (const tunnel of tunnels) tunnel.destroy()
+      }, graceMs)
+      await Promise.all(
+        [...tunnels].map(async (tunnel) => {
+          await new Promise((resolve) => {
+            tunnel.once('close', resolve)
+          })
+        }),
+      )
+      clearTimeout(late)
+    },
+  }
+}

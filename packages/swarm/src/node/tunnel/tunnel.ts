@@ -1,0 +1,116 @@
+import { Duplex } from 'node:stream'
+import type { ClientOptions, ServerOptions, WebSocket } from 'ws'
+
+/** The callers that a manager serves at its URL. */
+export type TunnelService = 'nodes' | 'operators'
+
+/** The WebSocket subprotocol that selects a service. */
+export const subprotocolOf = (service: TunnelService): string => `leastwise.${service}.v1`
+
+// Limit (Connections to a manager): one WebSocket message | $ | the connection is closed
+const MAX_MESSAGE_BYTES = 65_536
+
+type Setting = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'
+
+/** The settings of `ws` on both sides. TLS records do not compress, and each buffered piece costs memory. */
+export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, Setting> = {
+  perMessageDeflate: false,
+  maxPayload: MAX_MESSAGE_BYTES,
+  maxFragments: 256,
+  maxBufferedChunks: 1024,
+  autoPong: false,
+}
+
+/** Proxies close idle connections, some after 30 seconds. Each side sends its own pings. */
+const PING_MS = 20_000
+
+/** TCP keep-alive reaches only the proxy, so a peer is gone after this many ping periods without a frame. */
+const MAX_SILENT_PERIODS = 3
+
+const connectionError = (code: string, message: string): Error => Object.assign(new Error(message), { code })
+
+/** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} has got an open WebSocket. */
+export class Tunnel extends Duplex {
+  #socket: WebSocket | null = null
+  /** The write or the end that waits for the WebSocket. */
+  #waiting: ((socket: WebSocket) => void) | null = null
+  #pings: NodeJS.Timeout | undefined
+  #silentPeriods = 0
+  #isPonging = false
+
+  constructor() {
+    // TLS destroys the tunnel. If the tunnel closed at the end of its input, TLS would discard data that is still unread.
+    super({ allowHalfOpen: false, autoDestroy: false })
+    // An error before TLS has taken the stream must not end the process.
+    this.on('error', () => undefined)
+  }
+
+  /** Starts to send and receive through an open WebSocket. The tunnel owns it from then on. */
+  carry(socket: WebSocket): void {
+    this.#socket = socket
+    socket.on('message', (data, isBinary) => {
+      this.#silentPeriods = 0
+      if (!isBinary) this.destroy(connectionError('EPROTO', 'the peer sent text into the tunnel'))
+      else if (!this.push(data)) socket.pause()
+    })
+    socket.on('ping', (data) => {
+      this.#silentPeriods = 0
+      // Only one pong is buffered for a peer that does not read.
+      if (this.#isPonging) return
+      this.#isPonging = true
+      socket.pong(data, undefined, () => {
+        this.#isPonging = false
+      })
+    })
+    socket.on('pong', () => {
+      this.#silentPeriods = 0
+    })
+    socket.on('error', () => this.destroy(connectionError('EPROTO', 'the peer sent an invalid WebSocket frame')))
+    socket.once('close', () => {
+      clearInterval(this.#pings)
+      this.push(null)
+    })
+    this.#pings = setInterval(() => {
+      // A paused socket cannot hear its peer.
+      this.#silentPeriods = socket.isPaused ? 0 : this.#silentPeriods + 1
+      if (this.#silentPeriods > MAX_SILENT_PERIODS) this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
+      else if (socket.bufferedAmount === 0) socket.ping()
+    }, PING_MS).unref()
+    this.#waiting?.(socket)
+    this.#waiting = null
+  }
+
+  #whenOpen(use: (socket: WebSocket) => void): void {
+    if (this.#socket === null) this.#waiting = use
+    else use(this.#socket)
+  }
+
+  override _read(): void {
+    this.#socket?.resume()
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    this.#whenOpen((socket) => {
+      let at = 0
+      for (; chunk.length - at > MAX_MESSAGE_BYTES; at += MAX_MESSAGE_BYTES)
+        socket.send(chunk.subarray(at, at + MAX_MESSAGE_BYTES))
+      // A failed write is followed by the end of the input. An error here would discard input that was not read yet.
+      socket.send(chunk.subarray(at), () => {
+        done()
+      })
+    })
+  }
+
+  override _final(done: () => void): void {
+    this.#whenOpen((socket) => {
+      socket.close(1000)
+      done()
+    })
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    clearInterval(this.#pings)
+    this.#socket?.terminate()
+    done(error)
+  }
+}
