@@ -10,6 +10,7 @@ export type Access = 'anonymous' | readonly NodeRole[]
 
 const ANY_NODE: Access = ['worker', 'manager']
 const MANAGERS: Access = ['manager']
+const WORKERS: Access = ['worker']
 
 /**
  * Who may call which method. Docker's methods have the same rules as in Docker Swarm. A method that is not listed is
@@ -28,6 +29,8 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'docker.swarmkit.v1.Dispatcher/Assignments': ANY_NODE,
   'docker.swarmkit.v1.LogBroker/ListenSubscriptions': ANY_NODE,
   'docker.swarmkit.v1.LogBroker/PublishLogs': ANY_NODE,
+  'leastwise.v1.Departure/Leave': WORKERS,
+  'leastwise.v1.Departure/Stop': WORKERS,
   'leastwise.v1.Evictions/Follow': ANY_NODE,
   'leastwise.v1.Logs/Read': MANAGERS,
   'leastwise.v1.Metadata/Fetch': ANY_NODE,

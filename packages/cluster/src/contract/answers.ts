@@ -233,6 +233,10 @@ export interface NodeAnswer {
   readonly thisManager: boolean
   /** Left out for a node of no zone. */
   readonly zone?: string
+  /** The id of the token that it joined with. Left out for the first manager, and for a join before release 0.3. */
+  readonly tokenId?: string
+  /** Present for a temporary node, which is removed after this time away. */
+  readonly removeAfterMs?: number
   /** The name of its machine, as the node says; null until this manager has heard it. */
   readonly host: string | null
   /**
@@ -277,6 +281,8 @@ export interface TokenAnswer {
   readonly uses: number
   readonly maxUses: number | null
   readonly zone?: string
+  /** Present if its nodes are temporary. */
+  readonly removeAfterMs?: number
 }
 
 /** The only two answers that carry a credential: each is given once, when it is made. */
@@ -289,6 +295,8 @@ export interface NewTokenAnswer {
   readonly expiresAt: number | null
   readonly maxUses: number | null
   readonly zone?: string
+  /** Present if its nodes are temporary. */
+  readonly removeAfterMs?: number
 }
 
 export interface BackupAnswer {

@@ -69,14 +69,17 @@ export function inputOf<Input>(
 ): Received<Input> {
   const [method, fields] = [nameOf(operation), fieldsOf(operation)]
   const wanted: Record<string, Wanted | `${Wanted}?`> = { ...more }
-  for (const [name, { kind, optional }] of fields)
-    if (!(name in args)) wanted[name] = optional === true ? `${KINDS[kind].wanted}?` : KINDS[kind].wanted
+  const isLifted = (name: string): boolean => Reflect.get(Object(rest[0]) as object, name) === Infinity
+  for (const [name, { kind, optional, unlimited }] of fields)
+    if (unlimited === true && isLifted(name)) wanted[name] = 'a number'
+    else if (!(name in args)) wanted[name] = optional === true ? `${KINDS[kind].wanted}?` : KINDS[kind].wanted
     else checkArgument(method, name, Reflect.get(args, name), KINDS[kind].wanted)
   // A method without options is called with one element. A program that forgets its options passes undefined.
   const options = knownOptions(method, (rest.length === 0 ? {} : rest[0]) as object, wanted)
   if (operation.refusesUndefined === true) noneUndefined(method, options)
   const input: Record<string, unknown> = {}
-  for (const [name, { kind, preset }] of fields) {
+  for (const [name, { kind, preset, unlimited }] of fields) {
+    if (unlimited === true && isLifted(name)) continue
     const given: unknown = Reflect.get(name in args ? args : options, name)
     const value = given === undefined ? preset : given
     if (value !== undefined) input[name] = (KINDS[kind] as KindRules<unknown>).copy?.(value) ?? value

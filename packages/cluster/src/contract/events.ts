@@ -53,7 +53,8 @@ export type ManagerAnnouncement =
   /** A node has disconnected. Its tasks may still run. */
   | { readonly event: 'node-disconnected'; readonly nodeId: string }
   /**
-   * A node was removed from the cluster, by an operator or by a root rotation. Each running manager announces it once.
+   * A node was removed from the cluster: by an operator, by a root rotation, by itself (`left the cluster`), or as a
+   * temporary node (`away for too long`). Each running manager announces it once.
    */
   | { readonly event: 'node-removed'; readonly nodeId: string; readonly reason: string }
   /**

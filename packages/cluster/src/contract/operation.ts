@@ -8,6 +8,8 @@ export interface Field {
   readonly wire?: string
   /** The value that a method and `leastwise` send if none is given. A request without the field has no default. */
   readonly preset?: unknown
+  /** A method takes `Infinity`, and a flag `unlimited`. The request then lacks the field, which means no limit. */
+  readonly unlimited?: true
   /** The placeholder of a positional argument of the command, such as `NAME|ID`. */
   readonly argument?: string
   /** The flag of the command with its placeholder, such as `--ttl 1h`. */

@@ -1,10 +1,10 @@
 import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises'
-import type { Clock } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import { HEARTBEAT_PERIOD_MS, HEARTBEAT_SPREAD_MS } from '@leastwise/swarm'
+import type { SteadyClock } from '../system/steady-clock.ts'
 
 /** The system clock, with an offset that a test can increase. */
-export interface TestClock extends Clock {
+export interface TestClock extends SteadyClock {
   /** `sleep` for the program under test. It ends exactly at its time, and keeps no process alive. */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
   /** Moves the clock forward. Every wait that is due on the way ends, the earliest first. */
@@ -105,6 +105,7 @@ export function createTestClock(): TestClock {
 
   return {
     now,
+    isSteady: true,
     sleep: async (ms, { signal }) => {
       await sleep(ms, signal, ms < LONG_MS ? 'short' : 'long')
     },

@@ -32,11 +32,13 @@ export function evictionsFrom(before: Membership, event: MembershipEvent, now: n
   switch (event.type) {
     case 'node-evicted': {
       const { nodeId, until } = event
-      const certificates = nodeOf(before, nodeId)?.certificates ?? []
-      const reason = 'privilege-withdrawn'
+      const { certificates = [], removeAfterMs } = nodeOf(before, nodeId) ?? {}
+      const reason = removeAfterMs === undefined ? 'privilege-withdrawn' : 'cessation-of-operation'
+      const end = Math.max(secondsUp(until), at + SECOND_MS)
       return [
-        { kind: 'node', nodeId, reason, at, until: Math.max(secondsUp(until), at + SECOND_MS) },
-        ...ofCertificates(certificates, reason, at),
+        { kind: 'node', nodeId, reason, at, until: end },
+        // The entry of the node outlasts all its certificates, so no other entry needs to last longer.
+        ...ofCertificates(certificates, reason, at).map((one) => ({ ...one, until: Math.min(one.until, end) })),
       ]
     }
     case 'role-changed':

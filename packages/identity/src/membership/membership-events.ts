@@ -19,6 +19,10 @@ export type MembershipCommand =
       readonly availability?: Availability
       /** The part of the cluster that it belongs to; none unless given. Its certificates name it. */
       readonly zone?: Zone
+      /** The id of its join token. */
+      readonly tokenId?: string
+      /** Makes it a temporary node; see {@link NodeRecord.removeAfterMs}. */
+      readonly removeAfterMs?: number
       readonly now: number
     }
   /** An operator, or a rotation, wants the node to get a new certificate: it is told so in its session. */
@@ -84,6 +88,8 @@ export type MembershipEvent =
       readonly publicKeyHash: string
       readonly availability: Availability
       readonly zone?: Zone
+      readonly tokenId?: string
+      readonly removeAfterMs?: number
       readonly at: number
     }
   | { readonly type: 'renewal-requested'; readonly nodeId: NodeId; readonly at?: number }

@@ -17,11 +17,23 @@ export const MAX_INTERMEDIATE_LIFETIME_MS: number = 30 * 24 * 60 * 60 * 1000
 /** How long an eviction outlives the last certificate of its node, and the last that a manager can have issued, against clocks that are wrong; Docker Swarm's 7 days. */
 export const EVICTION_MARGIN_MS = 604_800_000
 
+/** The same for a temporary node. Such nodes are many, and every new node downloads the whole list of evictions. */
+const TEMPORARY_MARGIN_MS = 86_400_000
+
 /** The operator's words are kept in every manager's memory. */
 export const MAX_REASON_LENGTH = 256
 
 /** Evictions that one event forgets at most, so that applying one event stays cheap. */
 const MAX_PRUNED_PER_EVENT = 1000
+
+type Origin = Pick<NodeRecord, 'removeAfterMs' | 'tokenId' | 'zone'>
+
+/** Returns the fields that a node has from its join token, without those that are not given. */
+const originOf = ({ zone, tokenId, removeAfterMs }: Origin): Origin => ({
+  ...(zone === undefined ? {} : { zone }),
+  ...(tokenId === undefined ? {} : { tokenId }),
+  ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
+})
 
 function admit(state: Membership, command: MembershipCommand & { type: 'admit' }): readonly MembershipEvent[] {
   const { nodeId, role, csr, publicKeyHash, availability = 'active', zone, now } = command
@@ -41,7 +53,7 @@ function admit(state: Membership, command: MembershipCommand & { type: 'admit' }
     throw new IdentityError('MEMBERSHIP_FULL', `the cluster has ${MAX_NODES} nodes already; remove nodes that are gone`)
   }
   const admitted = { type: 'node-admitted', nodeId, role, csr, publicKeyHash, availability, at: now } as const
-  return [zone === undefined ? admitted : { ...admitted, zone }]
+  return [{ ...admitted, ...originOf(command) }]
 }
 
 /**
@@ -62,12 +74,13 @@ function evict(state: Membership, command: MembershipCommand & { type: 'evict' }
   if (reason.length > MAX_REASON_LENGTH)
     throw new RangeError(`an eviction's reason has at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
   if (isEvicted(state, nodeId)) return []
-  const { role, roleEpoch, latestNotAfter } = knownNode(state, nodeId)
+  const { role, roleEpoch, latestNotAfter, removeAfterMs } = knownNode(state, nodeId)
   if (role === 'manager') checkNotLast(state, nodeId)
   // A current or former manager may hold an issuing intermediate, which outlives the node's certificate and is in no
   // record.
   const issuesUntil = role === 'manager' || roleEpoch > 0 ? now + MAX_INTERMEDIATE_LIFETIME_MS : now
-  const earliest = Math.max(issuesUntil, latestNotAfter ?? 0) + EVICTION_MARGIN_MS
+  const marginMs = removeAfterMs === undefined ? EVICTION_MARGIN_MS : TEMPORARY_MARGIN_MS
+  const earliest = Math.max(issuesUntil, latestNotAfter ?? 0) + marginMs
   return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, earliest) }]
 }
 
@@ -127,7 +140,7 @@ const withNode = (state: Membership, nodeId: string, change: (node: NodeRecord) 
 function evolve(state: Membership, event: MembershipEvent): Membership {
   switch (event.type) {
     case 'node-admitted': {
-      const { nodeId, role, csr, publicKeyHash, availability, zone, at } = event
+      const { nodeId, role, csr, publicKeyHash, availability, at } = event
       const certificate = {
         status: 'pending',
         csr,
@@ -139,8 +152,7 @@ function evolve(state: Membership, event: MembershipEvent): Membership {
         latestNotAfter: null,
       } as const
       const node: NodeRecord = { nodeId, role, roleEpoch: 0, availability, admittedAt: at, ...certificate }
-      const placed = zone === undefined ? node : { ...node, zone }
-      return { nodes: withEntry(state.nodes, nodeId, placed), evictions: state.evictions }
+      return { nodes: withEntry(state.nodes, nodeId, { ...node, ...originOf(event) }), evictions: state.evictions }
     }
     case 'renewal-requested':
       return withNode(state, event.nodeId, (node) => ({

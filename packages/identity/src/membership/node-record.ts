@@ -36,6 +36,10 @@ export interface NodeRecord {
   readonly roleEpoch: number
   /** The part of the cluster that it belongs to; none if it is left out. */
   readonly zone?: Zone
+  /** The id of the token that it joined with, if the host recorded that. */
+  readonly tokenId?: string
+  /** Present for a temporary node, which the host removes after this time away. In milliseconds. */
+  readonly removeAfterMs?: number
   readonly availability: Availability
   readonly admittedAt: number
   readonly status: CertificateStatus

@@ -166,6 +166,13 @@ export interface SwarmManager {
   readonly taskStatus: (session: NodeSession, updates: readonly TaskStatusUpdate[], options: Waiting) => Promise<void>
   /** Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
+  /** Without it, a node cannot remove itself. The id is always that of the caller. Stock Docker engines do not use it. */
+  readonly departure?: {
+    /** Removes the node from the cluster. Must be idempotent. */
+    readonly leave: (nodeId: string) => Promise<void>
+    /** Notes that the node stops on purpose. It stays a member. */
+    readonly stop: (nodeId: string) => Promise<void>
+  }
   /**
    * Without it, nodes receive no eviction lists and do not refuse evicted peers. Stock Docker engines do not use it.
    */

@@ -4,6 +4,7 @@ import { accessInterceptor } from '../access.ts'
 import { Dispatcher } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { CA, NodeCA } from '../gen/docker/swarmkit/v1/identity_pb.ts'
 import { LogBroker as LogBrokerService, type SubscriptionMessage } from '../gen/docker/swarmkit/v1/log_broker_pb.ts'
+import { Departure } from '../gen/leastwise/v1/departure_pb.ts'
 import { Evictions } from '../gen/leastwise/v1/evictions_pb.ts'
 import { Logs } from '../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
@@ -11,6 +12,7 @@ import { Recovery } from '../gen/leastwise/v1/recovery_pb.ts'
 import { SecretReports } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import type { Clock } from '../ports.ts'
 import { MAX_REQUEST_BYTES } from '../wire/limits.ts'
+import { departureService } from './departure.ts'
 import { dispatcherService } from './dispatch.ts'
 import { caService, nodeCaService } from './enrolment.ts'
 import { evictionsService } from './evictions.ts'
@@ -63,6 +65,7 @@ export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOpt
     router.service(NodeCA, nodeCaService(manager, clock), handling)
     router.service(Dispatcher, dispatcherService(manager, { clock, sessions }), handling)
     if (manager.recovery !== undefined) router.service(Recovery, recoveryService(manager.recovery), handling)
+    if (manager.departure !== undefined) router.service(Departure, departureService(manager.departure), handling)
     if (manager.evictions !== undefined) router.service(Evictions, evictionsService(manager.evictions), handling)
     if (manager.metadata !== undefined) router.service(Metadata, metadataService(manager.metadata), handling)
     if (manager.secretReports !== undefined)

@@ -37,7 +37,8 @@ export function decide(registry: TokenRegistry, command: TokenCommand): readonly
   }
 }
 
-function mint(registry: TokenRegistry, { id, role, secretHash, now, ttlMs, maxUses, zone }: TokenTerms): TokenMinted {
+function mint(registry: TokenRegistry, terms: TokenTerms): TokenMinted {
+  const { id, role, secretHash, now, ttlMs, maxUses, zone, removeAfterMs } = terms
   checkHash(secretHash)
   const tokenId = parseId(id)
   if (get(registry.tokens, tokenId) !== null || tokenByHash(registry, secretHash) !== null) {
@@ -54,7 +55,11 @@ function mint(registry: TokenRegistry, { id, role, secretHash, now, ttlMs, maxUs
   }
   const expiresAt = ttlMs === null ? null : now + ttlMs
   const minted = { type: 'token-minted', id: tokenId, role, secretHash, at: now, expiresAt, maxUses } as const
-  return zone === undefined ? minted : { ...minted, zone }
+  return {
+    ...minted,
+    ...(zone === undefined ? {} : { zone }),
+    ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
+  }
 }
 
 function rotate(registry: TokenRegistry, command: RotateTokens): readonly TokenEvent[] {

@@ -23,7 +23,7 @@ export function evolve(registry: TokenRegistry, event: TokenEvent): TokenRegistr
 }
 
 function minted(registry: TokenRegistry, event: TokenMinted): TokenRegistry {
-  const { id, role, secretHash, at, expiresAt, maxUses, zone } = event
+  const { id, role, secretHash, at, expiresAt, maxUses, zone, removeAfterMs } = event
   const fresh = { serial: registry.minted, createdAt: at, uses: 0, lastUsedAt: null, revokedAt: null }
   return {
     ...registry,
@@ -35,6 +35,7 @@ function minted(registry: TokenRegistry, event: TokenMinted): TokenRegistry {
       maxUses,
       ...fresh,
       ...(zone === undefined ? {} : { zone }),
+      ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
     }),
     idsByHash: put(registry.idsByHash, secretHash, id),
     minted: registry.minted + 1,

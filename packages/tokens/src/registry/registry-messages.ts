@@ -18,6 +18,8 @@ export interface TokenTerms {
   readonly maxUses: number | null
   /** The part of the cluster that a node which joins with it belongs to, by a name of the host's; none unless given. */
   readonly zone?: string
+  /** The host removes a node that joins with it after this time away, in ms. The registry only stores the number. */
+  readonly removeAfterMs?: number
 }
 
 /** Adds a token to those that there are. */
@@ -76,6 +78,7 @@ export interface TokenMinted {
   readonly expiresAt: number | null
   readonly maxUses: number | null
   readonly zone?: string
+  readonly removeAfterMs?: number
 }
 
 /** All tokens of a role that still answered at `at` end at `endsAt` at the latest; with `null` they are revoked. */

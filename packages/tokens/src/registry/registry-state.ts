@@ -53,6 +53,8 @@ export interface TokenRecord {
   readonly state: TokenState
   /** Where the nodes belong that join with it. */
   readonly zone?: string
+  /** The time away after which its nodes are removed, in ms. Absent if they stay. */
+  readonly removeAfterMs?: number
 }
 
 /** The answer which a joiner got, or should have got. */
@@ -124,7 +126,11 @@ export const inOrder = (registry: TokenRegistry): StoredToken[] =>
   [...values(registry.tokens)].sort((a, b) => a.serial - b.serial)
 
 function recordOf(token: StoredToken, now: number): TokenRecord {
-  const { id, role, createdAt, expiresAt, uses, maxUses, lastUsedAt, zone } = token
+  const { id, role, createdAt, expiresAt, uses, maxUses, lastUsedAt, zone, removeAfterMs } = token
   const record = { id, role, createdAt, expiresAt, uses, maxUses, lastUsedAt, state: stateOf(token, now) }
-  return zone === undefined ? record : { ...record, zone }
+  return {
+    ...record,
+    ...(zone === undefined ? {} : { zone }),
+    ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
+  }
 }

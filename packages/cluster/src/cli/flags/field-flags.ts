@@ -34,8 +34,9 @@ export function byNames<Value>(
  *
  * @param what - The name of the flag or argument, for messages.
  */
-function parseWords({ kind, zero }: Field, words: readonly string[], what: string): unknown {
+function parseWords({ kind, zero, unlimited }: Field, words: readonly string[], what: string): unknown {
   const [word = ''] = words
+  if (unlimited === true && word === 'unlimited') return undefined
   switch (kind) {
     case 'count':
       if (!/^[1-9]\d{0,8}$/.test(word)) throw new ClusterError('USAGE', `${what} takes a whole number from 1 up`)

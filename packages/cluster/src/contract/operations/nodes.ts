@@ -19,6 +19,8 @@ export interface NodeFilter {
   readonly role?: NodeAnswer['role'] | readonly NodeAnswer['role'][]
   readonly state?: NodeAnswer['state'] | readonly NodeAnswer['state'][]
   readonly zone?: string | readonly string[]
+  /** The id of the token that the node joined with. */
+  readonly token?: string | readonly string[]
 }
 
 interface OneNode {
@@ -37,7 +39,7 @@ const callForNode = <Answer>(path: string, method: string): Call<OneNode, Answer
 export const listNodes: List<NodeFilter, NodeAnswer> = list({
   path: 'node/ls',
   method: 'nodes.list',
-  filters: ['id', 'role', 'state', 'zone'],
+  filters: ['id', 'role', 'state', 'zone', 'token'],
 })
 
 export const listWaitingNodes: List<None, WaitingNodeAnswer> = list({

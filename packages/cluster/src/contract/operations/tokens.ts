@@ -5,12 +5,18 @@ import { type Call, type Fields, type List, list, type None } from '../operation
 /** Options of a new join token. */
 export interface NewToken {
   readonly role: 'manager' | 'worker'
-  /** One hour unless given. */
+  /** One hour unless given. With `Infinity` the token works until it is revoked or rotated, or the root changes. */
   readonly lifetimeMs?: number
-  /** One unless given. */
+  /** One unless given. With `Infinity` any number of nodes can join. */
   readonly uses?: number
   /** The zone of the nodes that join with it: 1 to 40 letters, digits and hyphens. Their certificates name it. */
   readonly zone?: string
+  /**
+   * Makes the workers that join with it temporary. Each is removed after it has had no session for this long, from one
+   * minute to 366 days. Time during which the managers are down or seem to be cut off does not count. The certificates
+   * of these nodes last a day at most, and they cannot be promoted.
+   */
+  readonly removeAfterMs?: number
 }
 
 /** Options of a token that replaces the older tokens of its role. */
@@ -25,19 +31,27 @@ const NEW_TOKEN: Fields<NewToken> = {
     kind: 'duration',
     optional: true,
     preset: 3_600_000,
+    unlimited: true,
     wire: 'ttlMs',
     flag: '--ttl 1h',
-    help: 'how long it works; an hour unless given',
+    help: 'how long it works, or unlimited; an hour unless given',
   },
   uses: {
     kind: 'count',
     optional: true,
     preset: 1,
+    unlimited: true,
     wire: 'maxUses',
     flag: '--uses N',
-    help: 'for how many nodes it is; one unless given',
+    help: 'for how many nodes it is, or unlimited; one unless given',
   },
   zone: { kind: 'string', optional: true, flag: '--zone NAME', help: 'the zone of these nodes' },
+  removeAfterMs: {
+    kind: 'duration',
+    optional: true,
+    flag: '--remove-after 10m',
+    help: 'remove each of these workers when it has been away for so long',
+  },
 }
 
 export const createToken: Call<NewToken, NewTokenAnswer> = {
@@ -81,6 +95,8 @@ export interface TokenCalls<Where extends Place = 'here'> {
    * ```ts
    * const { token } = await manager.tokens.create({ role: 'worker', zone: 'db', lifetimeMs: 600_000 })
    * assert.match(token, /^SWMTKN-/)
+   * const fleet = await manager.tokens.create({ role: 'worker', uses: Infinity, removeAfterMs: 600_000 })
+   * assert.equal(fleet.maxUses, null)
    * ```
    */
   readonly create: (token: NewToken) => Promise<NewTokenAnswer>

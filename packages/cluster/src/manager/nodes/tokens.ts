@@ -10,6 +10,8 @@ export interface TokenRequest {
   readonly maxUses: number | null
   /** The zone of the nodes that join with the token. By default they have none. */
   readonly zone?: Zone
+  /** Makes the nodes that join with the token temporary. */
+  readonly removeAfterMs?: number
   /** Null adds a token; a number replaces the older ones of the role after so many milliseconds. */
   readonly overlapMs: number | null
 }
@@ -17,20 +19,12 @@ export interface TokenRequest {
 /** Creates a join token. Returns the command that stores only its hash, and the answer that shows the token once. */
 export function newToken(
   trustBundle: Uint8Array,
-  { role, ttlMs, maxUses, zone, overlapMs }: TokenRequest,
+  { role, ttlMs, maxUses, overlapMs, ...forNodes }: TokenRequest,
   now: number,
 ): { readonly order: ClusterCommand; readonly answer: NewTokenAnswer } {
   const made = createJoinToken({ trustDigest: trustDigestOf(trustBundle, systemDigest), random: systemRandom })
   const id = createId(systemRandom)
-  const terms = {
-    id,
-    role,
-    secretHash: hashTokenSecret(made.secret, systemDigest),
-    now,
-    ttlMs,
-    maxUses,
-    ...(zone === undefined ? {} : { zone }),
-  }
+  const terms = { id, role, secretHash: hashTokenSecret(made.secret, systemDigest), now, ttlMs, maxUses, ...forNodes }
   return {
     order: {
       part: 'tokens',
@@ -42,7 +36,7 @@ export function newToken(
       token: made.token,
       expiresAt: ttlMs === null ? null : now + ttlMs,
       maxUses,
-      ...(zone === undefined ? {} : { zone }),
+      ...forNodes,
     },
   }
 }

@@ -12,7 +12,7 @@ export function nodeStateOf({ nodeId: self, presence, store }: Context, nodeId: 
 
 /** What this manager knows of a member. */
 export function nodeAnswer(context: Context, node: NodeRecord): NodeAnswer {
-  const { nodeId, role, status, serial, notAfter, admittedAt, zone } = node
+  const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
   return {
     id: nodeId,
     role,
@@ -23,6 +23,8 @@ export function nodeAnswer(context: Context, node: NodeRecord): NodeAnswer {
     admittedAt,
     thisManager: nodeId === context.nodeId,
     ...(zone === undefined ? {} : { zone }),
+    ...(tokenId === undefined ? {} : { tokenId }),
+    ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
     ...context.presence.seen(nodeId),
   }
 }

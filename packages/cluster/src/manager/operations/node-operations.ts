@@ -60,6 +60,7 @@ export function nodeOperations(context: OperationContext): readonly Handler[] {
           role: { values: ['manager', 'worker'], of: ({ role }) => role },
           state: { values: NODE_STATES, of: ({ nodeId }) => nodeStateOf(context, nodeId) },
           zone: ({ zone }, value) => zone === value,
+          token: ({ tokenId }, value) => tokenId === value,
         },
       }),
     ),

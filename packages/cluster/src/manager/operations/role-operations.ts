@@ -55,6 +55,11 @@ function roleCommands(state: ClusterState, { nodeId, role, self, now }: Change):
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')
   if (!managers.some((each) => each.nodeId === self))
     throw new ClusterError('NODE_DEMOTED', 'this manager was made a worker meanwhile; ask another manager')
+  if (role === 'manager' && node.removeAfterMs !== undefined)
+    throw new ClusterError(
+      'USAGE',
+      'a temporary node cannot be a manager; let the machine join with a token for managers',
+    )
   // The membership decider refuses the demotion of the last manager.
   if (nodeId === self && role === 'worker' && managers.length > 1)
     throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot demote itself; ask another manager')

@@ -2,6 +2,7 @@ import { joinBundlesOf, parseZone } from '@leastwise/identity'
 import { listTokens as tokensIn } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { createToken, listTokens, type NewToken, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
+import { MAX_REMOVE_AFTER_MS, MIN_REMOVE_AFTER_MS } from '../../contract/temporary-nodes.ts'
 import { ClusterError } from '../../errors.ts'
 import { newToken } from '../nodes/tokens.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
@@ -13,20 +14,34 @@ export async function revoke({ store, now }: Pick<OperationContext, 'now' | 'sto
   await store.commit(() => [{ part: 'tokens', command: { type: 'revoke', id, now: now() } }])
 }
 
+function checkTemporary(role: NewToken['role'], removeAfterMs: number): void {
+  if (role === 'manager')
+    throw new ClusterError('USAGE', 'only workers can be temporary; leave out the time away for a manager')
+  if (removeAfterMs < MIN_REMOVE_AFTER_MS || removeAfterMs > MAX_REMOVE_AFTER_MS)
+    throw new ClusterError('USAGE', 'a node is removed after 1 minute to 366 days away; choose a time in this range')
+}
+
 export function tokenOperations(context: OperationContext): readonly Handler[] {
   const { store, now } = context
   const make = async (
-    { role, lifetimeMs, uses, zone }: NewToken,
+    { role, lifetimeMs, uses, zone, removeAfterMs }: NewToken,
     overlapMs: number | null,
   ): Promise<NewTokenAnswer> => {
     const limit = zone === undefined ? {} : { zone: parseZone(zone) }
     // A manager decides for every zone.
     if (zone !== undefined && role === 'manager')
       throw new ClusterError('USAGE', 'a zone is for workers; leave it out for a manager')
+    if (removeAfterMs !== undefined) checkTemporary(role, removeAfterMs)
+    const temporary = removeAfterMs === undefined ? {} : { removeAfterMs }
     const bundle = new TextEncoder().encode(joinBundlesOf(foundedCluster(store.state()), now())[0])
-    const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit }
+    const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = newToken(bundle, request, now())
-    const { managers } = await store.commit(() => [order])
+    const { managers } = await store.commit(() =>
+      // The evictions of temporary nodes expire by a time that starts from an operator's call; see `forgetEnded`.
+      removeAfterMs === undefined
+        ? [order]
+        : [order, { part: 'absences', command: { type: 'note-time', past: now() } }],
+    )
     return { ...answer, managers: [...managers.values()].map(({ address }) => address) }
   }
   return [

@@ -23,6 +23,7 @@ import {
   trustDigestOf,
 } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import { checkRoomForRemoval } from '../nodes/temporary/departure.ts'
 import { checkOneHolder } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -95,6 +96,7 @@ export function certificateCalls({
             throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
           return []
         }
+        if (granted?.removeAfterMs !== undefined) checkRoomForRemoval(state)
         return [
           { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
           {
@@ -107,6 +109,8 @@ export function certificateCalls({
               publicKeyHash,
               availability,
               ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
+              ...(granted === null ? {} : { tokenId: granted.id }),
+              ...(granted?.removeAfterMs === undefined ? {} : { removeAfterMs: granted.removeAfterMs }),
               now: at,
             },
           },

@@ -13,6 +13,7 @@ import { WORKER_STOPS } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { formerRootsDrain } from '../ca/root/exposed-root.ts'
 import { createRecovering } from '../nodes/recovering.ts'
+import { createDeparture, noteReturn } from '../nodes/temporary/departure.ts'
 import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { reportCommands, singleReports } from '../secrets/take-reports.ts'
@@ -131,6 +132,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
     const before = presence.get(nodeId) ?? 'disconnected'
     presence.set(nodeId, seen, heardAt)
+    if (seen === 'ready') noteReturn(store, nodeId)
     if ((before === 'ready') !== (seen === 'ready'))
       announce({ event: seen === 'ready' ? 'node-connected' : 'node-disconnected', nodeId })
   }
@@ -195,6 +197,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     rival,
 
     recovery: createRecovering({ store, issuing, now }),
+
+    departure: createDeparture({ store, now }),
 
     presence: hear,
   }

@@ -4,6 +4,7 @@ import { signForManagers } from '../ca/issuing/sign-for-managers.ts'
 import { forgetEnded } from '../nodes/eviction/forgetting.ts'
 import { revokeOutside } from '../nodes/eviction/revoke-outside.ts'
 import { forgetPresence } from '../nodes/forget-presence.ts'
+import { removeAbsent } from '../nodes/temporary/remove-absent.ts'
 import { watchMembership } from '../nodes/watch-membership.ts'
 import type { ConditionBoard } from '../ports/condition-board.ts'
 import type { Eraser } from '../ports/eraser.ts'
@@ -51,7 +52,8 @@ export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (e
     forgetPresence({ store, presence, signal }),
     issuing.run(signal),
     engine.sharePresence({ store, presence, announce, manager }, { signal }),
-    forgetEnded({ store, now, sleep, announce }, signal),
+    forgetEnded({ ...clock, store, announce }, signal),
+    removeAbsent({ store, presence, clock, announce }, signal),
     parts.pushing.run(signal),
     parts.eraser.run(signal),
     parts.conditions.run(signal),

@@ -1,6 +1,7 @@
-import { type Certificate, type Clock, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
+import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
+import type { SteadyClock } from '../../system/steady-clock.ts'
 
 /** Node 20.19, the oldest version that runs this program, is from March 2025. An earlier time must be wrong. */
 export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
@@ -11,7 +12,7 @@ export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
  */
 export const CORRECTION_MS = 60_000
 
-export interface ManagerClock extends Clock {
+export interface ManagerClock extends SteadyClock {
   /** Ends the wait for a correction of the system clock. A time before {@link EARLIEST_TIME} is still not trusted. */
   readonly believe: () => void
 }
@@ -22,7 +23,7 @@ export interface ManagerClockOptions {
   /** The manager's own certificate. */
   readonly certificate: () => Pick<Certificate, 'notAfter' | 'notBefore'>
   readonly announce: Announce
-  readonly system?: Clock
+  readonly system?: SteadyClock
   /** A monotonic clock in milliseconds. */
   readonly elapsed?: () => number
 }
@@ -46,6 +47,7 @@ export function managerClock(options: ManagerClockOptions): ManagerClock {
       isConfirmed = true
     },
     sleep: system.sleep,
+    isSteady: options.system?.isSteady === true,
     now: () => {
       const [said, passed] = [system.now(), elapsed() - startedAt]
       const isBelieved = said >= EARLIEST_TIME && (isConfirmed || passed > CORRECTION_MS)

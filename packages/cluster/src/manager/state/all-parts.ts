@@ -1,3 +1,4 @@
+import { absenceBook } from './parts/absences.ts'
 import { hostStates } from './parts/host-state.ts'
 import { authorityPart } from './parts/identity/authority.ts'
 import { evictionsPart } from './parts/identity/evictions.ts'
@@ -32,4 +33,5 @@ export const PARTS = {
   networkKeys: networkRing,
   host: hostStates,
   receipts: receiptBook,
+  absences: absenceBook,
 } as const

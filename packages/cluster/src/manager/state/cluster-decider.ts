@@ -16,6 +16,7 @@ import type {
 } from './cluster-state.ts'
 import { decideMembership, decideOperators } from './decide-membership.ts'
 import { generationOf } from './event-kinds.ts'
+import { TEMPORARY_GENERATION } from './parts/absences.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
 import { tasksOn } from './parts/task-records.ts'
@@ -45,6 +46,8 @@ const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number
 function decideOne(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
   if (input.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
+  // An older manager may join later. The managers then count in memory alone, and can still remove nodes.
+  if (input.part === 'absences' && olderManager(state, TEMPORARY_GENERATION) !== null) return []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
   if (input.part !== 'secrets' || input.command.type !== 'grant') return decidePart(state, input)

@@ -20,5 +20,6 @@ export function evictionCommands(
     { part: 'tasks', command: { type: 'forget-node', nodeId, now } },
     { part: 'managers', command: { type: 'withdraw', nodeId } },
     { part: 'recoveries', command: { type: 'forget-recovery', nodeId } },
+    { part: 'absences', command: { type: 'end', nodeId } },
   ]
 }

@@ -11,6 +11,7 @@ import {
   type SigningAuthority,
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
+import { TEMPORARY_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
 import { codeOf } from '../../../errors.ts'
 import type { Issuing, OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
@@ -72,7 +73,8 @@ export function createIssuing(options: IssuingOptions): Issuing {
     // expired cross-signed root vouches for nothing, so it is ignored.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
-    const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, endsAt - at))
+    const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_LIFETIME_MS
+    const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, longestMs, endsAt - at))
     const grant = {
       nodeId: node.nodeId,
       role,

@@ -1,20 +1,26 @@
 import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/identity'
 import { codeOf } from '../../../errors.ts'
+import { type SteadyClock, sleepAndCount } from '../../../system/steady-clock.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
 /** Entries expire at full hours. */
 export const FORGET_EVERY_MS = 3_600_000
 
-export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>
+/** A clock that is ahead of the log's time by less is trusted. This is half the margin of a temporary node's eviction. */
+const TRUSTED_LEAD_MS = 43_200_000
+
+export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
 
 /**
  * Returns a time that has certainly passed, according to the log. Returns null if the log has nothing that could
  * expire.
  */
-function surelyPast({ evictions, issuers }: ClusterState): number | null {
-  let latest: number | null = null
-  for (const { at } of evictionsIn(evictions)) latest = Math.max(latest ?? at, at)
+function surelyPast({ absences, evictions, issuers }: ClusterState): number | null {
+  let latest = absences.past
+  // Temporary nodes are removed without an operator, also while the clock is ahead. So those times prove nothing.
+  for (const { at, reason } of evictionsIn(evictions))
+    if (reason !== 'cessation-of-operation') latest = Math.max(latest ?? at, at)
   for (const { issued } of issuers.values())
     for (const { notAfter } of issued) latest = Math.max(latest ?? 0, notAfter - MAX_INTERMEDIATE_LIFETIME_MS)
   return latest
@@ -28,12 +34,12 @@ function surelyPast({ evictions, issuers }: ClusterState): number | null {
  * A clock that is ahead expires no eviction. The time used is the latest time in the log at the start, plus this
  * manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
  *
+ * A cluster with temporary nodes writes that time into the log every hour, so that it advances over restarts.
+ *
  * @throws the reason of `signal`.
  */
-export async function forgetEnded(
-  { store, now, sleep, announce }: ForgettingOptions,
-  signal: AbortSignal,
-): Promise<void> {
+export async function forgetEnded(options: ForgettingOptions, signal: AbortSignal): Promise<void> {
+  const { store, now, announce } = options
   const log: { past: number | null } = { past: null }
   for (;;) {
     signal.throwIfAborted()
@@ -42,9 +48,16 @@ export async function forgetEnded(
         log.past ??= surelyPast(state)
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
         if (log.past === null) return [values]
+        const noted = state.absences.past
+        if (noted !== null) {
+          log.past = Math.max(log.past, noted)
+          // Each restart loses the time since the last note. Without this step those losses would add up.
+          if (now() - log.past < TRUSTED_LEAD_MS) log.past = now()
+        }
         const at = Math.min(now(), log.past)
         return [
           values,
+          ...(noted === null ? [] : [{ part: 'absences', command: { type: 'note-time', past: at } } as const]),
           { part: 'membership', command: { type: 'prune', now: at } },
           { part: 'operators', command: { type: 'prune', now: at } },
           { part: 'evictions', command: { type: 'forget-ended', now: at } },
@@ -54,7 +67,7 @@ export async function forgetEnded(
     } catch (error) {
       announce({ event: 'forgetting-delayed', code: codeOf(error) ?? 'INTERNAL' })
     }
-    await sleep(FORGET_EVERY_MS, { signal })
-    if (log.past !== null) log.past += FORGET_EVERY_MS
+    const passedMs = await sleepAndCount(options, FORGET_EVERY_MS, signal)
+    if (log.past !== null) log.past += passedMs
   }
 }

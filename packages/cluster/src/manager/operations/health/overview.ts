@@ -37,8 +37,11 @@ function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: numb
   const { lifetimeMs } = foundedCluster(state)
   const root = rootOf(state)
   const ending = nodes
-    .flatMap(({ nodeId, notAfter }) =>
-      notAfter !== null && notAfter < now + lifetimeMs * RENEWED_BY ? [{ nodeId, notAfter }] : [],
+    .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
+      // The certificate of a temporary node is always short, and the node is expected to go away.
+      removeAfterMs === undefined && notAfter !== null && notAfter < now + lifetimeMs * RENEWED_BY
+        ? [{ nodeId, notAfter }]
+        : [],
     )
     .sort((a, b) => a.notAfter - b.notAfter)
   const undecided = listRecoveryClaims(state.recoveries).filter(({ approvedUntil }) => approvedUntil === null)

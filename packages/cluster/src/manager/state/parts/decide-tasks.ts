@@ -31,6 +31,8 @@ export type TaskCommand =
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   | { readonly type: 'remove'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
+  /** Forgets the oldest ended tasks if there are more than the history holds. */
+  | { readonly type: 'trim-history' }
   | { readonly type: 'set-history'; readonly limit: number }
 
 // Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
@@ -46,10 +48,10 @@ const MAX_HISTORY = 100_000
  */
 const MAX_FORGOTTEN_PER_ENTRY = 100
 
-/** Returns the ended tasks that exceed the history limit when one more task ends. */
-function idsBeyondHistory({ ended, history }: TaskList): readonly string[] {
+/** Returns the ended tasks that exceed the history limit when `more` tasks end. */
+function idsBeyondHistory({ ended, history }: TaskList, more: number): readonly string[] {
   const ids: string[] = []
-  const surplus = Math.min(ended.places.size + 1 - history, MAX_FORGOTTEN_PER_ENTRY)
+  const surplus = Math.min(ended.places.size + more - history, MAX_FORGOTTEN_PER_ENTRY)
   if (surplus <= 0) return ids
   for (const id of endedIds(ended)) if (ids.push(id) === surplus) break
   return ids
@@ -125,7 +127,7 @@ function decideReport(
   )
     return []
   const reported = { type: 'task-reported', id, state, exitCode, message: cutMessage(message), at } as const
-  const ids = LIVING_STATES.includes(state) ? [] : idsBeyondHistory(tasks)
+  const ids = LIVING_STATES.includes(state) ? [] : idsBeyondHistory(tasks, 1)
   return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
 }
 
@@ -143,6 +145,10 @@ export function decideTasks(tasks: TaskList, command: TaskCommand): readonly Tas
     case 'forget-node': {
       const { nodeId, now: orphanedAt } = command
       return tasksOn(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
+    }
+    case 'trim-history': {
+      const ids = idsBeyondHistory(tasks, 0)
+      return ids.length === 0 ? [] : [{ type: 'ended-forgotten', ids }]
     }
     case 'set-history':
       if (!Number.isSafeInteger(command.limit) || command.limit < 1 || command.limit > MAX_HISTORY)

@@ -6,13 +6,14 @@ import {
   membershipEvents,
 } from '@leastwise/identity'
 import type { StatePart } from '../../state-part.ts'
+import { generationOfJoin } from '../absences.ts'
 
 /** The nodes, with their roles and certificates. */
 export const membershipPart: StatePart<Membership, MembershipCommand, MembershipEvent> = {
   ...membership,
   history: membershipEvents,
   kinds: {
-    'node-admitted': { effect: 'gives', generation: 1 },
+    'node-admitted': { effect: 'gives', generation: generationOfJoin },
     'renewal-requested': { effect: 'gives', generation: 1 },
     'renewal-received': { effect: 'gives', generation: 1 },
     'certificate-recorded': { effect: 'gives', generation: 1 },

@@ -1,0 +1,129 @@
+import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { type Absence, absenceOf } from '../../state/parts/absences.ts'
+import type { PresenceBoard } from '../../state/presence-board.ts'
+import { suspectsOutage } from './suspect-outage.ts'
+
+/** An absence is written to the log this often. A restart of all managers loses at most this much of it. */
+const SAVE_EVERY_MS = 3_600_000
+/** After its start, and after an outage, a manager waits this long for every node, or the node's own time if shorter. */
+const RETURN_MS = 600_000
+/** A suspected outage may be the real end of all nodes. So it delays their removal by this much at most. */
+// Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
+const LONGEST_DOUBT_MS = 86_400_000
+/** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
+const APPROVAL_MS = 7 * 86_400_000
+
+/** The count for one temporary node. */
+interface Count {
+  awayMs: number
+  /** The node's last-heard time at the last look. A change shows a session between two looks. */
+  heardAt: number | null
+  /** The other manager that reported the node last, and how long that manager has been silent since. */
+  manager: string | null
+  silentMs: number
+  /** False until the first look, which cannot tell when the node was lost. */
+  isCounting: boolean
+}
+
+/** What has to be written after a look. */
+export interface Findings {
+  /** The nodes that have been away for their time. */
+  readonly due: readonly string[]
+  readonly toSave: readonly Absence[]
+  /** Connected nodes that the log still has as absent. */
+  readonly returned: readonly string[]
+}
+
+/** Counts how long each temporary node has been away. It is told how much time has passed, and reads no clock. */
+export interface AwayCounts {
+  /** Takes the changes of the membership. Returns the number of temporary nodes. */
+  readonly follow: (state: ClusterState, now: number) => number
+  /** Adds time during which this manager worked, and knew the nodes of the other managers. */
+  readonly count: (state: ClusterState, passedMs: number) => Findings
+  /** Notes that this manager was out of order. The nodes then get time to return. */
+  readonly interrupt: () => void
+  /** Whether the node was not heard since the last look. */
+  readonly isStillAway: (nodeId: string) => boolean
+}
+
+export function createAwayCounts(
+  presence: Pick<PresenceBoard, 'get' | 'managerOf' | 'seen'>,
+  first: ClusterState,
+  startedAt: number,
+): AwayCounts {
+  const workers = new Map<string, NodeRecord>()
+  const counts = new Map<string, Count>()
+  let known = first
+  let joinedAt = -Infinity
+  let undisturbedMs = 0
+  let doubtedMs = 0
+  const track = (nodeId: string, node: NodeRecord | null): void => {
+    if (node?.role === 'worker') workers.set(nodeId, node)
+    else workers.delete(nodeId)
+    if (node?.role !== 'worker' || node.removeAfterMs === undefined) counts.delete(nodeId)
+    else if (!counts.has(nodeId))
+      counts.set(nodeId, { awayMs: 0, heardAt: null, manager: null, silentMs: 0, isCounting: false })
+  }
+  for (const node of listNodes(first.membership)) track(node.nodeId, node)
+  const atStart = new Set(workers.keys())
+  const start = { at: startedAt, has: (nodeId: string): boolean => atStart.has(nodeId) }
+
+  /** Returns how much of the time counts for the node. */
+  const countedFor = (nodeId: string, count: Count, passedMs: number): number => {
+    const { heardAt } = presence.seen(nodeId)
+    if (!count.isCounting || heardAt !== count.heardAt) {
+      Object.assign(count, { awayMs: 0, heardAt, silentMs: 0, isCounting: true })
+      return 0
+    }
+    // A manager reports itself with its nodes. One that is cut off from the log may still serve the node.
+    if (count.manager !== null && presence.managerOf(count.manager) !== null) count.manager = null
+    if (count.manager === null || count.silentMs >= LONGEST_DOUBT_MS) return passedMs
+    count.silentMs += passedMs
+    return 0
+  }
+
+  return {
+    follow: (state, now) => {
+      for (const nodeId of changedNodes(known.membership, state.membership)) {
+        const node = nodeOf(state.membership, nodeId)
+        if (node === null) atStart.delete(nodeId)
+        else if (nodeOf(known.membership, nodeId) === null)
+          joinedAt = Math.max(joinedAt, Math.min(node.admittedAt, now))
+        track(nodeId, node)
+      }
+      known = state
+      return counts.size
+    },
+    interrupt: () => {
+      undisturbedMs = 0
+    },
+    isStillAway: (nodeId) =>
+      presence.get(nodeId) !== 'ready' && presence.seen(nodeId).heardAt === counts.get(nodeId)?.heardAt,
+    count: ({ absences, recoveries }, passedMs) => {
+      const isSuspected = suspectsOutage({ workers, absences, presence, start, joinedAt })
+      const isHeld = isSuspected && doubtedMs < LONGEST_DOUBT_MS
+      doubtedMs = isSuspected ? doubtedMs + passedMs : 0
+      undisturbedMs = isHeld ? 0 : undisturbedMs + passedMs
+      const findings = { due: [] as string[], toSave: [] as Absence[], returned: [] as string[] }
+      for (const [nodeId, count] of counts) {
+        const saved = absenceOf(absences, nodeId)?.awayMs ?? null
+        if (presence.get(nodeId) === 'ready') {
+          // A node that has said that it stops is connected for another moment.
+          if (saved !== null && saved > 0) findings.returned.push(nodeId)
+          Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })
+          continue
+        }
+        const countedMs = countedFor(nodeId, count, isHeld ? 0 : passedMs)
+        if (countedMs === 0) continue
+        // Another manager, or an earlier run of this one, may have counted further.
+        count.awayMs = Math.max(count.awayMs + countedMs, (saved ?? 0) + (count.awayMs === 0 ? countedMs : 0))
+        const { removeAfterMs = Infinity } = workers.get(nodeId) ?? {}
+        const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_MS)
+        if (count.awayMs >= limitMs && undisturbedMs >= Math.min(removeAfterMs, RETURN_MS)) findings.due.push(nodeId)
+        else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })
+      }
+      return findings
+    },
+  }
+}

@@ -1,0 +1,56 @@
+import { IdentityError, MAX_EVICTIONS, nodeOf } from '@leastwise/identity'
+import { SwarmError, type SwarmManager } from '@leastwise/swarm'
+import type { ManagerParts } from '../../ports/parts.ts'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { evictionCommands } from '../../state/eviction-commands.ts'
+import { absenceOf } from '../../state/parts/absences.ts'
+import type { Store } from '../../state/store.ts'
+
+/** The rest of the list is for the present members and for evictions by operators, so that none is ever left out. */
+// Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
+const MAX_EVICTIONS_FOR_JOINS = MAX_EVICTIONS / 4
+
+/** @throws IdentityError `MEMBERSHIP_FULL` if the list of evictions may have no room for another temporary node. */
+export function checkRoomForRemoval({ evictions }: Pick<ClusterState, 'evictions'>): void {
+  if (evictions.size < MAX_EVICTIONS_FOR_JOINS) return
+  throw new IdentityError('MEMBERSHIP_FULL', 'too many nodes were removed lately; wait until their evictions expire')
+}
+
+/** Evicts a node. Its orphaned tasks count against the task history, which no report of a node would do. */
+export const removalCommands = (
+  state: ClusterState,
+  nodeId: string,
+  reason: string,
+  now: number,
+): readonly ClusterCommand[] => [
+  ...evictionCommands(state, nodeId, reason, now),
+  { part: 'tasks', command: { type: 'trim-history' } },
+]
+
+/** Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsent` repeats it. */
+export function noteReturn(store: Store, nodeId: string): void {
+  if (absenceOf(store.state().absences, nodeId) === null) return
+  store.commit(() => [{ part: 'absences', command: { type: 'end', nodeId } }]).catch(() => undefined)
+}
+
+/** The calls by which a worker says that it goes away. */
+export const createDeparture = ({
+  store,
+  now,
+}: Pick<ManagerParts, 'now' | 'store'>): NonNullable<SwarmManager['departure']> => ({
+  leave: async (nodeId) => {
+    await store.commit((state) => {
+      // The node may have been promoted since its call was authorized.
+      if (nodeOf(state.membership, nodeId)?.role === 'manager')
+        throw new SwarmError('CALLER_ROLE', 'a manager cannot leave; remove it through another manager')
+      return removalCommands(state, nodeId, 'left the cluster', now())
+    })
+  },
+  stop: async (nodeId) => {
+    await store.commit(({ membership }) =>
+      nodeOf(membership, nodeId)?.removeAfterMs === undefined
+        ? []
+        : [{ part: 'absences', command: { type: 'note', absences: [{ nodeId, awayMs: 0 }] } }],
+    )
+  },
+})

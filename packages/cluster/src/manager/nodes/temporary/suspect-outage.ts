@@ -1,0 +1,35 @@
+import type { NodeRecord } from '@leastwise/identity'
+import { type Absences, absenceOf } from '../../state/parts/absences.ts'
+import type { PresenceBoard } from '../../state/presence-board.ts'
+
+/** Nodes that were last heard within this time of each other were lost together. */
+const TOGETHER_MS = 30_000
+
+/** What a manager knows of its workers. */
+export interface FleetView {
+  readonly workers: ReadonlyMap<string, NodeRecord>
+  readonly absences: Absences
+  readonly presence: Pick<PresenceBoard, 'get' | 'seen'>
+  /** When this manager started, and the workers that were members then. */
+  readonly start: { readonly at: number; readonly has: (nodeId: string) => boolean }
+  /** When a node last joined, which shows that a manager could be reached. */
+  readonly joinedAt: number
+}
+
+/**
+ * Whether the managers seem to be cut off from their nodes, for instance by a proxy that is down. That is so if no
+ * worker is connected, and the last ones were lost together, and none has joined since. A node that said that it stops,
+ * or that was away before, does not count. A single node says nothing about the network.
+ */
+export function suspectsOutage({ workers, absences, presence, start, joinedAt }: FleetView): boolean {
+  for (const nodeId of workers.keys()) if (presence.get(nodeId) === 'ready') return false
+  const lostAt = (nodeId: string): number =>
+    Math.max(presence.seen(nodeId).heardAt ?? -Infinity, start.has(nodeId) ? start.at : -Infinity)
+  let last = -Infinity
+  for (const nodeId of workers.keys()) last = Math.max(last, lostAt(nodeId))
+  if (last === -Infinity || joinedAt > last) return false
+  const lost = [...workers.values()].filter(
+    ({ nodeId }) => lostAt(nodeId) >= last - TOGETHER_MS && absenceOf(absences, nodeId) === null,
+  )
+  return lost.length > 1 && lost.some(({ removeAfterMs }) => removeAfterMs !== undefined)
+}

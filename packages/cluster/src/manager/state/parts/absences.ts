@@ -1,0 +1,84 @@
+import {
+  emptySharedMap,
+  lookUp,
+  type SharedMap,
+  valuesOf,
+  withEntry,
+  withoutEntry,
+} from '../../../storage/shared-map.ts'
+import type { StatePart } from '../state-part.ts'
+
+/** How long a temporary node has been away while a manager could be reached. */
+export interface Absence {
+  readonly nodeId: string
+  /** Zero for a node that has just said that it stops. */
+  readonly awayMs: number
+}
+
+/** What the managers must remember over a restart in order to remove temporary nodes, and to forget them. */
+export interface Absences {
+  /** By node id. It holds only temporary members, so the limit on nodes bounds it. */
+  readonly nodes: SharedMap<Absence>
+  /** A time that has certainly passed. Null until the first token for temporary nodes is made. */
+  readonly past: number | null
+}
+
+export type AbsenceCommand =
+  /** An absence only grows, until it ends. */
+  | { readonly type: 'note'; readonly absences: readonly Absence[] }
+  /** The node is back, or was removed. */
+  | { readonly type: 'end'; readonly nodeId: string }
+  | { readonly type: 'note-time'; readonly past: number }
+
+export type AbsenceEvent =
+  | { readonly type: 'absences-noted'; readonly absences: readonly Absence[] }
+  | { readonly type: 'absence-ended'; readonly nodeId: string }
+  | { readonly type: 'time-passed'; readonly past: number }
+
+/** The first generation of events that has temporary nodes. */
+export const TEMPORARY_GENERATION = 3
+
+/** An older manager would ignore `removeAfterMs` of a token or a node, and keep the node for ever. */
+export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
+  removeAfterMs === undefined ? 1 : TEMPORARY_GENERATION
+
+export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUp(nodes, nodeId)
+
+export const absenceBook: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
+  initial: { nodes: emptySharedMap(), past: null },
+
+  decide(state: Absences, command: AbsenceCommand): readonly AbsenceEvent[] {
+    switch (command.type) {
+      case 'note': {
+        const absences = command.absences.filter((one) => one.awayMs > (absenceOf(state, one.nodeId)?.awayMs ?? -1))
+        return absences.length === 0 ? [] : [{ type: 'absences-noted', absences }]
+      }
+      case 'end':
+        return absenceOf(state, command.nodeId) === null ? [] : [{ type: 'absence-ended', nodeId: command.nodeId }]
+      case 'note-time':
+        return command.past === state.past ? [] : [{ type: 'time-passed', past: command.past }]
+    }
+  },
+
+  evolve(state: Absences, event: AbsenceEvent): Absences {
+    switch (event.type) {
+      case 'absences-noted':
+        return { ...state, nodes: event.absences.reduce((all, one) => withEntry(all, one.nodeId, one), state.nodes) }
+      case 'absence-ended':
+        return { ...state, nodes: withoutEntry(state.nodes, event.nodeId) }
+      case 'time-passed':
+        return { ...state, past: event.past }
+    }
+  },
+
+  *history({ nodes, past }) {
+    if (past !== null) yield { type: 'time-passed', past }
+    if (nodes.size > 0) yield { type: 'absences-noted', absences: [...valuesOf(nodes)] }
+  },
+
+  kinds: {
+    'absences-noted': { effect: 'gives', generation: TEMPORARY_GENERATION },
+    'absence-ended': { effect: 'gives', generation: TEMPORARY_GENERATION },
+    'time-passed': { effect: 'gives', generation: TEMPORARY_GENERATION },
+  },
+}

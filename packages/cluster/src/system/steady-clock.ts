@@ -1,0 +1,14 @@
+import type { Clock } from '@leastwise/identity'
+
+/** A clock that may promise more than the system's clock does. */
+export interface SteadyClock extends Clock {
+  /** True if `now` is never set and the process is never paused, as in a testbed. A sleep may still end late. */
+  readonly isSteady?: boolean
+}
+
+/** Sleeps, and returns how long the process has certainly been running meanwhile. */
+export async function sleepAndCount(clock: SteadyClock, ms: number, signal: AbortSignal): Promise<number> {
+  const before = clock.now()
+  await clock.sleep(ms, { signal })
+  return clock.isSteady === true ? clock.now() - before : ms
+}
