@@ -1,8 +1,12 @@
 import { defineConfig } from 'vitest/config'
 import { fromSources } from './vitest.config.ts'
 
+// Node gets these conditions too. With `import` among them, `require` in the package pg would load an ES module.
+const conditions = fromSources.ssr.resolve.conditions.filter((condition) => condition !== 'import')
+
 export default defineConfig({
   ...fromSources,
+  ssr: { resolve: { conditions } },
   test: {
     include: ['test/peers/**/*.test.ts'],
     setupFiles: ['test/support/matchers.ts'],

@@ -21,6 +21,7 @@ const PACKAGES = {
   'notary-server': 'notary',
   nsenter: 'util-linux',
   openssl: 'openssl',
+  pgbouncer: 'pgbouncer',
   psql: 'postgresql-client-15',
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
