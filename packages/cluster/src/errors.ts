@@ -84,6 +84,10 @@ export const CLUSTER_ERROR_CODES = [
   'PEER_WRONG_ZONE',
   // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
   'RECEIPTS_ALTERED',
+  // Replicas on PostgreSQL do not have this feature. Cause: It needs a key file or a further manager. Remedy: Leave it out, or run the manager in a directory.
+  'REPLICAS_UNSUPPORTED',
+  // A running replica would stop if the old unlock key were retired. Cause: The new key is not its first key, or it was killed in the last seconds. Remedy: Start each replica with `unlockKey: [next, old]`, then try again.
+  'REPLICA_LACKS_KEY',
   // This needs the key of the root, which this manager does not have. Cause: An external CA, an HSM or another manager has it. Remedy: Do it where the key is.
   'ROOT_KEY_OUTSIDE',
   // The log has a root that was not signed by a trusted one. Cause: A writer without the key of the root changed the log. Remedy: Find out who can write to the log, and restore a backup.

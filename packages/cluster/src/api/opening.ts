@@ -87,8 +87,10 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
 
 /**
  * Restores a manager from a backup. It verifies the whole backup first. Then open the manager with the same unlock key.
+ * With `log: postgresLog(…)` it fills an empty database, from a backup or from the directory of a stopped manager.
  *
- * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd holds a cluster.
+ * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd or the database
+ * holds a cluster.
  * @throws RaftLogError if the backup is damaged, or does not match the unlock key or the digest.
  *
  * @example

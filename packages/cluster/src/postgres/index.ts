@@ -1,0 +1,1 @@
+export { POSTGRES_SCHEMA } from '../storage/postgres/schema.ts'
