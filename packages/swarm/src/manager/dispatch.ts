@@ -142,11 +142,11 @@ export function dispatcherService(
 
   return {
     session,
-    heartbeat: async ({ sessionId }, context) => {
+    heartbeat: async ({ sessionId, wantsTime }, context) => {
       const live = sessionOf(context, sessionId)
       const period = sessions.beat(live.nodeId, live.sessionId, clock.now())
       if (live.rival?.(clock.now()) === 'certain') await manager.rival?.(live.nodeId)
-      return answerFor(period)
+      return wantsTime === true ? { ...answerFor(period), timeMs: BigInt(Math.floor(clock.now())) } : answerFor(period)
     },
     updateTaskStatus: async (request, context) => {
       const { nodeId, sessionId } = sessionOf(context, request.sessionId)

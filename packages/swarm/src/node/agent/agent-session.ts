@@ -1,5 +1,6 @@
 import { linkSignals, onAbort, until } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
+import { createClockReadings } from '../../agent/clock-readings.ts'
 import { firstOf } from '../../agent/first-of.ts'
 import { createHeartbeatPauses } from '../../agent/spread.ts'
 import { SwarmError } from '../../errors.ts'
@@ -42,21 +43,31 @@ function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
   return () => clock.now() - startedAt > expectedMs + STALL_MS
 }
 
-async function sendHeartbeats({ calls, sessionId, clock, random, signal }: RunningSession): Promise<void> {
+async function sendHeartbeats({
+  calls,
+  sessionId,
+  clock,
+  random,
+  onManagerTime,
+  signal,
+}: RunningSession): Promise<void> {
   const pauseAfter = createHeartbeatPauses(random)
-  for (;;) {
+  const readings = onManagerTime === undefined ? null : createClockReadings(clock, onManagerTime)
+  for (let pauseMs = 0; ; ) {
+    const request = readings?.begin(pauseMs) === true ? { sessionId, wantsTime: true } : { sessionId }
     const wasStalled = createStallCheck(clock, CALL_TIMEOUT_MS)
-    const answer = await call(
-      signal,
-      async (options) => await calls().dispatcher.heartbeat({ sessionId }, options),
-    ).catch((error: unknown) => {
-      if (!wasStalled()) throw error
-      return null
-    })
+    const answer = await call(signal, async (options) => await calls().dispatcher.heartbeat(request, options)).catch(
+      (error: unknown) => {
+        if (!wasStalled()) throw error
+        return null
+      },
+    )
     // Try again: the manager keeps a session for several heartbeat periods.
     if (answer === null) continue
+    readings?.end(answer.timeMs)
     const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, durationMs(answer.period, 'manager')))
-    await clock.sleep(pauseAfter(ms), { signal })
+    pauseMs = pauseAfter(ms)
+    await clock.sleep(pauseMs, { signal })
   }
 }
 

@@ -84,6 +84,7 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
           clock,
           random,
           emit: emitFromSession,
+          onManagerTime: options.onManagerTime,
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
             options.onFormerRoots?.(notice.formerRootsDrain === true)

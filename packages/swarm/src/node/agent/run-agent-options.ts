@@ -1,3 +1,4 @@
+import type { ClockSkew } from '@leastwise/identity'
 import type { AgentOptions } from '../../agent/events.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import type { PendingKey } from './certificate-request.ts'
@@ -21,6 +22,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    * former roots may drain.
    */
   readonly onFormerRoots?: (drain: boolean) => void
+  /**
+   * Called with how far the manager's clock is ahead: at the start of each session, about every five minutes, and after
+   * this clock was set. Null means that the manager does not tell its time.
+   */
+  readonly onManagerTime?: (skew: ClockSkew | null) => void
   readonly clock: Clock
   readonly random: RandomSource
 }

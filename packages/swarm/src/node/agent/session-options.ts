@@ -1,4 +1,4 @@
-import type { HeldEvictions } from '@leastwise/identity'
+import type { ClockSkew, HeldEvictions } from '@leastwise/identity'
 import type { AgentEvent, Worker } from '../../agent/events.ts'
 import type { NodeDescription } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
@@ -32,5 +32,6 @@ export interface AgentSessionOptions {
   readonly emit: (event: AgentEvent) => void
   /** Handles a message of the manager. The next message waits until it resolves. */
   readonly onNotice: (notice: SessionNotice) => Promise<void>
+  readonly onManagerTime?: ((skew: ClockSkew | null) => void) | undefined
   readonly signal: AbortSignal
 }

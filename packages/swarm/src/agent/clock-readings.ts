@@ -1,0 +1,43 @@
+import { type ClockSkew, measureSkew } from '@leastwise/identity'
+import type { Clock } from '../ports.ts'
+
+/** A slower answer gives an inexact reading, so the next heartbeat asks again. */
+const EXACT_MS = 100
+/** A pause that differs this much from its plan shows that the clock was set, or that the machine was suspended. */
+const JUMP_MS = 1000
+/** Clocks drift, so a reading is repeated after this many heartbeats. */
+const BEATS_PER_READING = 60
+
+/** Reads the manager's clock with some of the heartbeats of one session. The others keep their cached answer. */
+export interface ClockReadings {
+  /** Call it before each heartbeat, with the pause that was planned. Returns whether to ask for the time. */
+  readonly begin: (pauseMs: number) => boolean
+  /** Call it with the time in the answer, if there is one. */
+  readonly end: (timeMs: bigint | undefined) => void
+}
+
+export function createClockReadings(
+  clock: Pick<Clock, 'now'>,
+  onReading: (skew: ClockSkew | null) => void,
+): ClockReadings {
+  let [askedAt, answeredAt, beatsLeft] = [0, 0, 0]
+  return {
+    begin: (pauseMs) => {
+      askedAt = clock.now()
+      if (Math.abs(askedAt - answeredAt - pauseMs) > JUMP_MS) beatsLeft = 0
+      return beatsLeft === 0
+    },
+    end: (timeMs) => {
+      answeredAt = clock.now()
+      const isExact = answeredAt >= askedAt && answeredAt - askedAt <= EXACT_MS
+      if (beatsLeft > 0) {
+        beatsLeft = Math.abs(answeredAt - askedAt) > JUMP_MS ? 0 : beatsLeft - 1
+        return
+      }
+      beatsLeft = isExact ? BEATS_PER_READING : 0
+      const skew =
+        timeMs === undefined ? null : measureSkew({ askedAt, answeredAt, saidAt: Number(timeMs), toleranceMs: 1 })
+      if (skew !== null || timeMs === undefined) onReading(skew)
+    },
+  }
+}
