@@ -17,6 +17,7 @@ const PACKAGES = {
   ip: 'iproute2',
   mariadb: 'mariadb-client-core',
   mariadbd: 'mariadb-server-core',
+  nginx: 'nginx',
   notary: 'notary',
   'notary-server': 'notary',
   nsenter: 'util-linux',
@@ -26,6 +27,7 @@ const PACKAGES = {
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
   strace: 'strace',
+  tinyproxy: 'tinyproxy-bin',
 } as const
 
 /** Those that Debian has not; conda-forge has them. */
