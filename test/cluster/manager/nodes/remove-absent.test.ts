@@ -78,13 +78,24 @@ describe('the time away of a temporary node', () => {
     const node = await join(1, 3 * HOUR_MS)
     for (const stays of [true, true, false]) {
       const manager = startManager({ isSteady: true })
-      await run(70 * MINUTE_MS, MINUTE_MS)
+      await run(80 * MINUTE_MS, MINUTE_MS)
       manager.close()
       await run(DAY_MS, DAY_MS)
       expect(isMember(node)).toBe(stays)
       const kept = inSnapshot((await snapshotOf(store.state(), 1n, 1n)).data)
       expect(kept.absences.nodes.size).toBe(Number(stays))
     }
+  })
+
+  it('lasts over an hour after a restart if its certificate has expired meanwhile', async () => {
+    const { startManager, join, run, isMember } = await createFleetRig()
+    const node = await join(1, AWAY_MS)
+    await run(2 * DAY_MS, DAY_MS)
+    using _manager = startManager({ isSteady: true })
+    await run(HOUR_MS, AWAY_MS)
+    expect(isMember(node)).toBe(true)
+    await run(3 * AWAY_MS, AWAY_MS)
+    expect(isMember(node)).toBe(false)
   })
 
   it('counts again after a day in which all nodes were cut off, or when a node joins', async () => {
@@ -98,7 +109,7 @@ describe('the time away of a temporary node', () => {
       expect(numbers.map(idOf).map(isMember)).toEqual([true, true])
     }
     await cutOff(1, 2)
-    await run(2 * HOUR_MS, HOUR_MS)
+    await run(3 * HOUR_MS, HOUR_MS)
     expect([1, 2].map(idOf).map(isMember)).toEqual([false, false])
     await cutOff(3, 4)
     await join(5)
@@ -110,8 +121,8 @@ describe('the time away of a temporary node', () => {
 describe('the state of a cluster with temporary nodes', () => {
   it('stops growing, and a removed node is refused for as long as its certificate is valid', async () => {
     const { startManager, run, store, now } = await createFleetRig()
-    await store.commit(() => [noteTime(now()), { part: 'tasks', command: { type: 'set-history', limit: 50 } }])
-    const [perWave, sizes] = [100, [] as number[]]
+    await store.commit(() => [noteTime(now()), { part: 'tasks', command: { type: 'set-history', limit: 20 } }])
+    const [perWave, sizes] = [50, [] as number[]]
     for (let wave = 0; wave < 20; wave += 1) {
       // The manager is replaced twice a day.
       using manager = startManager({ isSteady: true })
@@ -125,7 +136,7 @@ describe('the state of a cluster with temporary nodes', () => {
       for (const number of numbers) manager.presence.named(idOf(number), 'pod')
       await run(11.5 * HOUR_MS, HOUR_MS / 2)
       const { membership, evictions, tasks } = store.state()
-      expect([membership.nodes.size, tasks.byId.size, tasks.byNode.size]).toEqual([0, 50, 50])
+      expect([membership.nodes.size, tasks.byId.size, tasks.byNode.size]).toEqual([0, 20, 20])
       expect(manager.presence.seen(idOf(wave * perWave))).toEqual({ host: null, heardAt: null })
       const valid = Math.max(0, wave - 3) * perWave
       expect(isNodeEvicted(evictions.set, idOf(valid), now())).toBe(true)

@@ -1,16 +1,19 @@
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer, TokenAnswer } from '../../contract/answers.ts'
 import { createToken, listTokens, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
+import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, Style } from '../flags/command.ts'
 import { command } from './define-command.ts'
 
 function showNew(made: NewTokenAnswer, style: Style): string {
   if (style.isForScripts) return showFormerly(made, style)
-  const { token, id, role, managers = [], expiresAt, maxUses, zone } = made
+  const { token, id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
+  const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
   const [manager = 'HOST:PORT'] = managers
   return [
     token,
-    `It lets ${nodes} join${zone === undefined ? '' : ` zone ${zone}`} until ${style.instant(expiresAt)}. Save it now: it is not shown again.`,
+    `It lets ${nodes} join${zone === undefined ? '' : ` zone ${zone}`} until ${until}. Save it now: it is not shown again.`,
+    ...(removeAfterMs === undefined ? [] : [`Each of them is removed after ${formatDuration(removeAfterMs)} away.`]),
     `On the new machine, with the token in a file:\n  leastwise ${role} --data ${role} --join ${manager} --token-file FILE${
       role === 'worker'
         ? ''
@@ -22,6 +25,8 @@ function showNew(made: NewTokenAnswer, style: Style): string {
 
 const showFormerly = (made: NewTokenAnswer, { instant }: Style): string =>
   `${made.token}\n\nid ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
+
+const hasTemporary = (tokens: readonly TokenAnswer[]): boolean => tokens.some((one) => one.removeAfterMs !== undefined)
 
 export const tokenCommands: readonly OperatorCommand[] = [
   command(createToken, {
@@ -35,7 +40,16 @@ export const tokenCommands: readonly OperatorCommand[] = [
     // New columns come last, since scripts read the others by position.
     show: (tokens, { instant, list }) =>
       list(
-        ['ID', 'ROLE', 'STATE', 'USES', 'CREATED', 'EXPIRES', 'ZONE'],
+        [
+          'ID',
+          'ROLE',
+          'STATE',
+          'USES',
+          'CREATED',
+          'EXPIRES',
+          'ZONE',
+          ...(hasTemporary(tokens) ? ['REMOVE AFTER'] : []),
+        ],
         tokens.map((token) => [
           token.id,
           token.role,
@@ -44,6 +58,9 @@ export const tokenCommands: readonly OperatorCommand[] = [
           instant(token.createdAt),
           instant(token.expiresAt),
           token.zone ?? '-',
+          ...(hasTemporary(tokens)
+            ? [token.removeAfterMs === undefined ? '-' : formatDuration(token.removeAfterMs)]
+            : []),
         ]),
         'There are no join tokens. To make one: leastwise token create worker',
       ),

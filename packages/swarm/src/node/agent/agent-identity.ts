@@ -5,6 +5,7 @@ import { linkSignals, within } from '../../abortable.ts'
 import { acceptTrustBundle } from '../../agent/acceptance.ts'
 import { randomFraction } from '../../agent/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
+import { firstOf } from '../../agent/first-of.ts'
 import { KNOWN_MANAGER_MS } from '../../agent/session-timeout.ts'
 import { isSameReport, tlsReportOf } from '../../agent/tls-report.ts'
 import { codeOf, eventCodeOf } from '../../wire/status.ts'
@@ -12,7 +13,7 @@ import { fetchBridges, isUntrustedManager, ownBridges } from '../server/bridges.
 import { certify } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
 import { createNextKey } from './next-key.ts'
-import { recoverWhenApproved } from './recover.ts'
+import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 export const isEviction = (error: unknown): boolean => codeOf(error) === 'NODE_EVICTED'
@@ -212,16 +213,35 @@ export function createRenewal(
     }
   }
 
+  let isUnreachable = false
+  /** An expired node can do no work. So it asks again soon, however long its manager has been away. */
+  const wake: Trigger['wake'] = async ({ signal }) => {
+    if (!isUnreachable || !expired()) {
+      await rotation.wake({ signal })
+      return
+    }
+    const pauseMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
+    await firstOf(signal, [
+      async (waiting) => {
+        await rotation.wake({ signal: waiting })
+      },
+      async (waiting) => {
+        await clock.sleep(pauseMs, { signal: waiting })
+      },
+    ])
+  }
+
   const renewForever = async (signal: AbortSignal): Promise<void> => {
     const schedule = renewals(current(), {
       renew,
       clock,
       jitter: () => randomFraction(random),
       signal,
-      wake: rotation.wake,
+      wake,
       issuerClock,
       onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
         if (nextRenewalAt === null) return
+        isUnreachable = codeOf(lastError) === 'MANAGER_UNREACHABLE'
         if (measured !== null && measured !== clockSkew) {
           clockSkew = measured
           emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })

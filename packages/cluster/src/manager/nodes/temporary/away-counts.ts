@@ -8,6 +8,8 @@ import { suspectsOutage } from './suspect-outage.ts'
 const SAVE_EVERY_MS = 3_600_000
 /** After its start, and after an outage, a manager waits this long for every node, or the node's own time if shorter. */
 const RETURN_MS = 600_000
+/** Earlier releases and Docker engines retry a failed renewal up to an hour later. Without it they get no session. */
+const RECOVERY_MS = 3_600_000 + RETURN_MS
 /** A suspected outage may be the real end of all nodes. So it delays their removal by this much at most. */
 // Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
 const LONGEST_DOUBT_MS = 86_400_000
@@ -35,12 +37,12 @@ export interface Findings {
   readonly returned: readonly string[]
 }
 
-/** Counts how long each temporary node has been away. It is told how much time has passed, and reads no clock. */
+/** Counts how long each temporary node has been away. It is told how much time has passed. */
 export interface AwayCounts {
   /** Takes the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number
   /** Adds time during which this manager worked, and knew the nodes of the other managers. */
-  readonly count: (state: ClusterState, passedMs: number) => Findings
+  readonly count: (state: ClusterState, passedMs: number, now: number) => Findings
   /** Notes that this manager was out of order. The nodes then get time to return. */
   readonly interrupt: () => void
   /** Whether the node was not heard since the last look. */
@@ -100,7 +102,7 @@ export function createAwayCounts(
     },
     isStillAway: (nodeId) =>
       presence.get(nodeId) !== 'ready' && presence.seen(nodeId).heardAt === counts.get(nodeId)?.heardAt,
-    count: ({ absences, recoveries }, passedMs) => {
+    count: ({ absences, recoveries }, passedMs, now) => {
       const isSuspected = suspectsOutage({ workers, absences, presence, start, joinedAt })
       const isHeld = isSuspected && doubtedMs < LONGEST_DOUBT_MS
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
@@ -118,9 +120,10 @@ export function createAwayCounts(
         if (countedMs === 0) continue
         // Another manager, or an earlier run of this one, may have counted further.
         count.awayMs = Math.max(count.awayMs + countedMs, (saved ?? 0) + (count.awayMs === 0 ? countedMs : 0))
-        const { removeAfterMs = Infinity } = workers.get(nodeId) ?? {}
+        const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
+        const returnMs = notAfter !== null && notAfter < now ? RECOVERY_MS : Math.min(removeAfterMs, RETURN_MS)
         const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_MS)
-        if (count.awayMs >= limitMs && undisturbedMs >= Math.min(removeAfterMs, RETURN_MS)) findings.due.push(nodeId)
+        if (count.awayMs >= limitMs && undisturbedMs >= returnMs) findings.due.push(nodeId)
         else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })
       }
       return findings

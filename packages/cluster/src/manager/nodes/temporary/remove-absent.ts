@@ -61,7 +61,7 @@ export async function removeAbsent(options: RemoveAbsentOptions, signal: AbortSi
       await store.upToDate()
       follow()
       if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > LATE_MS) counts.interrupt()
-      else await commitFindings(options, counts, counts.count(store.state(), passedMs))
+      else await commitFindings(options, counts, counts.count(store.state(), passedMs, clock.now()))
       isFailing = false
     } catch (error) {
       counts.interrupt()

@@ -1,0 +1,105 @@
+import type { Manager, NewToken } from '@leastwise/cluster'
+import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { describe, expect, it } from 'vitest'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const DAY_MS = 24 * HOUR_MS
+const AWAY_MS = 10 * MINUTE_MS
+const MANAGER = { directory: 'manager', listen: '127.0.0.1:4242' }
+
+const workersOf = (manager: Manager): readonly string[] => manager.nodes.list({ role: 'worker' }).map(({ id }) => id)
+
+async function fleet(bed: Testbed, more: Partial<NewToken> = {}) {
+  const removals: string[] = []
+  const openManager = async () =>
+    await bed.openManager({
+      ...MANAGER,
+      onEvent: (event) => {
+        if (event.event === 'node-removed') removals.push(event.reason)
+      },
+    })
+  const manager = await openManager()
+  const terms = { role: 'worker', uses: Infinity, lifetimeMs: Infinity, removeAfterMs: AWAY_MS, ...more } as const
+  const made = await manager.tokens.create(terms)
+  const open = async (directory: string, token = made.token) =>
+    await bed.openNode({ directory, managers: [MANAGER.listen], token })
+  return { manager, openManager, made, open, removals }
+}
+
+describe('a token', () => {
+  it('without limits is listed as such, works after two years, and is named by its nodes', async () => {
+    await using bed = createTestbed()
+    const { manager, made, open } = await fleet(bed)
+    const terms = { id: made.id, expiresAt: null, maxUses: null, removeAfterMs: AWAY_MS }
+    expect([made, ...manager.tokens.list()]).toMatchObject([terms, terms])
+    await bed.advance(730 * DAY_MS)
+    const node = await open('a')
+    await open('b', (await manager.tokens.create({ role: 'worker' })).token)
+    const listed = manager.nodes.list({ token: made.id })
+    expect(listed).toMatchObject([{ id: node.id, tokenId: made.id, removeAfterMs: AWAY_MS }])
+    expect(listed[0]?.notAfter).toBeLessThanOrEqual(bed.now() + DAY_MS)
+    expect(manager.nodes.list({ role: 'worker' }).filter((one) => 'removeAfterMs' in one)).toHaveLength(1)
+  })
+
+  it('for temporary managers, a time out of range, and a promotion are refused', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await fleet(bed)
+    await expect(manager.tokens.create({ role: 'manager', removeAfterMs: AWAY_MS })).rejects.toThrowCode('USAGE')
+    for (const removeAfterMs of [0, MINUTE_MS - 1, 367 * DAY_MS])
+      await expect(manager.tokens.rotate({ role: 'worker', removeAfterMs })).rejects.toThrowCode('USAGE')
+    await expect(manager.tokens.create({ role: 'worker', removeAfterMs: Infinity })).rejects.toThrow(TypeError)
+    await expect(manager.tokens.create({ role: 'worker', uses: -Infinity })).rejects.toThrow(TypeError)
+    await expect(manager.nodes.promote((await open('a')).id)).rejects.toThrowCode('USAGE')
+    expect(manager.tokens.list()).toMatchObject([{ state: 'live' }])
+  })
+})
+
+describe('a temporary node', () => {
+  it('is removed after its time away, while connected and permanent nodes stay', async () => {
+    await using bed = createTestbed()
+    const { manager, open, removals } = await fleet(bed)
+    const [stays, goes] = [await open('stays'), await open('goes')]
+    const permanent = await open('permanent', (await manager.tokens.create({ role: 'worker' })).token)
+    const task = await manager.tasks.create({ nodeId: goes.id, spec: {} })
+    await permanent.close()
+    const connect = bed.disconnect(goes)
+    await bed.advance(AWAY_MS - MINUTE_MS)
+    expect(workersOf(manager)).toHaveLength(3)
+    await bed.advance(2 * MINUTE_MS)
+    expect(workersOf(manager)).toEqual([stays.id, permanent.id])
+    expect(removals).toEqual(['away for too long'])
+    expect(manager.tasks.list()).toMatchObject([{ id: task.id, state: 'orphaned' }])
+
+    connect()
+    await bed.advance(MINUTE_MS)
+    expect(await goes.closed).toBe('evicted')
+    expect((await open('goes')).id).not.toBe(goes.id)
+  })
+
+  it('is not removed by an outage of the manager that outlasts its certificate', async () => {
+    await using bed = createTestbed()
+    const { manager, openManager, open } = await fleet(bed)
+    const [back, gone] = [await open('back'), await open('gone')]
+    await manager.close()
+    await gone.close()
+    await bed.advance(3 * DAY_MS)
+    const next = await openManager()
+    await bed.advance(2 * MINUTE_MS)
+    await expect.poll(() => next.nodes.list({ id: back.id })[0]?.state, { timeout: 20_000 }).toBe('ready')
+    expect(workersOf(next)).toEqual([back.id, gone.id])
+    await bed.advance(HOUR_MS + AWAY_MS)
+    expect(workersOf(next)).toEqual([back.id])
+  })
+
+  it('is not removed while all nodes are cut off at once', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await fleet(bed)
+    const nodes = [await open('a'), await open('b')]
+    const cuts = nodes.map((node) => bed.disconnect(node))
+    await bed.advance(5 * HOUR_MS)
+    for (const connect of cuts) connect()
+    await bed.advance(AWAY_MS + MINUTE_MS)
+    expect(workersOf(manager)).toEqual(nodes.map(({ id }) => id))
+  })
+})
