@@ -8,6 +8,7 @@ export type { ManagerStatus, TaskLine, VersionHolders } from './contract/answers
 export type { Abortable, Place, Reading } from './contract/caller.ts'
 export type { Condition } from './contract/condition.ts'
 export type { ManagerEvent, NodeEvent } from './contract/events.ts'
+export type { Grantee } from './contract/grantee.ts'
 export type { IssueFrom } from './contract/issue-from.ts'
 export type { NewTask, PinnedSecret, SecretFile } from './contract/new-task.ts'
 export type { CaCalls } from './contract/operations/ca.ts'
@@ -17,10 +18,12 @@ export type { NodeCalls, NodeFilter } from './contract/operations/nodes.ts'
 export type { NewOperator, OperatorCalls } from './contract/operations/operators.ts'
 export type { RootCalls, RootRotation } from './contract/operations/root.ts'
 export type {
+  ImportedSecrets,
   NewSecret,
   SecretCalls,
   SecretDetails,
   SecretFilter,
+  SecretImport,
   SecretUpdate,
 } from './contract/operations/secrets.ts'
 export type { SettingsCalls, SettingsUpdate } from './contract/operations/settings.ts'
@@ -43,4 +46,5 @@ export type { NodeTrust } from './trust/node-trust.ts'
 export type { NetworkKeys } from './worker/network-keys.ts'
 export type { NodeOptions } from './worker/node-options.ts'
 export { dangerouslyWriteSecretsToDisk } from './worker/secrets/disk-mount.ts'
+export type { NodeSecrets } from './worker/secrets/node-secrets.ts'
 export type { HandledTask, ProgramEnd, ProgramOutput, TaskHandler, TaskResult } from './worker/tasks/task-handler.ts'

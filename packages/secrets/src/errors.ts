@@ -19,10 +19,10 @@ export const SECRETS_ERROR_CODES = [
   'SECRET_EXPIRED',
   // Two values of the secret are valid while it is rotated. Cause: The rotation has not ended. Remedy: End the rotation, or retire the value that is to go.
   'SECRET_ROTATING',
-  // Tasks use the secret. `taskIds` names them. Cause: An operator removes or replaces it before these tasks have
-  // ended. Remedy: End these tasks first.
+  // Tasks use the secret, or it is granted to nodes. `taskIds` names the tasks. Cause: An operator removes or replaces
+  // it too early. Remedy: End these tasks, and revoke its grants.
   'SECRET_IN_USE',
-  // The task may not read this secret. Cause: The secret is missing in the list of the task. Remedy: Add it there.
+  // The task or the node may not read this secret. Cause: The secret is missing in the list of the task, is not granted to the node, or does not exist. Remedy: Add it to the task, or run `secret grant`.
   'SECRET_NOT_GRANTED',
   // The value was erased from the memory of this process. Cause: A `Secret` was used after its end. Remedy: Read it again from its source.
   'SECRET_WIPED',

@@ -23,6 +23,7 @@ export {
   secretByName,
   secretHasValue,
   secretVersions,
+  validValuesOf,
 } from './catalogue/catalogue-queries.ts'
 export type { GrantedTask, SecretCatalogueState } from './catalogue/catalogue-state.ts'
 export { touchedSecrets } from './catalogue/touched-secrets.ts'

@@ -36,6 +36,7 @@ export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'leastwise.v1.Metadata/Fetch': ANY_NODE,
   'leastwise.v1.Recovery/Challenge': 'anonymous',
   'leastwise.v1.Recovery/Recover': 'anonymous',
+  'leastwise.v1.SecretReports/Ask': ANY_NODE,
   'leastwise.v1.SecretReports/Report': ANY_NODE,
 }
 

@@ -37,7 +37,7 @@ export {
 } from './manager/sessions.ts'
 export type { Availability, NodeDescription, NodePlugin, NodeRole, NodeTlsInfo } from './node-description.ts'
 export type { Clock, Digest, RandomSource } from './ports.ts'
-export type { SecretReport, SecretReportState } from './secret-report.ts'
+export type { AskForSecrets, SecretReport, SecretReportState, SecretRequest } from './secret-report.ts'
 export type { IssuanceState, ManagerList, ManagerPeer, NetworkKey, SessionUpdate } from './session-update.ts'
 export type {
   AssignedItem,
@@ -53,7 +53,7 @@ export type {
   UnreadableItem,
 } from './task.ts'
 export type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from './task-output.ts'
-export { MAX_CSR_BYTES, MAX_REQUEST_BYTES, MAX_TOKEN_CHARS } from './wire/limits.ts'
+export { MAX_CSR_BYTES, MAX_REQUEST_BYTES, MAX_REQUESTED_SECRETS, MAX_TOKEN_CHARS } from './wire/limits.ts'
 export type { WireStatus } from './wire/status.ts'
 export { CODE_TRAILER, wireStatusOf } from './wire/status.ts'
 export { TRUST_DIGEST_HEADER } from './wire/trust-digest-header.ts'

@@ -21,3 +21,20 @@ export interface SecretReport {
   /** Why it was refused, or `''`. Never put anything of a value here. */
   readonly reason: string
 }
+
+/** A node's request for secrets that it reads without a task. The values follow in its assignments. */
+export interface SecretRequest {
+  /** Identifies the process that reads. */
+  readonly readerId: string
+  /** Without names, the reader ends and gets no more values. */
+  readonly names: readonly string[]
+}
+
+/**
+ * Sends a request to the manager. The result has an error code for each name, or `''` if the value follows. It is null
+ * if the manager does not know such requests.
+ */
+export type AskForSecrets = (
+  request: SecretRequest,
+  options: { readonly signal: AbortSignal },
+) => Promise<readonly string[] | null>

@@ -10,6 +10,7 @@ import { createNetworkKeyBoard, type NetworkKeys } from '../worker/network-keys.
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
 import { runNode } from '../worker/run-node.ts'
+import type { NodeSecrets } from '../worker/secrets/node-secrets.ts'
 import type { TaskHandler } from '../worker/tasks/task-handler.ts'
 
 /** A node in this process. It keeps its session, renews its certificate, and runs the tasks that are assigned to it. */
@@ -18,6 +19,17 @@ export interface Node extends AsyncDisposable {
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
+  /**
+   * The secrets that are granted to this node or its zone.
+   *
+   * @example
+   * ```ts
+   * await manager.secrets.create({ name: 'smtp', value: 'one' })
+   * await manager.secrets.grant('smtp', { nodeId: node.id })
+   * assert.equal(String(await node.secrets.get('smtp')), 'one')
+   * ```
+   */
+  readonly secrets: NodeSecrets
   /** Sets the function that runs tasks with a `spec`. Those tasks wait until it is set. It can be set only once. */
   readonly run: <Spec = unknown>(handler: TaskHandler<Spec>) => void
   /**
@@ -107,7 +119,7 @@ export async function openNodeWith(
   })
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
-  const { credentials, evictions, tls } = await Promise.race([joining, tooEarly])
+  const { credentials, evictions, secrets, tls } = await Promise.race([joining, tooEarly])
   await Promise.race([firstList(evictions), tooEarly])
   const { nodeId, clusterId } = credentials
   let hasHandler = false
@@ -119,6 +131,7 @@ export async function openNodeWith(
     id: nodeId,
     clusterId,
     tls,
+    secrets,
     run: (given) => {
       checkArgument('node.run', 'handler', given, 'a function')
       if (hasHandler) throw new TypeError('node.run: the node has a handler already')

@@ -2,6 +2,7 @@ import type { RotationPlan } from '@leastwise/identity'
 import type { Reach, SecretVersion } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
+import type { Grantee } from './grantee.ts'
 
 /** What a manager answers to its operator. Instants are epoch milliseconds; no secret value is ever among them. */
 
@@ -138,13 +139,15 @@ export interface SecretAnswer extends Reach {
   readonly valueVersion: number
   readonly sizeBytes: number
   readonly users: readonly string[]
+  /** The zones and nodes to which the secret is granted. Absent if there are none. */
+  readonly grants?: readonly Grantee[]
 }
 
 /** Who can read a secret, and why. */
 export type SecretReader = { readonly why: string } & (
-  | { readonly kind: 'manager' | 'operator'; readonly id: string }
+  | { readonly kind: 'manager' | 'node' | 'operator'; readonly id: string }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
-  /** All of a zone, or of none, to which a task that may have it can be given. */
+  /** All of a zone, or of none, that have a grant or can be given a task with the secret. */
   | { readonly kind: 'workers'; readonly zone?: string; readonly count: number }
 )
 
@@ -387,7 +390,7 @@ export interface OperatorIdentityAnswer {
  * After a rollback, the former version is `retired`, and a newer version has its value.
  */
 export interface VersionHolders extends SecretVersion {
-  /** Ids of the tasks that are to have it. */
+  /** Ids of the tasks that are to have it, and of the nodes that read it by a grant. */
   readonly granted: readonly string[]
   /** Of those that have it, as their nodes say. */
   readonly held: readonly string[]

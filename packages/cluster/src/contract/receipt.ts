@@ -1,13 +1,16 @@
 import { systemDigest } from '@leastwise/identity/node'
 import type { SecretReportState } from '@leastwise/swarm'
 
-/** Says that a task got, took up or wiped a version of a secret. It holds nothing of the value. */
+/** Says that a task or a node got, took up or wiped a version of a secret. It holds nothing of the value. */
 export interface Receipt {
   /** 1, 2, 3 and so on. */
   readonly number: number
   /** When the manager noted it, epoch milliseconds. */
   readonly at: number
-  /** `granted`: the manager gives it to a task, or to all tasks of the secret if `taskId` is missing. The node reports the other states. */
+  /**
+   * `granted`: the manager gives it to the task, node or zone that the receipt names, or else to all readers of the
+   * secret. The node reports the other states.
+   */
   readonly state: SecretReportState | 'granted'
   readonly secretId: string
   /** The name of the secret. */
@@ -16,8 +19,11 @@ export interface Receipt {
   readonly version: number
   /** The task has asked for this version alone. */
   readonly pinned?: true
+  /** Absent if the node reads the secret without a task. */
   readonly taskId?: string
   readonly nodeId?: string
+  /** The zone of a `secrets.grant`. */
+  readonly zone?: string
   /** By the clock of the node. */
   readonly nodeAt?: number
   /** Why it was refused. */

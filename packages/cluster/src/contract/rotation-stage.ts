@@ -38,10 +38,12 @@ export function undoneVersion([newest, before]: readonly SecretVersion[]): numbe
   return isUndone ? before.valueVersion : null
 }
 
-/** A task that a step of a rotation waits for. */
+/** A task or a node that a step of a rotation waits for. */
 export interface AwaitedReader {
   readonly taskId: string
   readonly nodeId: string
+  /** The node reads the secret without a task. `taskId` is then the id of the node. */
+  readonly isNode?: true
   /** The task has the value and may be using it, but has not said so. */
   readonly hasIt: boolean
   /** The task has the other value in a variable, which cannot change while it runs. */
@@ -59,7 +61,7 @@ export interface SecretRotation extends RotationStage {
 export interface RotationEnd {
   /** The value that tasks have now. The other one is erased. */
   readonly value: 'former' | 'new'
-  /** Ids of the tasks that have the value and did not say that they use it. Only `continue` ends with any. */
+  /** Ids of the tasks and nodes that have the value and did not say that they use it. Only `continue` ends with any. */
   readonly unconfirmed: readonly string[]
 }
 

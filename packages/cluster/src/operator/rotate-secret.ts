@@ -67,10 +67,14 @@ const PATIENCE_MS = 60_000
 const SOME = 3
 
 function troubleOf(
-  { hasIt, inVariable, refused }: AwaitedReader,
+  { hasIt, inVariable, refused, isNode }: AwaitedReader,
   isBack: boolean,
 ): readonly [what: string, remedy: string] {
   const [wanted, other] = isBack ? ['former', 'new'] : ['new', 'former']
+  if (isNode === true)
+    return hasIt
+      ? [`have the ${wanted} value and have not read it`, 'Make them get or watch the secret, or restart them']
+      : [`do not get the ${wanted} value`, 'Start the nodes again, or remove them']
   if (refused !== undefined)
     return [`are held back from the ${wanted} value (${refused})`, 'Remove the cause, or the tasks']
   if (inVariable === true) return [`have the ${other} value in a variable`, 'Replace them by new tasks']
@@ -81,15 +85,16 @@ function troubleOf(
 function stopped({ waitsFor, isBack }: SecretRotation): ClusterError {
   const groups = new Map<string, { readonly remedy: string; readonly names: string[] }>()
   for (const task of waitsFor) {
-    const [what, remedy] = troubleOf(task, isBack)
+    const [trouble, remedy] = troubleOf(task, isBack)
+    const what = `${task.isNode === true ? 'nodes' : 'tasks'} ${trouble}`
     const group = groups.get(what) ?? { remedy, names: [] }
     groups.set(what, group)
-    group.names.push(`${task.taskId} on node ${task.nodeId}`)
+    group.names.push(task.isNode === true ? task.nodeId : `${task.taskId} on node ${task.nodeId}`)
   }
   const shown = [...groups].slice(0, SOME)
   const facts = shown.map(([what, { names }]) => {
     const more = names.length > SOME ? ` and ${names.length - SOME} more` : ''
-    return `these tasks ${what}: ${names.slice(0, SOME).join(', ')}${more}`
+    return `these ${what}: ${names.slice(0, SOME).join(', ')}${more}`
   })
   const remedies = new Set(shown.map(([, { remedy }]) => remedy))
   const next = isBack ? 'continue the rotation, which goes back' : 'rotate it again, to continue or to go back'

@@ -14,6 +14,7 @@ import type { TrustMark } from '../trust/trust-mark.ts'
 import type { NodeOptions } from './node-options.ts'
 import type { DeliveryPlace } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
+import type { NodeSecrets } from './secrets/node-secrets.ts'
 import type { TaskHandler } from './tasks/task-handler.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
 
@@ -22,6 +23,7 @@ export interface JoinedNode {
   readonly credentials: NodeCredentials
   readonly evictions: HeldEvictions
   readonly tls: ServiceTls
+  readonly secrets: NodeSecrets
 }
 
 /** What a node needs to join and to work. An option that needs no conversion reaches its user as it was given. */

@@ -14,6 +14,7 @@ import { announcementOf } from './agent-announcement.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
+import { createSecretReading } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
 import { createAdmission } from './trust/admission.ts'
@@ -21,14 +22,16 @@ import { createAdmission } from './trust/admission.ts'
 export const evictedError = (): SwarmError =>
   new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')
 
-const description = (name = hostname()): NodeDescription => ({
+const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
+
+const description = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
   hostname: name,
   architecture: process.arch,
   os: process.platform,
   nanoCpus: 0,
   memoryBytes: 0,
   engineVersion: 'leastwise',
-  labels: {},
+  labels,
   plugins: [],
   tls: null,
 })
@@ -69,6 +72,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       announce,
       clock,
     })
+    const reading = createSecretReading(executor.worker, { clock, announce })
     let evicted = false
     // The session outlives the tasks, so that the manager hears how they ended, and the node hears of an eviction.
     const session = new AbortController()
@@ -78,7 +82,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       const told = Promise.race([executor.stop(), ...killed])
         .then(executor.wipe)
         .then(executor.told)
-      void told
+      void Promise.all([told, reading.close(closedError())])
         .catch(() => undefined)
         .then(() => {
           session.abort(signal.reason)
@@ -106,13 +110,13 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
           })
       refused.signal.throwIfAborted()
       if (serveAt !== null) endService = await serveNodes(serveAt, { tls: own.tls, announce })
-      joined?.({ credentials, evictions, tls: own.tls })
+      joined?.({ credentials, evictions, secrets: reading.secrets, tls: own.tls })
       const agent = runAgent({
         credentials,
         managers: home.managers,
         ...(settings.findManagers === undefined ? {} : { findManagers: settings.findManagers }),
-        description: description(settings.name),
-        worker: executor.worker,
+        description: description(reading.labels, settings.name),
+        worker: reading.worker,
         evictions,
         ...(recoveryKey === null ? {} : { recoveryKey }),
         saveRecoveryKey: home.saveRecoveryKey,
@@ -136,7 +140,9 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       if (!signal.aborted) throw error
     } finally {
       signal.removeEventListener('abort', leave)
-      own.end(evicted ? evictedError() : new ClusterError('NODE_CLOSED', 'the node was closed; open it again'))
+      const reason = evicted ? evictedError() : closedError()
+      own.end(reason)
+      void reading.close(reason)
       endService()
       own.close()
       const left = await executor.wipe()

@@ -128,7 +128,11 @@ export function grantOf(state: SecretCatalogueState, taskId: string): GrantedTas
 /**
  * What a task gets of a secret: the version that it asked for alone, under an id of its own, or the current one and, during a rotation, the other valid one.
  */
-function assignedTo(taskId: string, { version }: GrantReference, secret: CataloguedSecret): readonly AssignedSecret[] {
+function assignedTo(
+  taskId: string,
+  { version }: Pick<GrantReference, 'version'>,
+  secret: CataloguedSecret,
+): readonly AssignedSecret[] {
   const { id, name, values } = secret
   const one = (as: string, valueVersion: number | null): readonly AssignedSecret[] => {
     const value = valueVersion === null ? null : versionOf(values, valueVersion)?.value
@@ -139,9 +143,18 @@ function assignedTo(taskId: string, { version }: GrantReference, secret: Catalog
 }
 
 /**
+ * The valid values of a secret, for a host that grants it without a task: the current one under the id of the secret,
+ * and during a rotation the other one under `ID.next` or `ID.previous`. Do not dispose the handles.
+ */
+export function validValuesOf(state: SecretCatalogueState, id: string): readonly AssignedSecret[] {
+  const secret = partsOf(state).secrets.get(id)
+  return secret === undefined ? [] : assignedTo('', {}, secret)
+}
+
+/**
  * What a node is to have: its granted tasks, and exactly the secrets that these need, sorted by id.
  *
- * This is the only way by which values leave the catalogue. The handles stay the catalogue's: read them, copy them, do
+ * This is the only way by which values reach a task. The handles stay the catalogue's: read them, copy them, do
  * not dispose them. A task without any reference is listed with no secrets.
  *
  * @param taskIds - Only these tasks of the node, and what they need: for a caller that knows what has changed.

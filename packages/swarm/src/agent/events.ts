@@ -1,5 +1,6 @@
 import type { HeldEvictions } from '@leastwise/identity'
 import type { NodeDescription, NodeRole } from '../node-description.ts'
+import type { AskForSecrets } from '../secret-report.ts'
 import type { ManagerList, ManagerPeer, NetworkKey } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 import type { OutputRange, TaskOutput } from '../task-output.ts'
@@ -59,6 +60,11 @@ export interface Worker {
    * them.
    */
   readonly secretReports?: SecretReportQueue
+  /**
+   * Called for each new session, with the function that asks for secrets that the node reads without a task. That
+   * function rejects after the session has ended.
+   */
+  readonly onSession?: (askForSecrets: AskForSecrets) => void
 }
 
 /** The events that an agent reports to its host. */

@@ -1,6 +1,6 @@
 import type { PeerIdentity } from '@leastwise/identity'
 import type { Availability, NodeDescription, NodeRole } from '../node-description.ts'
-import type { SecretReport } from '../secret-report.ts'
+import type { SecretReport, SecretRequest } from '../secret-report.ts'
 import type { IssuanceState, SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet, TaskStatusUpdate } from '../task.ts'
 
@@ -183,6 +183,15 @@ export interface SwarmManager {
    * Without it, the host does not learn which task has which version of a secret. Stock Docker engines do not use it.
    */
   readonly secretReports?: SecretReportsPort
+  /**
+   * Answers a node that asks for secrets without a task: an error code for each name, or `''` if the value follows in
+   * its assignments. It is served only beside `secretReports`. Stock Docker engines do not use it.
+   */
+  readonly secretRequests?: (
+    session: NodeSession,
+    request: SecretRequest,
+    options: Waiting,
+  ) => Promise<readonly string[]>
   /**
    * Called when two live holders of one node's identity connect in turns, for example after a disk was cloned. Give
    * neither of them anything new until an operator has decided. It is called again for each heartbeat of their session.

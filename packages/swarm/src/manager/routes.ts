@@ -69,7 +69,7 @@ export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOpt
     if (manager.evictions !== undefined) router.service(Evictions, evictionsService(manager.evictions), handling)
     if (manager.metadata !== undefined) router.service(Metadata, metadataService(manager.metadata), handling)
     if (manager.secretReports !== undefined)
-      router.service(SecretReports, secretReportsService(manager.secretReports), handling)
+      router.service(SecretReports, secretReportsService(manager, sessions), handling)
     if (logs !== undefined) router.service(Logs, logsService(logs), handling)
     router.service(
       LogBrokerService,

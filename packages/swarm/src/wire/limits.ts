@@ -40,6 +40,10 @@ export const MAX_STATUS_UPDATES = 10_000
 // Limit (Node protocol): reports on secrets in a message | $ | `REQUEST_MALFORMED`
 export const MAX_SECRET_REPORTS = 1000
 
+/** Most names in a node's request for secrets. The answer to one request is one entry of the manager's log. */
+// Limit (Node protocol): names in a request for secrets | $ | `REQUEST_MALFORMED`
+export const MAX_REQUESTED_SECRETS = 100
+
 /** Most managers in a session message. Raft groups are small. */
 // Limit (Node protocol): managers in a message | $ | `MESSAGE_MALFORMED`
 export const MAX_MANAGERS = 128

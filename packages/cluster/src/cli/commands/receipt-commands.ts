@@ -36,11 +36,16 @@ const STATES: Readonly<Record<Receipt['state'], string>> = {
   refused: 'refused by',
 }
 
+function readerInWords({ taskId, nodeId, zone }: Receipt): string {
+  if (taskId !== undefined) return `task ${taskId} on node ${nodeId ?? '-'}`
+  if (nodeId !== undefined) return `node ${nodeId}`
+  return zone === undefined ? 'every task that has it' : `zone ${zone}`
+}
+
 function showReceipt(receipt: Receipt, { instant }: Style): string {
-  const { at, state, secret, version, pinned, taskId, nodeId, reason } = receipt
+  const { at, state, secret, version, pinned, reason } = receipt
   const which = `${secret} version ${version}${pinned === true ? ', pinned' : ''}`
-  const who = taskId === undefined ? 'every task that has it' : `task ${taskId} on node ${nodeId ?? '-'}`
-  return `${instant(at)}  ${which}  ${STATES[state]} ${who}${reason === undefined ? '' : `: ${reason}`}\n`
+  return `${instant(at)}  ${which}  ${STATES[state]} ${readerInWords(receipt)}${reason === undefined ? '' : `: ${reason}`}\n`
 }
 
 export const receiptsCommand: OperatorCommand = command<None, Line>(signReceipts, {

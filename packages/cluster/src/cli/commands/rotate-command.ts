@@ -80,7 +80,8 @@ async function* rotated(
 function progressInWords({ step, isBack, waitsFor }: SecretRotation): string {
   const work =
     step === 'offered' ? 'get the new value beside the old one' : `take up the ${isBack ? 'former' : 'new'} value`
-  return `${waitsFor.length} task(s) have to ${work}\n`
+  const readers = waitsFor.some(({ isNode }) => isNode === true) ? 'task(s) or node(s)' : 'task(s)'
+  return `${waitsFor.length} ${readers} have to ${work}\n`
 }
 
 function endInWords({ secret, value, unconfirmed }: Done): string {

@@ -2,11 +2,14 @@ import type { Reach } from '@leastwise/secrets'
 import type { SecretAnswer, VersionHolders } from '../../contract/answers.ts'
 import {
   createSecret,
+  grantSecret,
+  importSecrets,
   inspectSecret,
   listSecrets,
   readVersions,
   removeSecret,
   retireVersion,
+  revokeSecret,
   rollBackSecret,
   updateSecret,
 } from '../../contract/operations/secrets.ts'
@@ -25,6 +28,15 @@ const inWords = ({ zones, services }: Reach): string =>
 const showVersion = ({ id, name, valueVersion }: SecretAnswer): string => `${id}  ${name}  version ${valueVersion}`
 
 const SOME = 3
+
+/** The limit of a request to a manager. */
+const MAX_FILE_BYTES = 1024 * 1024
+
+const granteesInWords = ({ grants = [] }: SecretAnswer): string =>
+  grants.map(({ zone, nodeId }) => (zone === undefined ? `node ${nodeId}` : `zone ${zone}`)).join(', ')
+
+const showGrants = (secret: SecretAnswer): string =>
+  `${secret.id}  ${secret.name}  granted to ${granteesInWords(secret) || 'no node'}`
 
 /** Managers of earlier releases do not report the holders. */
 const holdersTable = (versions: readonly VersionHolders[]): string =>
@@ -58,6 +70,38 @@ export const secretCommands: readonly OperatorCommand[] = [
     summary: 'change the value of a secret while tasks use it; the new one is standard input, byte for byte',
     ask: async (input, { readInput }) => requestOf(updateSecret, { ...input, value: await readInput(MAX_INPUT_BYTES) }),
     show: showVersion,
+  }),
+  command(importSecrets, {
+    name: 'secret import',
+    usage: 'secret import FILE [--zone ZONE ...] [--service SERVICE ...]',
+    summary: 'create or update a secret for each variable of an .env file, all or none; - is standard input',
+    positionals: 1,
+    ask: async (input, { given, readInput }) => {
+      const [file = ''] = given.positionals
+      const { bytesAt } = await import('../../system/read-file.ts')
+      const content = file === '-' ? await readInput(MAX_FILE_BYTES) : bytesAt(file, 'the .env file', MAX_FILE_BYTES)
+      return requestOf(importSecrets, { ...input, content })
+    },
+    show: (imported, { list }) =>
+      list(
+        ['NAME', 'RESULT'],
+        (['created', 'updated', 'unchanged'] as const).flatMap((result) =>
+          imported[result].map((name) => [name, result]),
+        ),
+        'The file has no variables.',
+      ),
+  }),
+  command(grantSecret, {
+    name: 'secret grant',
+    usage: 'secret grant NAME|ID --zone ZONE|--node ID',
+    summary: 'let the program of a node read a secret, without a task',
+    show: showGrants,
+  }),
+  command(revokeSecret, {
+    name: 'secret revoke',
+    usage: 'secret revoke NAME|ID [--zone ZONE|--node ID]',
+    summary: 'end one grant of a secret, or all of them; the nodes wipe its value',
+    show: showGrants,
   }),
   command(rollBackSecret, {
     name: 'secret rollback',
@@ -98,7 +142,7 @@ export const secretCommands: readonly OperatorCommand[] = [
           secret.name,
           String(secret.sizeBytes),
           instant(secret.createdAt),
-          String(secret.users.length),
+          `${secret.users.length}${secret.grants === undefined ? '' : `, ${secret.grants.length} grant(s)`}`,
           inWords(secret),
         ]),
         'There are no secrets. To keep one: leastwise secret create NAME < FILE',
@@ -126,6 +170,7 @@ export const secretCommands: readonly OperatorCommand[] = [
           ['CREATED', instant(secret.createdAt)],
           ['CHANGED', instant(secret.updatedAt)],
           ['USED BY', secret.users.join(', ') || '-'],
+          ...(secret.grants === undefined ? [] : [['GRANTED TO', granteesInWords(secret)] as const]),
         ],
       )}\n\n${holdersTable(secret.versions ?? [])}`,
   }),

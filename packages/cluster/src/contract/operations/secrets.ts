@@ -3,6 +3,7 @@ import { checkArgument } from '../../system/options.ts'
 import type { Removed, SecretAnswer, SecretExplained, VersionHolders } from '../answers.ts'
 import type { Caller, Place, Reading } from '../caller.ts'
 import type { Condition } from '../condition.ts'
+import type { Grantee } from '../grantee.ts'
 import { type Call, type Field, type List, list, type None, type Read, type Stream } from '../operation.ts'
 import type { Receipt, ReceiptsHead, ReceiptsSeal } from '../receipt.ts'
 import type { RotateSecret, RotationEnd } from '../rotation-stage.ts'
@@ -52,11 +53,36 @@ export interface SecretDetails extends SecretAnswer {
   readonly conditions?: readonly Condition[]
 }
 
+/** The limits of imported secrets. A secret that exists has to have the ones that you give. */
+export type SecretImport = Pick<NewSecret, 'service' | 'zone'>
+
+/** The names of the imported variables, in the order of the file. */
+export interface ImportedSecrets {
+  readonly created: readonly string[]
+  readonly updated: readonly string[]
+  readonly unchanged: readonly string[]
+}
+
 interface OneSecret {
   readonly secret: string
 }
 
 const secret = { kind: 'name', argument: 'NAME|ID' } as const satisfies Field
+
+const LIMITS = {
+  zone: {
+    kind: 'names',
+    optional: true,
+    flag: '--zone ZONE',
+    help: 'only tasks in this zone can have it; may be repeated',
+  },
+  service: {
+    kind: 'names',
+    optional: true,
+    flag: '--service SERVICE',
+    help: 'only tasks of this service can have it; may be repeated',
+  },
+} as const
 
 export const createSecret: Call<
   NewSecret & {
@@ -72,18 +98,7 @@ export const createSecret: Call<
   fields: {
     name: { kind: 'string', argument: 'NAME' },
     labels: { kind: 'labels', optional: true, flag: '--label KEY=VALUE', help: 'a label; may be repeated' },
-    zone: {
-      kind: 'names',
-      optional: true,
-      flag: '--zone ZONE',
-      help: 'only tasks in this zone can have it; may be repeated',
-    },
-    service: {
-      kind: 'names',
-      optional: true,
-      flag: '--service SERVICE',
-      help: 'only tasks of this service can have it; may be repeated',
-    },
+    ...LIMITS,
     replace: {
       kind: 'boolean',
       optional: true,
@@ -126,6 +141,28 @@ export const updateSecret: Call<OneSecret & SecretUpdate & { readonly value: str
     },
   },
 }
+
+export const importSecrets: Call<SecretImport & { readonly content: string | Uint8Array }, ImportedSecrets> = {
+  path: 'secret/import',
+  form: 'call',
+  method: 'secrets.import',
+  refusesUndefined: true,
+  fields: { content: { kind: 'bytes' }, ...LIMITS },
+}
+
+export const grantSecret: Call<OneSecret & { readonly zone?: string; readonly nodeId?: string }, SecretAnswer> = {
+  path: 'secret/grant',
+  form: 'call',
+  method: 'secrets.grant',
+  refusesUndefined: true,
+  fields: {
+    secret,
+    zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'all nodes of this zone, also later ones' },
+    nodeId: { kind: 'id', optional: true, flag: '--node ID', help: 'one node' },
+  },
+}
+
+export const revokeSecret: typeof grantSecret = { ...grantSecret, path: 'secret/revoke', method: 'secrets.revoke' }
 
 export const rollBackSecret: Call<OneSecret & { readonly to?: number }, SecretAnswer> = {
   path: 'secret/rollback',
@@ -223,6 +260,43 @@ export interface SecretCalls<Where extends Place = 'here'> {
    */
   readonly update: (secret: string, value: string | Uint8Array, options?: SecretUpdate) => Promise<SecretAnswer>
   /**
+   * Creates or updates a secret for each variable of an .env file, as `dotenv` reads it. All succeed, or none does. A
+   * secret that has the value already gets no new version. Bytes may be UTF-8 or UTF-16. With etcd, all changed values
+   * together have to fit into one log entry of 1 MiB.
+   *
+   * @param content - The content of the file, not its path.
+   * @throws ClusterError `USAGE` for a line that `dotenv` would skip.
+   * @throws SecretsError `SECRET_NAME_INVALID`, or `SECRET_VALUE_SIZE` for an empty value. The message names the lines.
+   *
+   * @example
+   * ```ts
+   * const { created } = await manager.secrets.import('SMTP_USER=mailer\nSMTP_PASSWORD="correct horse"\n')
+   * assert.deepEqual(created, ['SMTP_USER', 'SMTP_PASSWORD'])
+   * ```
+   */
+  readonly import: (content: string | Uint8Array, options?: SecretImport) => Promise<ImportedSecrets>
+  /**
+   * Lets one node, or every node of a zone, read a secret with `node.secrets`. That includes nodes that join the zone
+   * later. A repeated call changes nothing. A granted secret cannot be removed or replaced.
+   *
+   * @throws SecretsError `SECRET_WRONG_ZONE` outside of the secret's zones, `SECRET_WRONG_SERVICE` if it has services.
+   *
+   * @example
+   * ```ts
+   * await manager.secrets.create({ name: 'webhook-key', value: 'one' })
+   * const { grants } = await manager.secrets.grant('webhook-key', { zone: 'agents' })
+   * assert.deepEqual(grants, [{ zone: 'agents' }])
+   * ```
+   */
+  readonly grant: (secret: string, to: Grantee) => Promise<SecretAnswer>
+  /**
+   * Ends one grant, or all grants of the secret if you name none. Nodes without another grant wipe the value when they
+   * are connected. A program may have kept a copy, so update the secret, too. A repeated call changes nothing.
+   *
+   * @throws ClusterError `USAGE` for a node that has the secret only through its zone.
+   */
+  readonly revoke: (secret: string, from?: Grantee) => Promise<SecretAnswer>
+  /**
    * Gives tasks the former value again, or that of the version `to`, as a new version.
    *
    * @throws SecretsError `SECRET_VERSION_UNKNOWN` if that value was erased, as it is after a rotation.
@@ -262,7 +336,7 @@ export interface SecretCalls<Where extends Place = 'here'> {
   readonly signedReceipts: () => Promise<string>
   /** Lists who can read a secret, and why. */
   readonly explain: (secret: string) => Reading<Where, SecretExplained>
-  /** Removes a secret that no task uses, and erases its values. */
+  /** Removes a secret that no task uses and that is not granted, and erases its values. */
   readonly remove: (secret: string) => Promise<void>
 }
 
@@ -274,6 +348,9 @@ export const secretCalls = <Where extends Place>({
 }: Caller<Where>): Omit<SecretCalls<Where>, 'rotate'> => ({
   create: async (secret) => await call(createSecret, { keepsSame: true }, secret),
   update: async (secret, value, options = {}) => await call(updateSecret, { secret, value }, options),
+  import: async (content, options = {}) => await call(importSecrets, { content }, options),
+  grant: async (secret, to) => await call(grantSecret, { secret }, to),
+  revoke: async (secret, from) => await call(revokeSecret, { secret }, from ?? {}),
   rollback: async (secret, options = {}) => await call(rollBackSecret, { secret }, options),
   retire: async (secret, version) => await call(retireVersion, { secret, version }),
   versions: (secret) => read(readVersions, { secret }),

@@ -5,6 +5,7 @@ import { ClusterError } from '../../errors.ts'
 import { rotationOf } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { readersOf } from '../state/parts/grant-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -50,7 +51,7 @@ export function rotationOperations({
   return [
     handle(followRotation, ({ secret }) => {
       const { id, users } = findSecret(store.state(), secret)
-      const pauseMs = PAUSE_PER_TASK_MS * users.length
+      const pauseMs = PAUSE_PER_TASK_MS * (users.length + readersOf(store.state().grants, id).length)
       return async function* (signal) {
         let said = ''
         for await (const state of store.watch({ signal })) {

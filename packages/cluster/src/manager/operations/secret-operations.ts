@@ -11,32 +11,45 @@ import {
 import type { SecretAnswer } from '../../contract/answers.ts'
 import {
   createSecret,
+  grantSecret,
+  importSecrets,
   inspectSecret,
   listReceipts,
   listSecrets,
   readVersions,
   removeSecret,
   retireVersion,
+  revokeSecret,
   rollBackSecret,
   signReceipts,
   updateSecret,
 } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
+import { grantCommands, revokeCommands } from '../secrets/change-grants.ts'
 import { createOrKeep } from '../secrets/create-secret.ts'
+import { importEnvFile } from '../secrets/import-secrets.ts'
 import { signedReceipts } from '../secrets/receipts-file.ts'
 import { versionHolders } from '../secrets/secret-holders.ts'
 import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
-import type { ClusterState } from '../state/cluster-state.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
+import { granteesOf } from '../state/parts/grant-book.ts'
 import { receiptsIn } from '../state/parts/receipt-book.ts'
 import { type Handler, handle } from './handler.ts'
 import { answerList, placeInTime } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
-const secretAnswer = (secret: SecretDetails): SecretAnswer => {
+const secretAnswer = (state: ClusterState, given: string): SecretAnswer => {
+  const secret = findSecret(state, given)
+  const grants = granteesOf(state.grants, secret.id)
   const { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes, users } = secret
   const facts = { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes }
-  return { ...facts, users: users.map(({ taskId }) => taskId), ...reachOf(secret) }
+  return {
+    ...facts,
+    users: users.map(({ taskId }) => taskId),
+    ...reachOf(secret),
+    ...(grants.length === 0 ? {} : { grants }),
+  }
 }
 
 export function findSecret(state: ClusterState, given: string, target?: string): SecretDetails {
@@ -50,23 +63,30 @@ export function findSecret(state: ClusterState, given: string, target?: string):
 type ValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
 
 export function secretOperations(context: OperationContext): readonly Handler[] {
-  const { store, eraser, conditions, now, keys } = context
-  /** Applies a command, and returns the secret as it is afterwards. */
-  const change = async (given: string, commandFor: (id: string) => ValueCommand): Promise<SecretAnswer> => {
+  const { store, eraser, conditions, now, keys, presence } = context
+  /** Commits the commands for a secret, and returns the secret as it is afterwards. */
+  const commit = async (
+    given: string,
+    plan: (state: ClusterState, secret: SecretDetails) => readonly ClusterCommand[],
+  ): Promise<SecretAnswer> => {
     let id = ''
     const state = await store.commit((current) => {
       const secret = findSecret(current, given)
       id = secret.id
-      const command = commandFor(id)
+      return plan(current, secret)
+    })
+    return secretAnswer(state, id)
+  }
+  const change = async (given: string, commandFor: (id: string) => ValueCommand): Promise<SecretAnswer> =>
+    await commit(given, (_state, secret) => {
+      const command = commandFor(secret.id)
       if (command.type !== 'retire') checkOwnValue(secret)
       return [{ part: 'secrets', command }]
     })
-    return secretAnswer(findSecret(state, id))
-  }
   return [
     handle(createSecret, async (secret) => {
       const { id, keptLimits } = await createOrKeep(context, secret)
-      const answer = secretAnswer(findSecret(store.state(), id))
+      const answer = secretAnswer(store.state(), id)
       return keptLimits ? { ...answer, keptLimits } : answer
     }),
     handle(updateSecret, async ({ secret: given, value, keep, expiresInMs }) => {
@@ -94,13 +114,24 @@ export function secretOperations(context: OperationContext): readonly Handler[] 
       await eraser.erase()
       return secret
     }),
+    handle(importSecrets, async (input) => await importEnvFile(context, input)),
+    handle(
+      grantSecret,
+      async ({ secret: given, ...to }) =>
+        await commit(given, (state, secret) => grantCommands(state, secret, to, { presence, at: now() })),
+    ),
+    handle(
+      revokeSecret,
+      async ({ secret: given, ...to }) =>
+        await commit(given, (state, { id }) => revokeCommands(state, id, to, { presence })),
+    ),
     handle(readVersions, ({ secret }) => secretVersions(store.state().secrets, findSecret(store.state(), secret).id)),
     handle(listSecrets, (input) => {
       const state = store.state()
       return answerList(input, {
         items: secretsIn(state.secrets),
         keyOf: ({ name }) => name,
-        answerOf: ({ id }) => secretAnswer(findSecret(state, id)),
+        answerOf: ({ id }) => secretAnswer(state, id),
         filters: {
           id: ({ id }, value) => id.startsWith(value),
           label: ({ labels }, value) => {
@@ -116,7 +147,7 @@ export function secretOperations(context: OperationContext): readonly Handler[] 
     handle(inspectSecret, ({ secret: given, versions = false }) => {
       const state = store.state()
       const secret = findSecret(state, given)
-      const answer = secretAnswer(secret)
+      const answer = secretAnswer(state, secret.id)
       if (!versions) return answer
       return { ...answer, versions: versionHolders(state, secret.id), conditions: conditions.ofSecret(secret) }
     }),

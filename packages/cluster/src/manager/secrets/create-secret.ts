@@ -30,6 +30,10 @@ const NO_VALUE = new Uint8Array(0)
 const namesIn = (given: string | readonly string[] | undefined): readonly string[] | undefined =>
   given === undefined ? undefined : String(given).split(',')
 
+/** The zones and services that a request names. */
+export const requestedReach = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
+  reachOf({ zones: namesIn(zone)?.map(parseZone), services: namesIn(service) })
+
 /** Returns the secret if it exists exactly as requested. */
 function findSame(
   { secrets }: ClusterState,
@@ -80,7 +84,7 @@ export async function createOrKeep(
   parts: Parts,
   { keepsSame = false, ...request }: Request & { readonly keepsSame?: boolean },
 ): Promise<CreatedSecret> {
-  const reach = reachOf({ zones: namesIn(request.zone)?.map(parseZone), services: namesIn(request.service) })
+  const reach = requestedReach(request)
   const find = (): CreatedSecret | null => (keepsSame ? findSame(parts.store.state(), request, reach) : null)
   try {
     return find() ?? (await create(parts, request, reach))

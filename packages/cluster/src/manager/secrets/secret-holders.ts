@@ -3,14 +3,17 @@ import type { VersionHolders } from '../../contract/answers.ts'
 import { type AwaitedReader, originOf, type SecretRotation, stageOf } from '../../contract/rotation-stage.ts'
 import { lookUp } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { holdingOf, type Refusal } from '../state/parts/holdings.ts'
+import { readersOf } from '../state/parts/grant-book.ts'
+import { type HeldVersion, holdingOf, type Refusal } from '../state/parts/holdings.ts'
 import { keyOf } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { usesOf } from './secret-uses.ts'
 
 interface User {
+  /** The id of the node, if the node reads the secret without a task. */
   readonly taskId: string
   readonly nodeId: string
+  readonly isNode?: true
   /** The versions that the task has pinned. */
   readonly pins: readonly number[]
   readonly follows: boolean
@@ -18,9 +21,27 @@ interface User {
   readonly refusals: readonly Refusal[]
 }
 
-/** The tasks that use a secret now. */
-function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User[] {
-  return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
+const hasIn =
+  (held: readonly HeldVersion[]): User['has'] =>
+  (version) => {
+    const ones = held.filter((one) => one.version === version)
+    return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
+  }
+
+/** The tasks and nodes that use a secret now. A node that has not asked for it is none of them. */
+function usersOf({ secrets, receipts, grants }: ClusterState, id: string): readonly User[] {
+  const nodes = readersOf(grants, id).map(
+    ({ nodeId, holding }): User => ({
+      taskId: nodeId,
+      nodeId,
+      isNode: true,
+      pins: [],
+      follows: true,
+      refusals: [],
+      has: hasIn(holding.held),
+    }),
+  )
+  const tasks = (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
     const references = grantOf(secrets, taskId)?.references.filter(({ secretId }) => secretId === id) ?? []
     const task = lookUp(receipts.tasks, taskId)
     const held = [false, true].flatMap((pinned) => holdingOf(task, keyOf(id, pinned)).held)
@@ -30,12 +51,10 @@ function usersOf({ secrets, receipts }: ClusterState, id: string): readonly User
       pins: references.flatMap(({ version }) => version ?? []),
       follows: references.some(({ version }) => version === undefined),
       refusals: holdingOf(task, keyOf(id, false)).refusals ?? [],
-      has: (version) => {
-        const ones = held.filter((one) => one.version === version)
-        return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
-      },
+      has: hasIn(held),
     }
   })
+  return [...tasks, ...nodes]
 }
 
 const VALID: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
@@ -70,9 +89,9 @@ export function rotationOf(state: ClusterState, id: string): SecretRotation | nu
     originOf(versions, valueVersion) === origin ? valueVersion : [],
   )
   const waitsFor = usersOf(state, id).flatMap(
-    ({ taskId, nodeId, follows, has, refusals }): readonly AwaitedReader[] => {
+    ({ taskId, nodeId, isNode, follows, has, refusals }): readonly AwaitedReader[] => {
       if (!follows) return []
-      const waiting = { taskId, nodeId, hasIt: false }
+      const waiting = { taskId, nodeId, hasIt: false, ...(isNode === undefined ? {} : { isNode }) }
       const refusal = refusals.find((one) => one.version === version)
       if (refusal !== undefined) return [{ ...waiting, refused: refusal.reason }]
       if (has(version) === null) return [waiting]

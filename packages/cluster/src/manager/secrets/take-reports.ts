@@ -5,6 +5,7 @@ import { lookUp } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { keyOf, type Reported } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
+import { readerReportCommands } from './node-readers.ts'
 
 /** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */
 function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 'secretId'> | null {
@@ -33,21 +34,24 @@ export const singleReports = ({ receipts }: ClusterState, reports: readonly Secr
     })
   })
 
-/** Returns the commands for a node's reports about its own tasks and existing versions. Other reports are ignored. */
+/** Returns the commands for a node's reports about its own tasks and readers. Other reports are ignored. */
 export function reportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],
   now: number,
 ): readonly ClusterCommand[] {
-  return reports.flatMap(({ taskId, secretId: assigned, at: nodeAt, ...report }): readonly ClusterCommand[] => {
-    const parts = partsOf(taskId, assigned)
-    const secret = parts === null ? null : nameOf(state, taskId, parts.secretId, nodeId)
-    if (parts === null || secret === null) return []
-    const newest = secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? null
-    if (newest !== null && report.version > newest) return []
-    const isRemoved = newest === null || findTask(state.tasks, taskId) === null
-    const command = { type: 'report' as const, ...parts, ...report, secret, taskId, nodeId, nodeAt, isRemoved, now }
-    return [{ part: 'receipts', command }]
-  })
+  const ofTasks = reports.flatMap(
+    ({ taskId, secretId: assigned, at: nodeAt, ...report }): readonly ClusterCommand[] => {
+      const parts = partsOf(taskId, assigned)
+      const secret = parts === null ? null : nameOf(state, taskId, parts.secretId, nodeId)
+      if (parts === null || secret === null) return []
+      const newest = secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? null
+      if (newest !== null && report.version > newest) return []
+      const isRemoved = newest === null || findTask(state.tasks, taskId) === null
+      const command = { type: 'report' as const, ...parts, ...report, secret, taskId, nodeId, nodeAt, isRemoved, now }
+      return [{ part: 'receipts', command }]
+    },
+  )
+  return [...ofTasks, ...readerReportCommands(state, nodeId, reports, now)]
 }

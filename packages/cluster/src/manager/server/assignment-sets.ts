@@ -21,8 +21,10 @@ import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { differencesOf, emptySharedMap, lookUp, type SharedMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
+import { readersOf } from '../state/parts/grant-book.ts'
 import { byAge, hasEnded, type TaskRecord, tasksOn } from '../state/parts/task-list.ts'
 import type { Store } from '../state/store.ts'
+import { ReaderValues } from './reader-assignments.ts'
 
 const isLiving = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasEnded(task)
 
@@ -187,16 +189,21 @@ function newValues(before: Secrets, after: Secrets): NewValues {
   return found
 }
 
-/** Returns the nodes whose tasks differ, or use a secret with a new value. */
+/** Returns the nodes whose tasks or readers differ, or use a secret with a new value. */
 const concerned = (before: ClusterState, after: ClusterState): readonly string[] => [
   ...[...differencesOf(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
+  ...[...differencesOf(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
   ...newValues(before.secrets, after.secrets).taskIds.keys(),
+  ...newValues(before.secrets, after.secrets).secretIds.flatMap((id) =>
+    readersOf(after.grants, id).map(({ nodeId }) => nodeId),
+  ),
 ]
 
 /** What a node has been sent. */
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
   readonly #held = new HeldSecrets()
+  readonly #read = new ReaderValues()
   #tasks: SharedMap<TaskRecord> = emptySharedMap()
   #number = 0
 
@@ -209,13 +216,15 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     // same tasks has the same secrets, except for new values.
     const { secretIds, taskIds } = newValues((before ?? state).secrets, state.secrets)
     const changed = secretIds.filter(this.#held.has)
-    if (this.#number > 0 && tasks === this.#tasks && changed.length === 0) return null
+    const read = this.#read.look(state, this.name, secretIds)
+    const isSame = tasks === this.#tasks && changed.length + read.fresh.length + read.idle.length === 0
+    if (this.#number > 0 && isSame) return null
     const { gone, come } = changesBetween(this.#tasks, tasks)
     this.#tasks = tasks
     const following = [...(taskIds.get(this.name) ?? [])].filter((id) => isLiving(lookUp(tasks, id)))
     const { secrets } = assignmentsOf(state.secrets, this.name, [...come.map(({ id }) => id), ...following])
-    const fresh = this.#held.take(come, secrets)
-    const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets)]
+    const fresh = [...this.#held.take(come, secrets), ...read.fresh]
+    const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
     // Another task may have got the id of a removed one.
     const stays = new Set(come.map(({ id }) => id))
     const changes = [

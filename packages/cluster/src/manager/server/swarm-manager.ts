@@ -9,6 +9,7 @@ import type {
   SwarmManager,
   Waiting,
 } from '@leastwise/swarm'
+import { READER_LABEL } from '../../contract/grantee.ts'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
 import { formerRootsDrain } from '../ca/root/exposed-root.ts'
@@ -16,6 +17,7 @@ import { createRecovering } from '../nodes/recovering.ts'
 import { createDeparture, noteReturn } from '../nodes/temporary/departure.ts'
 import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
+import { answerRequest, endEarlierReaders } from '../secrets/node-readers.ts'
 import { reportCommands, singleReports } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { foundedCluster } from '../state/founded-cluster.ts'
@@ -139,11 +141,12 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   return {
     ...certificateCalls(options),
 
-    session: ({ nodeId }, { hostname, plugins }) => {
+    session: ({ nodeId }, { hostname, labels, plugins }) => {
       // Docker engines report this driver. They reject any task that is not a container.
       const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
       presence.named(nodeId, hostname, isEngine)
-      return store.follow(concerned, new SessionNews(nodeId, commonNews))
+      const begin = endEarlierReaders(options, nodeId, labels[READER_LABEL])
+      return store.follow(concerned, new SessionNews(nodeId, commonNews), begin)
     },
 
     assignments: ({ nodeId }, options) =>
@@ -193,6 +196,8 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
       for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
         await store.commit((state) => reportCommands(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
     },
+
+    secretRequests: async ({ nodeId }, request) => await answerRequest(options, nodeId, request),
 
     rival,
 

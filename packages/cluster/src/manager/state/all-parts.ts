@@ -1,4 +1,5 @@
 import { absenceBook } from './parts/absences.ts'
+import { grantBook } from './parts/grant-book.ts'
 import { hostStates } from './parts/host-state.ts'
 import { authorityPart } from './parts/identity/authority.ts'
 import { evictionsPart } from './parts/identity/evictions.ts'
@@ -34,4 +35,5 @@ export const PARTS = {
   host: hostStates,
   receipts: receiptBook,
   absences: absenceBook,
+  grants: grantBook,
 } as const

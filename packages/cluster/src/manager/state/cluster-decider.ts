@@ -1,5 +1,5 @@
 import { nodeOf } from '@leastwise/identity'
-import { secretCatalogue } from '@leastwise/secrets'
+import { SecretsError, secretCatalogue } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
 import { valuesOf } from '../../storage/shared-map.ts'
 import { PARTS } from './all-parts.ts'
@@ -17,6 +17,7 @@ import type {
 import { decideMembership, decideOperators } from './decide-membership.ts'
 import { generationOf } from './event-kinds.ts'
 import { TEMPORARY_GENERATION } from './parts/absences.ts'
+import { entriesOf } from './parts/grant-book.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
 import { tasksOn } from './parts/task-records.ts'
@@ -43,6 +44,13 @@ const decidePart = <Part extends PartName>(
 const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
   [...managers].find(([, { reads }]) => reads < generation) ?? null
 
+/** Refuses to remove a secret that is granted to nodes. Otherwise the records of its former readers go with it. */
+function forgetReaders(state: ClusterState, secretId: string): readonly ClusterEvent[] {
+  if (entriesOf(state.grants.grants, secretId).size > 0)
+    throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')
+  return decidePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
+}
+
 function decideOne(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
   if (input.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
@@ -50,6 +58,8 @@ function decideOne(state: ClusterState, input: ClusterCommand): readonly Cluster
   if (input.part === 'absences' && olderManager(state, TEMPORARY_GENERATION) !== null) return []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
+  if (input.part === 'secrets' && input.command.type === 'remove')
+    return [...forgetReaders(state, input.command.id), ...decidePart(state, input)]
   if (input.part !== 'secrets' || input.command.type !== 'grant') return decidePart(state, input)
   // The zone of a grant always comes from the node's record, never from the caller.
   const { zone: _, ...command } = input.command

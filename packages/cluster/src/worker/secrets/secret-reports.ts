@@ -27,8 +27,10 @@ export interface SecretReporter {
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
 
-export function createSecretReporter(now: () => number): SecretReporter {
-  const queue = createSecretReportQueue()
+export function createSecretReporter(
+  now: () => number,
+  queue: SecretReportQueue = createSecretReportQueue(),
+): SecretReporter {
   /** The last report for each version, by task. */
   const known = new Map<string, Map<string, SecretReport>>()
   /** The versions in environment variables, by task. */

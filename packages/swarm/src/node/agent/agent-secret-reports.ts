@@ -1,5 +1,6 @@
-import { onAbort } from '../../abortable.ts'
+import { linkSignals, onAbort } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
+import type { AskForSecrets } from '../../secret-report.ts'
 import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
 import { encodeSecretReport } from '../../wire/secret-report.ts'
 import { eventCodeOf } from '../../wire/status.ts'
@@ -10,7 +11,7 @@ import type { AgentSessionOptions } from './session-options.ts'
 export type SendSecretReportsOptions = Pick<
   AgentSessionOptions,
   'calls' | 'clock' | 'emit' | 'random' | 'signal' | 'worker'
->
+> & { readonly sessionId: string }
 
 /**
  * Sends the worker's secret reports until the session ends. Reports that did not arrive are sent again. A failure does
@@ -19,6 +20,7 @@ export type SendSecretReportsOptions = Pick<
  */
 export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
   const { calls, clock, random, emit, signal } = options
+  options.worker.onSession?.(createSecretAsker(options))
   const queue = options.worker.secretReports
   for (let backoffMs = 0; queue !== undefined; ) {
     const batch = await queue.take({ signal })
@@ -44,3 +46,17 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
   using abortion = onAbort(signal)
   await abortion.aborted
 }
+
+/** Returns the function by which a worker asks for secrets in this session, until the signal fires. */
+const createSecretAsker =
+  ({ calls, sessionId, signal }: SendSecretReportsOptions): AskForSecrets =>
+  async ({ readerId, names }, options) => {
+    using both = linkSignals(signal, options.signal)
+    const request = { sessionId, readerId, names: [...names] }
+    try {
+      return (await call(both.signal, async (within) => await calls().secretReports.ask(request, within))).refusals
+    } catch (error) {
+      if (isUnimplemented(error)) return null
+      throw error
+    }
+  }

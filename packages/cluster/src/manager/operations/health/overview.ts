@@ -1,7 +1,7 @@
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
-import { valuesOf } from '../../../storage/shared-map.ts'
+import { lookUp, valuesOf } from '../../../storage/shared-map.ts'
 import { VERSION } from '../../../system/version.ts'
 import { hasTwoHolders } from '../../nodes/two-holders.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
@@ -24,10 +24,12 @@ function warning(kind: Warning['kind'], all: readonly string[], at?: number): re
 }
 
 /** Ended tasks that are still remembered count as users, so the secret of a nightly job is in use. */
-function unusedSecrets({ secrets, tasks }: ClusterState): readonly string[] {
+function unusedSecrets({ secrets, tasks, grants }: ClusterState): readonly string[] {
   const used = new Set<string>()
   for (const task of valuesOf(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
-  return listSecrets(secrets).flatMap(({ id, name }) => (used.has(id) ? [] : [name]))
+  return listSecrets(secrets).flatMap(({ id, name }) =>
+    used.has(id) || lookUp(grants.grants, id) !== null ? [] : [name],
+  )
 }
 
 const isRotating = (secrets: ClusterState['secrets'], id: string): boolean =>

@@ -6,8 +6,10 @@ import { originOf } from '../../../contract/rotation-stage.ts'
 import { valuesOf } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
+import { grantFor } from '../../state/parts/grant-book.ts'
 import { receiptsIn } from '../../state/parts/receipt-book.ts'
 import { hasEnded, tasksOn } from '../../state/parts/task-list.ts'
+import { readersOn, validVersionsSent } from '../../state/reader-commands.ts'
 
 interface ValidValues {
   readonly has: (version: number) => boolean
@@ -37,13 +39,16 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
     known.set(secretId, valid)
     return valid
   }
-  for (const { taskId = '-', secretId, version, ...receipt } of receiptsIn(state.receipts)) {
+  for (const { taskId, secretId, version, ...receipt } of receiptsIn(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
     // A node has received a value that it refuses, but the refusal does not say which value the task has.
-    if (receipt.state !== 'refused') noted.add(`${taskId} ${secretId}`)
+    if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
     // A value that has been replaced is useless to a thief.
-    if (validOf(secretId).has(version)) reached.set(secretId, `task ${taskId} had it`)
+    if (validOf(secretId).has(version))
+      reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
   }
+  for (const reader of readersOn(state, nodeId))
+    if (validVersionsSent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
   for (const task of valuesOf(tasksOn(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // Until its end the task was sent each new value, whatever its node has reported.
@@ -101,7 +106,11 @@ export function stepsAfterTheft(
         })
   }
   for (const { id, name } of listSecrets(state.secrets)) {
-    const why = reached.get(id) ?? (isManager ? 'a manager can read every secret' : undefined)
+    const isGranted = node !== null && grantFor(state.grants, id, node) !== null
+    const why =
+      reached.get(id) ??
+      (isGranted ? 'a thief of its key can ask for it' : undefined) ??
+      (isManager ? 'a manager can read every secret' : undefined)
     if (why !== undefined) steps.push({ kind: 'secret', id: name, why, command: ['secret', 'update', name] })
   }
   return steps

@@ -4,6 +4,7 @@ import type { SecretReader } from '../../../contract/answers.ts'
 import { usesOf } from '../../secrets/secret-uses.ts'
 import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { granteesOf, readersOf as nodesReading } from '../../state/parts/grant-book.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 
 /**
@@ -23,6 +24,23 @@ function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): 
   })
 }
 
+/** Lists the zones and nodes to which a secret is granted, and the nodes that read it. */
+function nodesWith({ grants, membership }: ClusterState, id: string, what: string): readonly SecretReader[] {
+  const grantees = granteesOf(grants, id)
+  if (grantees.length === 0) return []
+  const counts = new Map<string | undefined, number>()
+  for (const { zone } of listNodes(membership)) counts.set(zone, (counts.get(zone) ?? 0) + 1)
+  const reading = new Set(nodesReading(grants, id).map(({ nodeId }) => nodeId))
+  return [
+    ...[...reading].sort().map((nodeId) => ({ kind: 'node', id: nodeId, why: `it reads ${what} by a grant` }) as const),
+    ...grantees.flatMap(({ zone, nodeId }): readonly SecretReader[] => {
+      if (zone !== undefined)
+        return [{ kind: 'workers', zone, count: counts.get(zone) ?? 0, why: `${what} is granted to the zone` }]
+      return reading.has(nodeId) ? [] : [{ kind: 'node', id: nodeId, why: `${what} is granted to it` }]
+    }),
+  ]
+}
+
 /** The workers on which a task could get a secret, by zone. */
 function workersFor(state: ClusterState, { zones, services }: SecretSummary, what: string): readonly SecretReader[] {
   const task = services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
@@ -38,8 +56,8 @@ function workersFor(state: ClusterState, { zones, services }: SecretSummary, wha
 }
 
 /**
- * Lists the readers of a secret, each with the reason: managers, tasks that have it, and workers and operators that
- * could get it through a task.
+ * Lists the readers of a secret, each with the reason: managers, tasks that have it, nodes with a grant, and
+ * workers and operators that could get it through a task.
  *
  * @param copies - The other secrets that follow the same value of a source.
  */
@@ -58,6 +76,8 @@ export function readersOf(
     ),
     ...tasksWith(state, secret.id, 'the secret'),
     ...copies.flatMap((copy) => tasksWith(state, copy.id, inWords(copy))),
+    ...nodesWith(state, secret.id, 'the secret'),
+    ...copies.flatMap((copy) => nodesWith(state, copy.id, inWords(copy))),
     ...workersFor(state, secret, 'it'),
     ...copies.flatMap((copy) => (copy.taskId === null ? workersFor(state, copy, inWords(copy)) : [])),
     ...listOperators(state.operators).map(({ name }) => ({

@@ -42,7 +42,7 @@ const MAX_HELD = 3
 /** The current version, and the next one of a rotation. */
 const MAX_REFUSALS = 2
 
-const EMPTY_HOLDING: Holding = { last: 0, refused: 0, held: [] }
+export const EMPTY_HOLDING: Holding = { last: 0, refused: 0, held: [] }
 
 export const holdingOf = (task: TaskHoldings | null, key: string): Holding =>
   task !== null && Object.hasOwn(task.secrets, key) ? (task.secrets[key] ?? EMPTY_HOLDING) : EMPTY_HOLDING

@@ -54,7 +54,13 @@ export interface Reported extends Required<Pick<Receipt, 'nodeId' | 'secret' | '
   readonly now: number
 }
 
-export type ReceiptCommand = Granted | Reported
+/** A receipt about a node that reads a secret without a task. The caller has checked that it is new. */
+interface Noted {
+  readonly type: 'note'
+  readonly receipt: Omit<Receipt, 'number' | 'taskId'>
+}
+
+export type ReceiptCommand = Granted | Noted | Reported
 
 export type ReceiptEvent =
   | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
@@ -168,6 +174,7 @@ export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> =
   },
 
   decide(book: ReceiptBook, command: ReceiptCommand): readonly ReceiptEvent[] {
+    if (command.type === 'note') return [{ type: 'receipt-noted', receipt: command.receipt }]
     const { type, now: at, secretId, secret, version, pinned, taskId, nodeId } = command
     const what = { secretId, secret, version, ...(pinned ? { pinned } : {}) }
     const who = { ...(taskId === undefined ? {} : { taskId }), ...(nodeId === undefined ? {} : { nodeId }) }

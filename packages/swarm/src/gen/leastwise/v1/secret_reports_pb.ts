@@ -13,7 +13,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file leastwise/v1/secret_reports.proto.
  */
 export const file_leastwise_v1_secret_reports: GenFile = /*@__PURE__*/
-  fileDesc("CiFsZWFzdHdpc2UvdjEvc2VjcmV0X3JlcG9ydHMucHJvdG8SDGxlYXN0d2lzZS52MSKMAQoMU2VjcmV0UmVwb3J0Eg8KB3Rhc2tfaWQYASABKAkSEQoJc2VjcmV0X2lkGAIgASgJEg8KB3ZlcnNpb24YAyABKAQSKAoFc3RhdGUYBCABKA4yGS5sZWFzdHdpc2UudjEuU2VjcmV0U3RhdGUSDQoFYXRfbXMYBSABKAMSDgoGcmVhc29uGAYgASgJIjwKDVJlcG9ydFJlcXVlc3QSKwoHcmVwb3J0cxgBIAMoCzIaLmxlYXN0d2lzZS52MS5TZWNyZXRSZXBvcnQiEAoOUmVwb3J0UmVzcG9uc2UqjAEKC1NlY3JldFN0YXRlEhwKGFNFQ1JFVF9TVEFURV9VTlNQRUNJRklFRBAAEhUKEVNFQ1JFVF9TVEFURV9IRUxEEAESFgoSU0VDUkVUX1NUQVRFX1RBS0VOEAISFgoSU0VDUkVUX1NUQVRFX1dJUEVEEAMSGAoUU0VDUkVUX1NUQVRFX1JFRlVTRUQQBDJUCg1TZWNyZXRSZXBvcnRzEkMKBlJlcG9ydBIbLmxlYXN0d2lzZS52MS5SZXBvcnRSZXF1ZXN0GhwubGVhc3R3aXNlLnYxLlJlcG9ydFJlc3BvbnNlYgZwcm90bzM");
+  fileDesc("CiFsZWFzdHdpc2UvdjEvc2VjcmV0X3JlcG9ydHMucHJvdG8SDGxlYXN0d2lzZS52MSKMAQoMU2VjcmV0UmVwb3J0Eg8KB3Rhc2tfaWQYASABKAkSEQoJc2VjcmV0X2lkGAIgASgJEg8KB3ZlcnNpb24YAyABKAQSKAoFc3RhdGUYBCABKA4yGS5sZWFzdHdpc2UudjEuU2VjcmV0U3RhdGUSDQoFYXRfbXMYBSABKAMSDgoGcmVhc29uGAYgASgJIjwKDVJlcG9ydFJlcXVlc3QSKwoHcmVwb3J0cxgBIAMoCzIaLmxlYXN0d2lzZS52MS5TZWNyZXRSZXBvcnQiEAoOUmVwb3J0UmVzcG9uc2UiQgoKQXNrUmVxdWVzdBISCgpzZXNzaW9uX2lkGAEgASgJEhEKCXJlYWRlcl9pZBgCIAEoCRINCgVuYW1lcxgDIAMoCSIfCgtBc2tSZXNwb25zZRIQCghyZWZ1c2FscxgBIAMoCSqMAQoLU2VjcmV0U3RhdGUSHAoYU0VDUkVUX1NUQVRFX1VOU1BFQ0lGSUVEEAASFQoRU0VDUkVUX1NUQVRFX0hFTEQQARIWChJTRUNSRVRfU1RBVEVfVEFLRU4QAhIWChJTRUNSRVRfU1RBVEVfV0lQRUQQAxIYChRTRUNSRVRfU1RBVEVfUkVGVVNFRBAEMpABCg1TZWNyZXRSZXBvcnRzEkMKBlJlcG9ydBIbLmxlYXN0d2lzZS52MS5SZXBvcnRSZXF1ZXN0GhwubGVhc3R3aXNlLnYxLlJlcG9ydFJlc3BvbnNlEjoKA0FzaxIYLmxlYXN0d2lzZS52MS5Bc2tSZXF1ZXN0GhkubGVhc3R3aXNlLnYxLkFza1Jlc3BvbnNlYgZwcm90bzM");
 
 /**
  * @generated from message leastwise.v1.SecretReport
@@ -94,6 +94,56 @@ export const ReportResponseSchema: GenMessage<ReportResponse> = /*@__PURE__*/
   messageDesc(file_leastwise_v1_secret_reports, 2);
 
 /**
+ * @generated from message leastwise.v1.AskRequest
+ */
+export type AskRequest = Message<"leastwise.v1.AskRequest"> & {
+  /**
+   * @generated from field: string session_id = 1;
+   */
+  sessionId: string;
+
+  /**
+   * Begins with `leastwise-reader-`, and is new at each start of the node.
+   *
+   * @generated from field: string reader_id = 2;
+   */
+  readerId: string;
+
+  /**
+   * At most 100. Without names, the reader ends and gets no more values.
+   *
+   * @generated from field: repeated string names = 3;
+   */
+  names: string[];
+};
+
+/**
+ * Describes the message leastwise.v1.AskRequest.
+ * Use `create(AskRequestSchema)` to create a new message.
+ */
+export const AskRequestSchema: GenMessage<AskRequest> = /*@__PURE__*/
+  messageDesc(file_leastwise_v1_secret_reports, 3);
+
+/**
+ * @generated from message leastwise.v1.AskResponse
+ */
+export type AskResponse = Message<"leastwise.v1.AskResponse"> & {
+  /**
+   * For each name an error code, or the empty string if the value follows.
+   *
+   * @generated from field: repeated string refusals = 1;
+   */
+  refusals: string[];
+};
+
+/**
+ * Describes the message leastwise.v1.AskResponse.
+ * Use `create(AskResponseSchema)` to create a new message.
+ */
+export const AskResponseSchema: GenMessage<AskResponse> = /*@__PURE__*/
+  messageDesc(file_leastwise_v1_secret_reports, 4);
+
+/**
  * @generated from enum leastwise.v1.SecretState
  */
 export const SecretState = {
@@ -158,6 +208,17 @@ export const SecretReports: GenService<{
     methodKind: "unary";
     input: typeof ReportRequestSchema;
     output: typeof ReportResponseSchema;
+  },
+  /**
+   * Asks for secrets that are granted to the node itself. Their values follow in its assignments, under the ids
+   * `READER.SECRET`. A node names its reader in the label `leastwise.reader` of its description.
+   *
+   * @generated from rpc leastwise.v1.SecretReports.Ask
+   */
+  ask: {
+    methodKind: "unary";
+    input: typeof AskRequestSchema;
+    output: typeof AskResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_leastwise_v1_secret_reports, 0);

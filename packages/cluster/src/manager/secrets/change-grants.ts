@@ -1,0 +1,86 @@
+import { type NodeRecord, parseZone } from '@leastwise/identity'
+import { type SecretSummary, SecretsError } from '@leastwise/secrets'
+import type { Grantee } from '../../contract/grantee.ts'
+import { ClusterError } from '../../errors.ts'
+import { findNode, type Wanted } from '../nodes/find-node.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { findGrant, grantFor } from '../state/parts/grant-book.ts'
+import { newestVersion } from './node-readers.ts'
+import { sourcedSecret } from './sources/sourced-secrets.ts'
+
+/** The zone or the node, as a request names it. */
+interface Named {
+  readonly zone?: string
+  readonly nodeId?: string
+}
+
+const needsOne = (): ClusterError => new ClusterError('USAGE', 'a grant is for a zone or for a node; name one of them')
+
+/** Returns null if the request names neither a zone nor a node. */
+function findGrantee(
+  state: ClusterState,
+  { zone, nodeId }: Named,
+  wanted: Wanted,
+): { readonly to: Grantee; readonly node: NodeRecord | null } | null {
+  if (zone !== undefined && nodeId !== undefined) throw needsOne()
+  if (zone !== undefined) return { to: { zone: parseZone(zone) }, node: null }
+  if (nodeId === undefined) return null
+  const node = findNode(state, nodeId, wanted)
+  return { to: { nodeId: node.nodeId }, node }
+}
+
+/** Refuses a grant that would reach further than the limits of the secret. */
+function checkLimits(secret: SecretSummary, zone: string | undefined): void {
+  const { zones, services } = secret
+  if ((sourcedSecret(secret)?.taskId ?? null) !== null)
+    throw new ClusterError('USAGE', 'this secret was made for one task; create another one from the same source')
+  if (services !== undefined)
+    throw new SecretsError(
+      'SECRET_WRONG_SERVICE',
+      `the secret is only for tasks of the service ${services.join(' or ')}; grant a secret without that limit`,
+    )
+  if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
+    throw new SecretsError(
+      'SECRET_WRONG_ZONE',
+      `the secret is only for nodes of zone ${zones.join(' or ')}; grant it there`,
+    )
+}
+
+export function grantCommands(
+  state: ClusterState,
+  secret: SecretSummary,
+  named: Named,
+  { presence, at }: Required<Pick<Wanted, 'presence'>> & { readonly at: number },
+): readonly ClusterCommand[] {
+  const found = findGrantee(state, named, { presence, role: 'worker' })
+  if (found === null) throw needsOne()
+  const { to, node } = found
+  checkLimits(secret, to.zone ?? node?.zone)
+  const { id: secretId, name, valueVersion: version } = secret
+  if (findGrant(state.grants, secretId, to) !== null) return []
+  const receipt = { at, state: 'granted', secretId, secret: name, version, ...to } as const
+  return [
+    { part: 'grants', command: { type: 'secret-granted', secretId, to } },
+    { part: 'receipts', command: { type: 'note', receipt } },
+  ]
+}
+
+export function revokeCommands(
+  state: ClusterState,
+  secretId: string,
+  named: Named,
+  wanted: Wanted,
+): readonly ClusterCommand[] {
+  const { to, node = null } = findGrantee(state, named, wanted) ?? {}
+  const zone = node === null ? undefined : grantFor(state.grants, secretId, node)?.to.zone
+  // Success would make the operator believe that the node has lost the secret.
+  if (to !== undefined && zone !== undefined && findGrant(state.grants, secretId, to) === null)
+    throw new ClusterError(
+      'USAGE',
+      `the node has the secret by the grant to its zone ${zone}; revoke that grant, or remove the node`,
+    )
+  const newest = newestVersion(state, secretId)
+  return [
+    { part: 'grants', command: { type: 'secret-revoked', secretId, newest, ...(to === undefined ? {} : { to }) } },
+  ]
+}

@@ -1,0 +1,51 @@
+import { ClusterError } from '../../errors.ts'
+import { decodeText } from '../../system/typed-text.ts'
+
+/** One variable of an .env file. */
+export interface EnvEntry {
+  readonly name: string
+  readonly value: string
+  /** The line on which it begins, from 1. */
+  readonly line: number
+}
+
+const QUOTED = ["'", '"', '`'].map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`).join('|')
+/** Matches an assignment with a quoted value, which may have several lines. Otherwise it matches one line. */
+const STATEMENT = new RegExp(
+  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])[^\S\n]*(?:${QUOTED})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
+  'gy',
+)
+
+/** How many lines or names a message lists. */
+const SOME = 10
+
+export const listSome = (all: readonly (number | string)[]): string =>
+  `${all.slice(0, SOME).join(', ')}${all.length > SOME ? ` and ${all.length - SOME} more` : ''}`
+
+/**
+ * Reads an .env file with `dotenv`. Of two variables with the same name, the later one counts. The file is parsed one
+ * statement at a time, because `dotenv` skips what it cannot read, and gives no line numbers.
+ *
+ * @throws ClusterError `USAGE` with the numbers of the unreadable lines. Their content may be a secret.
+ */
+export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[]> {
+  const { parse } = (await import('dotenv')).default
+  const entries = new Map<string, EnvEntry>()
+  const unreadable: number[] = []
+  let line = 1
+  for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT)) {
+    const text = statement.trim()
+    if (text !== '' && !text.startsWith('#')) {
+      const [found, ...more] = Object.entries(parse(text))
+      // U+FFFD stands for bytes of another encoding. The value would be stored damaged.
+      if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
+      else entries.set(found[0], { name: found[0], value: found[1], line })
+    }
+    line += statement.split('\n').length - 1
+  }
+  if (unreadable.length === 0) return [...entries.values()]
+  throw new ClusterError(
+    'USAGE',
+    `these lines of the .env file are not NAME=VALUE in UTF-8 or UTF-16: ${listSome(unreadable)}; correct them, and put a value of several lines in quotes`,
+  )
+}

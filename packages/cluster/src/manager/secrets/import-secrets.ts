@@ -1,0 +1,116 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  checkReach,
+  MAX_SECRET_BYTES,
+  parseSecretName,
+  type Reach,
+  reachOf,
+  type SecretCatalogueCommand,
+  SecretsError,
+  secretByName,
+  secretCatalogue,
+  secretHasValue,
+} from '@leastwise/secrets'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import type { Received } from '../../contract/operation.ts'
+import type { ImportedSecrets, SecretImport } from '../../contract/operations/secrets.ts'
+import { ClusterError } from '../../errors.ts'
+import type { ManagerParts } from '../ports/parts.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { requestedReach } from './create-secret.ts'
+import { type EnvEntry, listSome, readEnvFile } from './env-file.ts'
+import { checkOwnValue } from './sources/sourced-secrets.ts'
+
+// Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
+const MAX_IMPORTED = 1000
+
+/** The end of a value in Base64 looks like `NAME=` on a line of its own. So a name in mixed case is not repeated. */
+const PLAIN_NAME = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
+
+const describe = (entries: readonly EnvEntry[]): string =>
+  listSome(entries.map(({ name, line }) => (PLAIN_NAME.test(name) ? `${name} (line ${line})` : `line ${line}`)))
+
+function hasInvalidName({ name }: EnvEntry): boolean {
+  try {
+    parseSecretName(name)
+    return false
+  } catch {
+    return true
+  }
+}
+
+/** Refuses the entries that cannot be secrets, and names them. */
+function checkEntries(entries: readonly EnvEntry[]): void {
+  if (entries.length > MAX_IMPORTED)
+    throw new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED} variables; split the file`)
+  const invalid = entries.filter(hasInvalidName)
+  if (invalid.length > 0)
+    throw new SecretsError(
+      'SECRET_NAME_INVALID',
+      `a secret name has at most 64 characters, with a letter or digit at both ends; rename ${describe(invalid)}`,
+    )
+  const unfit = entries.filter(({ value }) => value === '' || Buffer.byteLength(value) > MAX_SECRET_BYTES)
+  if (unfit.length > 0)
+    throw new SecretsError(
+      'SECRET_VALUE_SIZE',
+      `a secret is not empty, and has at most ${MAX_SECRET_BYTES} bytes; correct or remove ${describe(unfit)}`,
+    )
+  const byKey = new Map(entries.map((entry) => [entry.name.toLowerCase(), entry]))
+  const twins = entries.filter((entry) => byKey.get(entry.name.toLowerCase()) !== entry)
+  if (twins.length > 0)
+    throw new SecretsError(
+      'SECRET_EXISTS',
+      `two names in the file differ only in upper and lower case; rename ${describe(twins)}`,
+    )
+}
+
+/** Returns the command for one variable, or null if the secret has this value already. */
+function commandFor(
+  { secrets }: ClusterState,
+  { name, value }: { readonly name: string; readonly value: Uint8Array },
+  reach: Reach,
+  now: number,
+): SecretCatalogueCommand | null {
+  const before = secretByName(secrets, name)
+  if (before === null) return { type: 'create', id: createId(systemRandom), name, value, labels: {}, ...reach, now }
+  try {
+    if (!isDeepStrictEqual({ ...reachOf(before), ...reach }, reachOf(before)))
+      throw new SecretsError('SECRET_EXISTS', 'the secret exists with other zones or services; remove it first')
+    if (secretHasValue(secrets, before.id, value)) return null
+    checkOwnValue(before)
+    const command = { type: 'update', id: before.id, value, now } as const
+    // The refusal of the whole commit would not name the secret.
+    for (const event of secretCatalogue.decide(secrets, command)) if ('value' in event) event.value?.fill(0)
+    return command
+  } catch (error) {
+    if (error instanceof SecretsError) throw new SecretsError(error.code, `${before.name}: ${error.message}`)
+    if (error instanceof ClusterError) throw new ClusterError(error.code, `${before.name}: ${error.message}`)
+    throw error
+  }
+}
+
+/** Creates or updates a secret for each variable of an .env file, in one commit. */
+export async function importEnvFile(
+  { store, now }: Pick<ManagerParts, 'now' | 'store'>,
+  { content, ...limits }: Received<SecretImport & { readonly content: Uint8Array }>,
+): Promise<ImportedSecrets> {
+  const reach = checkReach(requestedReach(limits))
+  const entries = await readEnvFile(content)
+  checkEntries(entries)
+  const values = entries.map(({ name, value }) => ({ name, value: new TextEncoder().encode(value) }))
+  let commands: readonly (SecretCatalogueCommand | null)[] = []
+  try {
+    await store.commit((state) => {
+      commands = values.map((one) => commandFor(state, one, reach, now()))
+      return commands.flatMap((command): readonly ClusterCommand[] =>
+        command === null ? [] : [{ part: 'secrets', command }],
+      )
+    })
+  } finally {
+    for (const { value } of values) value.fill(0)
+  }
+  const namesOf = (type?: 'create' | 'update'): readonly string[] =>
+    values.flatMap(({ name }, at) => (commands[at]?.type === type ? name : []))
+  return { created: namesOf('create'), updated: namesOf('update'), unchanged: namesOf() }
+}

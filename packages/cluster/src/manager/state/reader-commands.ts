@@ -1,0 +1,50 @@
+import { inspectSecret, secretVersions } from '@leastwise/secrets'
+import type { Receipt } from '../../contract/receipt.ts'
+import { originOf } from '../../contract/rotation-stage.ts'
+import { valuesOf } from '../../storage/shared-map.ts'
+import type { ClusterCommand, ClusterState } from './cluster-state.ts'
+import { entriesOf, type NodeReader } from './parts/grant-book.ts'
+
+/** Without this limit, a node that restarts in a loop would push all other receipts out of the book. */
+// Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
+const MAX_NOTED_STARTS = 10
+
+/** The records of all secrets that a node reads or has read. */
+export const readersOn = ({ grants }: ClusterState, nodeId: string): readonly NodeReader[] => [
+  ...valuesOf(entriesOf(grants.readersByNode, nodeId)),
+]
+
+/** Returns the command that records a receipt for a node's reader, or none beyond the limit. */
+export function readerReceipt(
+  { secrets }: ClusterState,
+  { secretId, nodeId, first, starts }: NodeReader,
+  { at, state, version, nodeAt }: Pick<Receipt, 'at' | 'nodeAt' | 'state' | 'version'>,
+): readonly ClusterCommand[] {
+  if (starts > MAX_NOTED_STARTS && version <= first) return []
+  const secret = inspectSecret(secrets, secretId)?.name ?? ''
+  const receipt = { at, state, secretId, secret, version, nodeId, ...(nodeAt === undefined ? {} : { nodeAt }) }
+  return [{ part: 'receipts', command: { type: 'note', receipt } }]
+}
+
+/** The valid versions whose values the manager may have sent to a reader, whatever its node has reported. */
+export function validVersionsSent(
+  { secrets }: ClusterState,
+  { secretId, last }: Pick<NodeReader, 'last' | 'secretId'>,
+): readonly number[] {
+  const versions = secretVersions(secrets, secretId)
+  return versions.flatMap(({ state, valueVersion }) =>
+    state === 'former' || state === 'retired' || originOf(versions, valueVersion) > (last ?? Infinity)
+      ? []
+      : valueVersion,
+  )
+}
+
+/** Removes a node's grants and readers. Receipts keep the values that it was sent and has not reported. */
+export const forgetGrantee = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
+  ...readersOn(state, nodeId).flatMap((reader) =>
+    validVersionsSent(state, reader)
+      .filter((version) => version > Math.max(reader.first, reader.holding.last))
+      .flatMap((version) => readerReceipt(state, reader, { at, state: 'granted', version })),
+  ),
+  { part: 'grants', command: { type: 'grantee-forgotten', nodeId } },
+]

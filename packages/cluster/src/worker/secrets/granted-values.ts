@@ -1,0 +1,151 @@
+import { Secret, SecretsError } from '@leastwise/secrets'
+import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { READER_PREFIX } from '../../contract/grantee.ts'
+import { VERSION_LABEL } from '../../contract/labels.ts'
+import type { SecretReporter } from './secret-reports.ts'
+import { createUptake, type Uptake } from './secret-uptake.ts'
+import { baseSecretId } from './task-contents.ts'
+
+/** A secret that the node reads without a task. */
+export interface GrantedSecret {
+  readonly id: string
+  /** In lower case. */
+  readonly name: string
+  /** By their ids: the current value, and during a rotation the other valid one. */
+  readonly values: Map<string, { readonly value: Secret; readonly version: number }>
+  readonly uptake: Uptake
+  /** Are woken at each change. */
+  readonly watchers: Set<() => void>
+}
+
+/** One value of a {@link GrantedSecret}. */
+export interface GrantedValue {
+  readonly secret: GrantedSecret
+  readonly id: string
+  readonly value: Secret
+}
+
+/** Keeps the values for the node's own program in memory, apart from the values of its tasks. */
+export interface GrantedValues {
+  /** Takes the changes that are for a reader, and returns the set without them. */
+  readonly apply: (set: AssignmentSet) => AssignmentSet
+  /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
+  readonly find: (name: string) => GrantedValue | null
+  /** Wipes all values, and takes no more. */
+  readonly close: () => void
+}
+
+interface GrantedValuesOptions {
+  readonly readerId: string
+  readonly reporter: Pick<SecretReporter, 'held' | 'taken' | 'wiped'>
+  readonly announce: AnnounceNode
+}
+
+function idOf(change: AssignmentChange): string {
+  if (change.item.kind === 'task') return ''
+  if (change.action === 'remove') return change.item.id
+  return change.item.secret.id
+}
+
+const isForReader = (change: AssignmentChange): boolean => idOf(change).startsWith(READER_PREFIX)
+
+const versionsOf = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
+  new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
+
+function createSecret(id: string, name: string, reporter: GrantedValuesOptions['reporter']): GrantedSecret {
+  const values: GrantedSecret['values'] = new Map()
+  const valueOf = (valueId: string): Secret => {
+    const held = values.get(valueId)
+    if (held === undefined) throw new SecretsError('SECRET_WIPED', 'the secret has been wiped; read it again')
+    return held.value
+  }
+  const uptake = createUptake({
+    secrets: { has: (valueId) => values.has(valueId), valueOf, versions: (valueId) => versionsOf({ values }, valueId) },
+    signal: null,
+    taken: (versions) => {
+      if (versions.size > 0) reporter.taken(id, versions)
+    },
+  })
+  return { id, name, values, uptake, watchers: new Set() }
+}
+
+export function createGrantedValues({ readerId, reporter, announce }: GrantedValuesOptions): GrantedValues {
+  const byId = new Map<string, GrantedSecret>()
+  const byName = new Map<string, GrantedSecret>()
+  let isClosed = false
+
+  const drop = (id: string): void => {
+    const values = byId.get(baseSecretId(id))?.values
+    values?.get(id)?.value[Symbol.dispose]()
+    values?.delete(id)
+  }
+
+  const store = ({ id, name, labels, value: bytes }: AssignedSecret): void => {
+    using value = new Secret(bytes)
+    const version = Number(labels[VERSION_LABEL])
+    if (isClosed || !id.startsWith(`${readerId}.`) || !Number.isSafeInteger(version) || version < 1) return
+    const secret = byId.get(baseSecretId(id)) ?? createSecret(baseSecretId(id), name.toLowerCase(), reporter)
+    byId.set(secret.id, secret)
+    byName.set(secret.name, secret)
+    const before = secret.values.get(id)
+    if (before !== undefined && before.version > version) {
+      announce({
+        event: 'secret-refused',
+        secretId: id.slice(readerId.length + 1),
+        valueVersion: version,
+        reason: 'older',
+      })
+      return
+    }
+    // An equal value keeps its handle, so that a watcher does not get it again.
+    const kept = before?.value.equals(value) === true ? before.value : null
+    if (kept === null) drop(id)
+    secret.values.set(id, { value: kept ?? value.clone(), version })
+  }
+
+  const report = (secret: GrantedSecret): void => {
+    const { id, name, values, uptake, watchers } = secret
+    // The manager takes a report only if its version is higher than all before.
+    const versions = new Map([...versionsOf(secret)].sort(([, a], [, b]) => a - b))
+    if (values.size > 0) reporter.held(id, versions)
+    reporter.wiped(id, versions)
+    uptake.renewed()
+    if (values.size === 0) byId.delete(id)
+    if (values.size === 0 && byName.get(name) === secret) byName.delete(name)
+    for (const wake of [...watchers]) wake()
+  }
+
+  const allIds = (): readonly string[] => [...byId.values()].flatMap(({ values }) => [...values.keys()])
+
+  const findIn = (name: string, suffix: string): GrantedValue | null => {
+    const secret = byName.get(name)
+    const held = secret?.values.get(secret.id + suffix)
+    return secret === undefined || held === undefined ? null : { secret, id: secret.id + suffix, value: held.value }
+  }
+
+  return {
+    apply: (set) => {
+      const own = set.changes.filter(isForReader)
+      const named = new Set(own.map(idOf))
+      const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
+      for (const id of missing) drop(id)
+      for (const change of own)
+        if (change.action === 'remove') drop(change.item.id)
+        else if (change.item.kind === 'secret') store(change.item.secret)
+      for (const id of new Set([...missing, ...named].map(baseSecretId))) {
+        const secret = byId.get(id)
+        if (secret !== undefined) report(secret)
+      }
+      return own.length === 0 ? set : { ...set, changes: set.changes.filter((change) => !isForReader(change)) }
+    },
+    find: (name) => {
+      const base = baseSecretId(name)
+      return findIn(name, '') ?? findIn(base, name.slice(base.length))
+    },
+    close: () => {
+      isClosed = true
+      for (const id of allIds()) drop(id)
+    },
+  }
+}

@@ -1,0 +1,191 @@
+import type { Clock } from '@leastwise/identity'
+import { parseSecretName, type Secret } from '@leastwise/secrets'
+import { type AskForSecrets, SwarmError, type Worker } from '@leastwise/swarm'
+import { createId } from '@leastwise/tokens'
+import { systemRandom } from '@leastwise/tokens/node'
+import type { Abortable } from '../../contract/caller.ts'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { READER_LABEL, READER_PREFIX } from '../../contract/grantee.ts'
+import { deadlineOf } from '../../system/deadline.ts'
+import { checkArgument, knownOptions } from '../../system/options.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { createGrantedValues, type GrantedSecret, type GrantedValue } from './granted-values.ts'
+import { createSecretReporter } from './secret-reports.ts'
+import { type Answer, createSecretRequests } from './secret-requests.ts'
+import { baseSecretId } from './task-contents.ts'
+
+/**
+ * The secrets that `secrets.grant` has given to a node or its zone. The manager sends a value only after the program
+ * has asked for it. From then on the node keeps the current value in memory, until the grant or the node ends. No task
+ * of the node gets it.
+ *
+ * Each result is a copy that belongs to you. Overwrite it with `fill(0)` when you are done.
+ *
+ * During a rotation, `NAME.next` and then `NAME.previous` name the other valid value of a secret that you have read.
+ */
+export interface NodeSecrets {
+  /**
+   * Returns the current value. The first call for a name asks the manager, and waits for one for up to 30 seconds.
+   * Later calls answer from memory, also while the manager is away. An update or a revocation arrives a moment after
+   * its call has resolved.
+   *
+   * A value that was read counts as taken up. So a rotation waits until you call this again, unless you watch the secret.
+   *
+   * @throws SecretsError `SECRET_NOT_GRANTED`, whether or not the secret exists; `SECRET_EXPIRED` at the first call.
+   * @throws SwarmError `MANAGER_UNREACHABLE` after the wait; `NODE_EVICTED`.
+   * @throws ClusterError `NODE_CLOSED`, `NODE_FULL`, `MANAGER_TOO_OLD`
+   */
+  readonly get: (name: string, options?: Abortable) => Promise<Buffer>
+  /**
+   * Yields the current value and each new one, until the node ends or the signal fires. It waits for a manager without
+   * a limit. A value counts as taken up when the loop asks for the next one.
+   *
+   * @throws SecretsError `SECRET_NOT_GRANTED` also when the grant is revoked. Stop using the value then.
+   */
+  readonly watch: (name: string, options?: Abortable) => AsyncGenerator<Buffer, void, void>
+}
+
+/** The part of a node that reads secrets for its own program. */
+export interface SecretReading {
+  readonly secrets: NodeSecrets
+  /** For the node's description. */
+  readonly labels: Readonly<Record<string, string>>
+  /** Passes everything on to the worker of the tasks, except the values for the node's program. */
+  readonly worker: Worker
+  /** Wipes the values at once, and then tells the manager. Later calls throw `reason`. Never rejects. */
+  readonly close: (reason: Error) => Promise<void>
+}
+
+// Limit (Secrets and tasks): wait of `node.secrets.get` for a manager | 30 s | `MANAGER_UNREACHABLE`
+const PATIENCE_MS = 30_000
+const RETRY_MS = 1_000
+/** How long a closing node tries to tell its manager. */
+const LONGEST_REPORT_MS = 2_000
+
+/** The copy avoids Node's buffer pool, whose memory is shared with other buffers. */
+const copyOf = (value: Secret): Buffer => value.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
+
+/** Validates the arguments of a call, and returns the name in lower case. */
+function keyOf(method: string, name: string, options: Abortable): string {
+  checkArgument(method, 'name', name, 'a string')
+  knownOptions(method, options, { signal: 'an AbortSignal?' })
+  parseSecretName(baseSecretId(name))
+  return name.toLowerCase()
+}
+
+/** Waits for an answer. Returns an empty one if the signal fires first. */
+async function untilAnswered(asked: Promise<Answer>, signal: AbortSignal): Promise<Answer> {
+  const sleepers = new Set<() => void>()
+  let answer: Answer = {}
+  void asked.then((given) => {
+    answer = given
+    for (const wake of [...sleepers]) wake()
+  })
+  await sleepUntilWoken(sleepers, signal)
+  return answer
+}
+
+const unreachable = (cause: unknown): SwarmError =>
+  new SwarmError('MANAGER_UNREACHABLE', 'no manager has sent the secret in time; see that one runs, and try again', {
+    cause,
+  })
+
+export function createSecretReading(
+  worker: Worker,
+  { clock, announce }: { readonly clock: Clock; readonly announce: AnnounceNode },
+): SecretReading {
+  const readerId = READER_PREFIX + createId(systemRandom)
+  const closed = createSharedAbort()
+  const reporter = createSecretReporter(clock.now, worker.secretReports)
+  const values = createGrantedValues({ readerId, reporter, announce })
+  /** Are woken by each new session and each set of assignments. */
+  const sleepers = new Set<() => void>()
+  let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<Answer> } | null = null
+  let hasAsked = false
+  let lastFailure: Error | undefined
+
+  const untilClosed = ({ signal }: Abortable): AbortSignal =>
+    AbortSignal.any(signal === undefined ? [closed.signal] : [closed.signal, signal])
+
+  /** Asks once, and waits a short time for the value or for a new session. */
+  const request = async (name: string, signal: AbortSignal): Promise<void> => {
+    signal.throwIfAborted()
+    const used = link
+    hasAsked ||= used !== null
+    const { refusal = null, failure } = used === null ? {} : await untilAnswered(used.request(name), signal)
+    if (refusal !== null) throw refusal
+    lastFailure = failure
+    const isOver = (): boolean => link !== used || values.find(name) !== null
+    if (isOver()) return
+    using retry = deadlineOf(signal, RETRY_MS, clock)
+    await sleepUntilWoken(sleepers, retry.signal, isOver)
+  }
+
+  const get: NodeSecrets['get'] = async (given, options = {}) => {
+    const name = keyOf('node.secrets.get', given, options)
+    options.signal?.throwIfAborted()
+    let found = values.find(name)
+    if (found === null) {
+      const signal = untilClosed(options)
+      using patience = deadlineOf(signal, PATIENCE_MS, clock)
+      for (; found === null; found = values.find(name)) {
+        signal.throwIfAborted()
+        if (patience.signal.aborted) throw unreachable(lastFailure)
+        await request(name, patience.signal)
+      }
+    }
+    found.secret.uptake.read(found.id)
+    return copyOf(found.value)
+  }
+
+  async function* watch(name: string, signal: AbortSignal): AsyncGenerator<Buffer, void, void> {
+    let last: GrantedValue | null = null
+    let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
+    try {
+      while (!signal.aborted) {
+        const found = values.find(name)
+        // A value that is gone is requested again. The manager may have lost its record, and not the grant.
+        if (found === null) await request(name, signal)
+        else if (found.value === last?.value) {
+          reading?.took()
+          await sleepUntilWoken(found.secret.watchers, signal)
+        } else {
+          if (found.secret !== last?.secret) reading = found.secret.uptake.watch(found.id)
+          last = found
+          yield copyOf(found.value)
+        }
+      }
+    } finally {
+      reading?.end()
+    }
+  }
+
+  return {
+    secrets: {
+      get,
+      watch: (name, options = {}) => watch(keyOf('node.secrets.watch', name, options), untilClosed(options)),
+    },
+    labels: { [READER_LABEL]: readerId },
+    worker: {
+      ...worker,
+      onSession: (ask) => {
+        link = { ask, request: createSecretRequests(ask, { readerId, signal: closed.signal }) }
+        for (const wake of [...sleepers]) wake()
+      },
+      applyAssignments: async (set, options) => {
+        const rest = values.apply(set)
+        for (const wake of [...sleepers]) wake()
+        await worker.applyAssignments(rest, options)
+      },
+    },
+    close: async (reason) => {
+      if (closed.signal.aborted) return
+      closed.abort(reason)
+      values.close()
+      // Otherwise rotations wait for this node until it starts again or is removed.
+      if (hasAsked)
+        await link?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(LONGEST_REPORT_MS) }).catch(() => null)
+    },
+  }
+}

@@ -1,0 +1,60 @@
+import { SecretsError } from '@leastwise/secrets'
+import { type AskForSecrets, MAX_REQUESTED_SECRETS } from '@leastwise/swarm'
+import { MAX_READ_SECRETS } from '../../contract/grantee.ts'
+import { asError, ClusterError } from '../../errors.ts'
+
+/** The name is not repeated in a message: it may be a value in the wrong place. */
+const notGranted = (): SecretsError =>
+  new SecretsError(
+    'SECRET_NOT_GRANTED',
+    'no secret of this name is granted to this node; check the name, or grant the secret to the node or its zone',
+  )
+
+function refusalOf(code: string | undefined): Error | null {
+  if (code === '') return null
+  if (code === 'SECRET_EXPIRED') return new SecretsError(code, 'the value of the secret has expired; update it')
+  if (code === 'NODE_FULL')
+    return new ClusterError(code, `a node reads at most ${MAX_READ_SECRETS} secrets; merge some, or revoke some`)
+  if (code === 'CLUSTER_FULL')
+    return new ClusterError(code, 'the log has no room to note another reader; remove some secrets or tasks')
+  return notGranted()
+}
+
+/** The outcome of a request. Without `refusal` and `failure`, the value follows in the assignments. */
+export interface Answer {
+  readonly refusal?: Error | null
+  /** Why no answer came. */
+  readonly failure?: Error
+}
+
+/**
+ * Returns a function that asks a manager for one secret, and never rejects. One request is under way at a time. The
+ * names that come meanwhile share the next one.
+ */
+export function createSecretRequests(
+  ask: AskForSecrets,
+  { readerId, signal }: { readonly readerId: string; readonly signal: AbortSignal },
+): (name: string) => Promise<Answer> {
+  let next: { readonly names: string[]; readonly codes: ReturnType<AskForSecrets> } | null = null
+  let previous: Promise<unknown> = Promise.resolve()
+  return async (name) => {
+    if (next === null || (next.names.length >= MAX_REQUESTED_SECRETS && !next.names.includes(name))) {
+      const names: string[] = []
+      const codes = previous.then(async () => {
+        if (next?.names === names) next = null
+        return await ask({ readerId, names }, { signal })
+      })
+      next = { names, codes }
+      previous = codes.catch(() => undefined)
+    }
+    const { names, codes } = next
+    if (!names.includes(name)) names.push(name)
+    try {
+      const all = await codes
+      if (all !== null) return { refusal: refusalOf(all[names.indexOf(name)]) }
+      return { refusal: new ClusterError('MANAGER_TOO_OLD', 'the manager grants no secrets to nodes; update it') }
+    } catch (error) {
+      return { failure: asError(error) }
+    }
+  }
+}

@@ -1,0 +1,341 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Node, NodeEvent } from '@leastwise/cluster'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+
+const LISTEN = '127.0.0.1:4242'
+const soon = async (check: () => unknown): Promise<unknown> => await vi.waitFor(check, { timeout: 20_000, interval: 2 })
+
+/** A manager with the secret `smtp`, which is granted to the zone `agents`. */
+async function cluster() {
+  const testbed = createTestbed()
+  onTestFinished(testbed.close)
+  const events: NodeEvent[] = []
+  const openManager = async () => await testbed.openManager({ directory: 'manager', listen: LISTEN })
+  const manager = await openManager()
+  await manager.secrets.create({ name: 'smtp', value: 'value one' })
+  await manager.secrets.grant('smtp', { zone: 'agents' })
+  const reopen = async (directory: string, token?: string): Promise<Node> =>
+    await testbed.openNode({
+      directory,
+      managers: [LISTEN],
+      onEvent: (event) => events.push(event),
+      ...(token === undefined ? {} : { token }),
+    })
+  const join = async (directory: string, zone = 'agents'): Promise<Node> =>
+    await reopen(directory, (await manager.tokens.create({ role: 'worker', zone })).token)
+  /** Moves the clock until a call has settled. */
+  const drive = async <Result>(call: Promise<Result>, stepMs = 5000): Promise<Result> => {
+    const settled = Promise.allSettled([call]).then(() => true)
+    while (!(await Promise.race([settled, pause(5, false)]))) await testbed.advance(stepMs)
+    return await call
+  }
+  const receiptsOf = ({ id }: Node): readonly string[] =>
+    manager.secrets.receipts().flatMap(({ nodeId, state, version }) => (nodeId === id ? `${state} ${version}` : []))
+  return { testbed, manager, events, openManager, reopen, join, drive, receiptsOf }
+}
+
+const accept = async (): Promise<void> => {
+  await pause(0)
+}
+
+const read = async (node: Node, name = 'smtp'): Promise<string> => String(await node.secrets.get(name))
+
+/** Collects the values of a watch, and at last how it has ended. */
+function watched(node: Node, options = {}): readonly string[] {
+  const seen: string[] = []
+  const loop = async (): Promise<void> => {
+    for await (const value of node.secrets.watch('smtp', options)) seen.push(String(value))
+  }
+  loop().then(
+    () => seen.push('ended'),
+    (error: unknown) => seen.push(String((error as { readonly code?: string }).code)),
+  )
+  return seen
+}
+
+describe('grants to zones and nodes', () => {
+  it('give a node the secret at once, and each caller a copy of its own', async () => {
+    const { manager, join } = await cluster()
+    const [node, other] = [await join('a'), await join('b', 'web')]
+    ;(await node.secrets.get('SMTP')).fill(0)
+    expect(await read(node)).toBe('value one')
+    await expect(read(other)).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
+    const { grants } = await manager.secrets.grant('smtp', { nodeId: other.id.slice(0, 12) })
+    expect(await read(other)).toBe('value one')
+    expect(grants).toEqual([{ zone: 'agents' }, { nodeId: other.id }])
+    expect(JSON.stringify(await manager.status())).not.toContain('secrets-unused')
+  })
+
+  it('do not tell a node whether a secret without a grant exists', async () => {
+    const { manager, join } = await cluster()
+    await manager.secrets.create({ name: 'other', value: 'x' })
+    const node = await join('a')
+    const [hidden, missing] = await Promise.allSettled([read(node, 'other'), read(node, 'missing')])
+    expect(hidden).toMatchObject({ reason: { code: 'SECRET_NOT_GRANTED' } })
+    expect(hidden).toEqual(missing)
+    await expect(read(node, 'no name')).rejects.toMatchObject({ code: 'SECRET_NAME_INVALID' })
+    await expect(node.secrets.get(1 as never)).rejects.toThrow(TypeError)
+  })
+
+  it('change nothing when they are repeated, and keep the secret from being removed or replaced', async () => {
+    const { manager } = await cluster()
+    const before = manager.secrets.receipts()
+    expect((await manager.secrets.grant('smtp', { zone: 'agents' })).grants).toEqual([{ zone: 'agents' }])
+    expect(manager.secrets.receipts()).toEqual(before)
+    expect(before).toMatchObject([{ state: 'granted', zone: 'agents', secret: 'smtp' }])
+    await expect(manager.secrets.remove('smtp')).rejects.toMatchObject({ code: 'SECRET_IN_USE' })
+    const replacing = manager.secrets.create({ name: 'smtp', value: 'new', replace: true })
+    await expect(replacing).rejects.toMatchObject({ code: 'SECRET_IN_USE' })
+    await manager.secrets.grant('smtp', { zone: 'web' })
+    for (const _ of [1, 2])
+      expect((await manager.secrets.revoke('smtp', { zone: 'agents' })).grants).toEqual([{ zone: 'web' }])
+    for (const _ of [1, 2]) expect(await manager.secrets.revoke('smtp')).not.toHaveProperty('grants')
+    await manager.secrets.remove('smtp')
+  })
+
+  it('stay within the zones and services of the secret, and name exactly one grantee', async () => {
+    const { manager, join } = await cluster()
+    const node = await join('a')
+    await manager.secrets.create({ name: 'zoned', value: 'x', zone: 'web' })
+    await manager.secrets.create({ name: 'served', value: 'x', service: 'api' })
+    const refusals = [
+      ['zoned', { zone: 'agents' }, 'SECRET_WRONG_ZONE'],
+      ['zoned', { nodeId: node.id }, 'SECRET_WRONG_ZONE'],
+      ['served', { zone: 'agents' }, 'SECRET_WRONG_SERVICE'],
+      ['missing', { zone: 'agents' }, 'NOT_FOUND'],
+      ['smtp', { nodeId: 'missing' }, 'NOT_FOUND'],
+      ['smtp', {}, 'USAGE'],
+      ['smtp', { zone: 'agents', nodeId: node.id }, 'USAGE'],
+    ] as const
+    for (const [name, to, code] of refusals)
+      await expect(manager.secrets.grant(name, to as never)).rejects.toMatchObject({ code })
+    await expect(manager.secrets.revoke('smtp', { zone: undefined } as never)).rejects.toThrow(TypeError)
+    await expect(manager.secrets.revoke('smtp', { nodeId: node.id })).rejects.toThrow('by the grant to its zone')
+    await manager.secrets.grant('zoned', { zone: 'web' })
+  })
+
+  it('refuse an expired value to a new reader, and leave it with a present one', async () => {
+    const { testbed, manager, join } = await cluster()
+    const [early, late] = [await join('a'), await join('b')]
+    await manager.secrets.update('smtp', 'value two', { expiresInMs: 60_000 })
+    await read(early)
+    await testbed.advance(61_000)
+    await expect(read(late)).rejects.toMatchObject({ code: 'SECRET_EXPIRED' })
+    expect(await read(early)).toBe('value two')
+  })
+
+  it('let a node read 500 secrets at once, and no more', async () => {
+    const { manager, join } = await cluster()
+    const names = Array.from({ length: 500 }, (_, at) => `S${at}`)
+    await manager.secrets.import(names.map((name) => `${name}=of ${name}`).join('\n'))
+    await Promise.all(names.map(async (name) => await manager.secrets.grant(name, { zone: 'agents' })))
+    const node = await join('a')
+    expect(await Promise.all(names.map(async (name) => await read(node, name)))).toEqual(
+      names.map((name) => `of ${name}`),
+    )
+    await expect(read(node)).rejects.toMatchObject({ code: 'NODE_FULL' })
+    await manager.secrets.revoke('S0')
+    expect(await read(node)).toBe('value one')
+  })
+})
+
+describe('a node that reads a granted secret', () => {
+  it('watches updates and rollbacks until the grant is revoked, and reports each step', async () => {
+    const { manager, join, receiptsOf, events } = await cluster()
+    const node = await join('a')
+    const seen = watched(node)
+    await soon(() => {
+      expect(receiptsOf(node)).toEqual(['granted 1', 'held 1', 'taken 1'])
+    })
+    await manager.secrets.update('smtp', 'value two')
+    await soon(() => {
+      expect(manager.secrets.inspect('smtp').versions[0]).toMatchObject({ taken: [node.id] })
+    })
+    await manager.secrets.rollback('smtp')
+    await soon(() => {
+      expect(receiptsOf(node)).toContain('taken 3')
+    })
+    await manager.secrets.revoke('smtp', { zone: 'agents' })
+    await soon(() => {
+      expect(seen).toEqual(['value one', 'value two', 'value one', 'SECRET_NOT_GRANTED'])
+    })
+    await soon(() => {
+      expect(receiptsOf(node).filter((one) => one.startsWith('wiped'))).toHaveLength(3)
+    })
+    await expect(read(node)).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
+    await manager.secrets.grant('smtp', { zone: 'agents' })
+    expect(await read(node)).toBe('value one')
+    expect(JSON.stringify([events, manager.secrets.receipts()])).not.toMatch(/value (one|two)/)
+  })
+
+  it('keeps the secret while one of two grants is left', async () => {
+    const { manager, join } = await cluster()
+    const node = await join('a')
+    await manager.secrets.grant('smtp', { nodeId: node.id })
+    const seen = watched(node)
+    await soon(() => {
+      expect(seen).toHaveLength(1)
+    })
+    await manager.secrets.revoke('smtp', { zone: 'agents' })
+    await manager.secrets.update('smtp', 'value two')
+    await soon(() => {
+      expect(seen).toEqual(['value one', 'value two'])
+    })
+  })
+
+  it('ends a watch by its signal or by closing, and then has nothing', async () => {
+    const { join, receiptsOf } = await cluster()
+    const node = await join('a')
+    const stop = new AbortController()
+    const [stopped, closed] = [watched(node, { signal: stop.signal }), watched(node)]
+    await soon(() => {
+      expect(receiptsOf(node)).toContain('taken 1')
+    })
+    stop.abort()
+    await soon(() => {
+      expect([stopped, closed]).toEqual([['value one', 'ended'], ['value one']])
+    })
+    await node.close()
+    expect([closed.at(-1), receiptsOf(node).at(-1)]).toEqual(['ended', 'wiped 1'])
+    await expect(read(node)).rejects.toMatchObject({ code: 'NODE_CLOSED' })
+  })
+
+  it('answers from memory while the manager is away, and follows it after its restart', async () => {
+    const { manager, join, openManager, drive } = await cluster()
+    const node = await join('a')
+    await read(node)
+    await manager.close()
+    expect(await read(node)).toBe('value one')
+    await expect(drive(read(node, 'other'))).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    const signal = AbortSignal.timeout(1)
+    await expect(node.secrets.get('other', { signal })).rejects.toMatchObject({ name: 'TimeoutError' })
+    const next = node.secrets.watch('smtp')
+    await next.next()
+    await (await openManager()).secrets.update('smtp', 'value two')
+    expect(String((await drive(next.next())).value)).toBe('value two')
+  })
+
+  it('learns of a revocation when it connects again', async () => {
+    const { testbed, manager, join, drive } = await cluster()
+    const node = await join('a')
+    const values = node.secrets.watch('smtp')
+    await values.next()
+    const reconnect = testbed.disconnect(node)
+    await manager.secrets.revoke('smtp')
+    reconnect()
+    await expect(drive(values.next())).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
+  })
+
+  it('gives it to none of its tasks', async () => {
+    const { manager, join, events } = await cluster()
+    const node = await join('a')
+    await read(node)
+    node.run((task) => ({ message: String(task.secret('smtp')) }))
+    const { id } = await manager.tasks.create({ spec: 1, nodeId: node.id })
+    expect(await manager.tasks.ended(id)).toMatchObject({ state: 'failed' })
+    expect(events.filter(({ event }) => event === 'secret-refused')).toEqual([])
+    expect(await read(node)).toBe('value one')
+  })
+
+  it('gets receipts for ten starts with the same version, and no more', async () => {
+    const { join, reopen, receiptsOf, drive } = await cluster()
+    let node = await join('a')
+    for (let start = 1; start <= 11; start += 1) {
+      await drive(read(node), 1000)
+      await node.close()
+      node = await reopen('a')
+    }
+    expect(receiptsOf(node).filter((one) => one === 'granted 1')).toHaveLength(10)
+  })
+
+  it('is named by explain and blast-radius, also for a value that it never reported', async () => {
+    const { testbed, manager, join } = await cluster()
+    const [node, idle] = [await join('a'), await join('b')]
+    const stolen = async ({ id }: Node): Promise<readonly string[]> =>
+      (await manager.nodes.blastRadius(id)).flatMap((step) => (step.kind === 'secret' ? step.id : []))
+    await read(node)
+    expect(manager.secrets.explain('smtp').readers).toEqual(
+      expect.arrayContaining([
+        { kind: 'node', id: node.id, why: 'it reads the secret by a grant' },
+        { kind: 'workers', zone: 'agents', count: 2, why: 'the secret is granted to the zone' },
+      ]),
+    )
+    expect(await stolen(idle)).toEqual(['smtp'])
+    testbed.disconnect(node)
+    await manager.secrets.update('smtp', 'value two')
+    await manager.secrets.revoke('smtp')
+    expect([await stolen(node), await stolen(idle)]).toEqual([['smtp'], []])
+    await manager.nodes.evict(node.id)
+    expect(await stolen(node)).toEqual(['smtp'])
+    await manager.secrets.update('smtp', 'value three')
+    expect(await stolen(node)).toEqual([])
+  })
+
+  it('loses the value and its own grants when it is evicted', async () => {
+    const { manager, join, drive } = await cluster()
+    const node = await join('a')
+    await manager.secrets.grant('smtp', { nodeId: node.id })
+    await read(node)
+    await manager.nodes.evict(node.id)
+    await drive(node.closed)
+    await expect(read(node)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
+    expect(manager.secrets.inspect('smtp')).toMatchObject({ grants: [{ zone: 'agents' }], versions: [{ granted: [] }] })
+  })
+})
+
+describe('the rotation of a granted secret', () => {
+  it('waits for nodes that watch, and not for those that never asked or were closed', async () => {
+    const { manager, join } = await cluster()
+    const [node, closed] = [await join('a'), await join('b'), await join('c')]
+    const seen = watched(node)
+    await Promise.all([read(node), read(closed)])
+    await closed.close()
+    let during: readonly string[] = []
+    const change = async (): Promise<void> => {
+      during = [await read(node), await read(node, 'smtp.next')]
+    }
+    const { rotation } = await manager.secrets.rotate('smtp', { value: 'value two', change })
+    expect(rotation).toEqual({ value: 'new', unconfirmed: [] })
+    expect([during, seen]).toEqual([0, 1].map(() => ['value one', 'value two']))
+    await soon(async () => {
+      expect(await read(node, 'smtp.previous').catch(() => null)).toBeNull()
+    })
+  })
+
+  it('stops for a node that has not read the new value, and continues when it has', async () => {
+    const { manager, join, drive, receiptsOf } = await cluster()
+    const node = await join('a')
+    await read(node)
+    const rotating = manager.secrets.rotate('smtp', { value: 'value two', change: accept })
+    await soon(() => {
+      expect(manager.secrets.inspect('smtp').valueVersion).toBe(2)
+    })
+    await expect(drive(rotating)).rejects.toThrow(`these nodes have the new value and have not read it: ${node.id}`)
+    expect([await read(node), await read(node, 'smtp.previous')]).toEqual(['value two', 'value one'])
+    await soon(() => {
+      expect(receiptsOf(node)).toContain('taken 2')
+    })
+    const { rotation } = await manager.secrets.rotate('smtp', { unfinished: 'continue' })
+    expect(rotation).toEqual({ value: 'new', unconfirmed: [] })
+  })
+
+  it('does not wait for a node that ended unnoticed, and has not asked since its restart', async () => {
+    const { testbed, manager, join, reopen, drive } = await cluster()
+    const node = await join('a')
+    await read(node)
+    const reconnect = testbed.disconnect(node)
+    await drive(node.close())
+    reconnect()
+    const readers = (): unknown => manager.secrets.inspect('smtp').versions[0]?.granted
+    expect(readers()).toEqual([node.id])
+    await drive(reopen('a'))
+    await drive(
+      soon(() => {
+        expect(readers()).toEqual([])
+      }),
+    )
+    const { rotation } = await manager.secrets.rotate('smtp', { change: accept })
+    expect(rotation?.value).toBe('new')
+  })
+})

@@ -1,0 +1,114 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parse } from 'dotenv'
+import fc from 'fast-check'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Manager, type Node, openManager, openNode } from '../../../../packages/cluster/src/index.ts'
+import { readEnvFile } from '../../../../packages/cluster/src/manager/secrets/env-file.ts'
+import { operate } from '../../support/operator-command.ts'
+
+const valuesIn = async (bytes: Uint8Array): Promise<Record<string, string>> =>
+  Object.fromEntries((await readEnvFile(bytes)).map(({ name, value }) => [name, value]))
+
+describe('an .env file', () => {
+  const TEXT = '# a comment\nexport A=1 # more\n\nB="two\nlines ä"\nC: \'#3\'\nD="a\\nb"\nA=4'
+  const wide = Buffer.from(TEXT.replaceAll('\n', '\r\n'), 'utf16le')
+
+  it.each([
+    ['UTF-8', Buffer.from(TEXT)],
+    ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${TEXT}`)],
+    ['UTF-16 with CRLF', Buffer.concat([Buffer.of(0xff, 0xfe), wide])],
+    ['big-endian UTF-16', Buffer.from(wide).swap16()],
+  ])('is read in %s', async (_title, bytes) => {
+    expect(await valuesIn(bytes)).toEqual({ A: '4', B: 'two\nlines ä', C: '#3', D: 'a\nb' })
+  })
+
+  it('is refused, has an empty value, or gives what dotenv gives', async () => {
+    const parts = ['\nA=', '\nB = ', '\nexport C: ', '\n', '\r\n', '"', "'", '`', '\\', '#', ' ', 'x', '=', '\\n']
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.constantFrom(...parts), { maxLength: 12 }), async (some) => {
+        const text = `Z=${some.join('')}`
+        const values = await valuesIn(Buffer.from(text)).catch(() => null)
+        if (values !== null && !Object.values(values).includes('')) expect(values).toEqual({ ...parse(text) })
+      }),
+      { numRuns: 3000 },
+    )
+  })
+
+  it('is refused for bytes of another encoding', async () => {
+    await expect(valuesIn(Buffer.from('A=1\nB=ä', 'latin1'))).rejects.toThrow('UTF-16: 2;')
+  })
+})
+
+describe('secrets.import', () => {
+  const root = mkdtempSync(join(tmpdir(), 'leastwise-test-'))
+  const directory = join(root, 'manager')
+  let manager: Manager
+  let node: Node
+  beforeAll(async () => {
+    manager = await openManager({ directory, listen: '127.0.0.1:0' })
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'agents' })
+    node = await openNode({ directory: join(root, 'node'), managers: [manager.address], token })
+  })
+  afterAll(async () => {
+    await node.close()
+    await manager.close()
+    rmSync(root, { recursive: true })
+  })
+
+  it('creates and updates, and makes no version when it is repeated', async () => {
+    expect(await manager.secrets.import('A=1\nB=2')).toEqual({ created: ['A', 'B'], updated: [], unchanged: [] })
+    expect(await manager.secrets.import('A=1\nB=3\nC=4')).toEqual({ created: ['C'], updated: ['B'], unchanged: ['A'] })
+    const before = manager.secrets.list()
+    expect((await manager.secrets.import('A=1\nB=3\nC=4')).unchanged).toEqual(['A', 'B', 'C'])
+    expect(manager.secrets.list()).toEqual(before)
+  })
+
+  it.each([
+    ['a line that dotenv skips', 'hunter2 hunter2', 'USAGE', ': 2;'],
+    ['an empty value', 'EMPTY=', 'SECRET_VALUE_SIZE', 'EMPTY (line 2)'],
+    ['the end of a wrapped value', 'Xhunter2=', 'SECRET_VALUE_SIZE', 'remove line 2'],
+    ['a value that is too large', `BIG=${'hunter2'.repeat(80_000)}`, 'SECRET_VALUE_SIZE', 'BIG (line 2)'],
+    ['an invalid name', '_HIDDEN=hunter2', 'SECRET_NAME_INVALID', '_HIDDEN (line 2)'],
+    ['names that differ only in case', 'first=hunter2', 'SECRET_EXISTS', 'FIRST (line 1)'],
+    ['too many variables', Array.from({ length: 1000 }, (_, at) => `V${at}=1`).join('\n'), 'INPUT_TOO_LARGE', '1000'],
+  ])('changes nothing for %s, and shows no value', async (_title, line, code, words) => {
+    const before = manager.secrets.list()
+    const error = (await manager.secrets.import(`FIRST=hunter2\n${line}`).catch((thrown: unknown) => thrown)) as Error
+    expect(error).toMatchObject({ code })
+    expect(error.message).toContain(words)
+    expect(error.message).not.toContain('hunter2')
+    expect(manager.secrets.list()).toEqual(before)
+  })
+
+  it('changes nothing if a secret has other limits or is being rotated, and names that secret', async () => {
+    await manager.secrets.import('OPEN=1')
+    await expect(manager.secrets.import('NEW=1\nOPEN=1', { zone: 'web' })).rejects.toThrow('OPEN: the secret exists')
+    const change = async (): Promise<void> => {
+      await expect(manager.secrets.import('NEW=1\nOPEN=2')).rejects.toThrow('OPEN: two values')
+    }
+    await manager.secrets.rotate('OPEN', { change })
+    expect(manager.secrets.list({ name: 'NEW' })).toEqual([])
+  })
+
+  it('brings a file to a node by the commands, and leaves no value on its disk', async () => {
+    const run = async (...words: string[]): Promise<string> => {
+      const { stdout, stderr } = await operate(['secret', ...words, '--data', directory], '', 'leastwise')
+      return stdout + stderr
+    }
+    const file = join(root, '.env')
+    writeFileSync(file, 'SMTP=correct horse\n')
+    expect(await run('import', file, '--zone', 'agents')).toMatch(/SMTP\s+created/)
+    expect(await run('grant', 'SMTP', '--node', node.id)).toContain(`granted to node ${node.id}`)
+    expect(String(await node.secrets.get('SMTP'))).toBe('correct horse')
+    expect(await run('explain', 'SMTP')).toContain(`node ${node.id}`)
+    expect(await run('receipts')).toContain(`granted to node ${node.id}`)
+    const files = readdirSync(join(root, 'node'), { recursive: true, withFileTypes: true }).filter((one) =>
+      one.isFile(),
+    )
+    expect(files).not.toEqual([])
+    for (const { parentPath, name } of files) expect(readFileSync(join(parentPath, name)).includes('horse')).toBe(false)
+    expect(await run('revoke', 'SMTP')).toContain('granted to no node')
+  })
+})
