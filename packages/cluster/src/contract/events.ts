@@ -14,8 +14,8 @@ type SharedAnnouncement =
   /** Events are missing here, because the reader was too slow or an event was too large. `count` says how many. */
   | { readonly event: 'missed'; readonly count: number }
   /**
-   * A connection between services was refused here, or cut because its peer lost its rights. `nodeId`, `role` and
-   * `zone` are set if the peer was authenticated.
+   * A connection between services or the proof of a request was refused here, or a connection was cut because its peer
+   * lost its rights. `nodeId`, `role` and `zone` are set if the peer was authenticated.
    */
   | {
       readonly event: 'peer-refused'

@@ -21,5 +21,7 @@ export type { RefusedConnection, ServedSession, SwarmServerOptions } from './ser
 export type { ConnectionSharing } from './server/share-connections.ts'
 export { shareConnections } from './server/share-connections.ts'
 export { openTunnel } from './tunnel/open-tunnel.ts'
+export type { ForwardProxy } from './tunnel/proxy-agent.ts'
+export { forwardProxyFor } from './tunnel/proxy-agent.ts'
 export type { TunnelServer } from './tunnel/tunnel-server.ts'
 export { createTunnelServer } from './tunnel/tunnel-server.ts'
