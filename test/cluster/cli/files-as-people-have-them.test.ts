@@ -75,7 +75,8 @@ describe('a symbolic link', () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     expect(() => prepareDataDirectory(link)).not.toThrow()
-    chmodSync(home, 0o755)
+    writeFileSync(join(home, 'file'), '')
+    chmodSync(home, 0o777)
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_OPEN')
   })
 

@@ -16,11 +16,15 @@ import { prepareDataDirectory } from '../system/data-directory.ts'
 import { knownOptions } from '../system/options.ts'
 import { syncDirectory } from '../system/own-file.ts'
 import { typedCredential } from '../system/typed-text.ts'
+import { dataDirectoryIn } from '../system/volumes/adopt-directory.ts'
+import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 
 /** Options of {@link openJournal}. */
 export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, NoInfer<Event>> {
-  /** A directory for this journal alone. It is created if it is missing, but its parent must exist. */
+  /** A directory for this journal alone. It is created if it is missing. */
   readonly directory: string
+  /** How long to wait while another process has the journal open. The default is 0. */
+  readonly waitForDirectoryMs?: number
   /** The state before the first event. */
   readonly initial: State
   /**
@@ -65,6 +69,7 @@ const OPTIONS = {
   recover: 'a function?',
   unlockKey: 'a string or bytes?',
   version: 'a whole number from 1 up?',
+  waitForDirectoryMs: 'a whole number?',
 } as const
 const OWNER = 'journal'
 
@@ -148,12 +153,16 @@ async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): P
 
 /** See `openJournal` in `opening.ts`. */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
-  const { directory, initial, unlockKey } = knownOptions('openJournal', options, OPTIONS)
+  const { directory: path, initial, unlockKey, waitForDirectoryMs } = knownOptions('openJournal', options, OPTIONS)
   checkPlain('openJournal', initial)
   const rules = rulesOf('openJournal', options)
   const given = unlockKey === undefined ? null : wrapperFor(unlockKey)
-  prepareDataDirectory(directory)
-  const log = await openOrCreate(directory, given ?? clearWrapper)
+  const directory = dataDirectoryIn(path)
+  prepareDataDirectory(directory, 'journal')
+  const log = await waitForDirectory(
+    { waitForDirectoryMs },
+    async () => await openOrCreate(directory, given ?? clearWrapper),
+  )
   try {
     if (given !== null) {
       await log.rewrap(given)

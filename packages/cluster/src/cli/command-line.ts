@@ -4,6 +4,7 @@ import { ClusterError, codeOf, toPublicError } from '../errors.ts'
 import { callManager, followManager, listFromManager, onceStarted, RefusedError } from '../operator/client.ts'
 import type { RemoteManager } from '../operator/remote-manager.ts'
 import { json, onOneLine, print, readable, traceOf } from '../system/print.ts'
+import { setStrictFileRules } from '../system/volumes/file-rules.ts'
 import { operatorCommands } from './commands/commands.ts'
 import { type Given, misfit, type OperatorCommand } from './flags/command.ts'
 import { readStandardInput } from './flags/standard-input.ts'
@@ -226,6 +227,7 @@ export async function run(
   streams: StandardStreams = process,
 ): Promise<number> {
   const profile = PROFILES[command]
+  const restoreFileRules = setStrictFileRules(profile.hasStrictFileRules)
   try {
     return await dispatch(profile, args, streams)
   } catch (error) {
@@ -234,5 +236,7 @@ export async function run(
     streams.stderr.write(`${command}: ${onOneLine(`${face.code}: ${face.message}`)}\n`)
     if (face.code === 'INTERNAL') streams.stderr.write(`${traceOf(error)}\n`)
     return codeOf(error) === 'USAGE' ? 2 : 1
+  } finally {
+    restoreFileRules()
   }
 }

@@ -13,6 +13,8 @@ export interface Profile {
   readonly foundingTokens: readonly Role[]
   /** A key file that every user can read is refused. Otherwise it only causes a warning. */
   readonly refusesOpenKeyFiles: boolean
+  /** A directory or key file that is too open is refused. Otherwise it is tightened, or causes a warning. */
+  readonly hasStrictFileRules: boolean
   /** A command asks again while the manager is starting. */
   readonly waitsForStart: boolean
   /** Options may come before the command's words. */
@@ -32,6 +34,7 @@ export const PROFILES: Readonly<Record<CommandName, Profile>> = {
     hasPresets: true,
     foundingTokens: [],
     refusesOpenKeyFiles: true,
+    hasStrictFileRules: false,
     waitsForStart: true,
     takesOptionsFirst: true,
     isForScripts: false,
@@ -43,6 +46,7 @@ export const PROFILES: Readonly<Record<CommandName, Profile>> = {
     hasPresets: false,
     foundingTokens: ['worker', 'manager'],
     refusesOpenKeyFiles: false,
+    hasStrictFileRules: true,
     waitsForStart: false,
     takesOptionsFirst: false,
     isForScripts: true,

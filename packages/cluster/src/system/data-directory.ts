@@ -1,6 +1,18 @@
-import { accessSync, constants, lstatSync, mkdirSync, realpathSync, rmdirSync, type Stats, statSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  realpathSync,
+  rmdirSync,
+  type Stats,
+  statSync,
+} from 'node:fs'
 import { dirname } from 'node:path'
 import { ClusterError, codeOf } from '../errors.ts'
+import { adoptDirectory, type DirectoryUser } from './volumes/adopt-directory.ts'
+import { hasStrictFileRules } from './volumes/file-rules.ts'
 
 /** Whether the error, or one of its causes, is a full disk. */
 export function isFull(error: unknown): boolean {
@@ -71,42 +83,77 @@ function statOf(path: string): Stats {
   }
 }
 
-/**
- * Makes sure that `path` is a directory that only this user can access, or a link to one. Creates the last part of the
- * path if it is missing.
- *
- * @returns a function for a refused start. It removes the directory if this call created it and it is still empty.
- */
-export function prepareDataDirectory(path: string): () => void {
+/** Creates a directory, and returns the directories that are new, the deepest first. */
+function createDirectory(path: string): readonly string[] {
   try {
     mkdirSync(path, { mode: 0o700 })
-    return () => {
-      try {
-        rmdirSync(path)
-      } catch {
-        // The directory is no longer empty, so it stays.
-      }
-    }
+    return [path]
   } catch (error) {
-    if (codeOf(error) !== 'EEXIST') throw describeSystemError(error, path)
+    if (codeOf(error) === 'EEXIST') return []
+    const parent = dirname(path)
+    if (codeOf(error) !== 'ENOENT' || hasStrictFileRules() || parent === path) throw error
+    const above = createDirectory(parent)
+    // A link to a missing directory stays an error, because its volume may not be mounted.
+    if (!existsSync(parent)) throw error
+    try {
+      mkdirSync(path, { mode: 0o700 })
+    } catch (again) {
+      if (codeOf(again) === 'EEXIST') return above
+      throw again
+    }
+    return [path, ...above]
   }
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK | constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+function checkExisting(path: string, program: DirectoryUser): void {
   const stat = statOf(path)
   if (!stat.isDirectory())
     throw new ClusterError('DATA_DIRECTORY_UNWRITABLE', `${path} is not a directory; choose another place`)
-  if (process.getuid !== undefined && stat.uid !== process.getuid()) {
+  const user = process.getuid?.()
+  const isStrict = hasStrictFileRules()
+  // A volume belongs to root, and its group lets this user write.
+  const isVolume = !isStrict && stat.uid === 0 && isWritable(path)
+  if (user !== undefined && stat.uid !== user && !isVolume) {
     throw new ClusterError(
       'DATA_DIRECTORY_FOREIGN',
       `${path} belongs to user ${stat.uid}; run as that user, or choose another directory`,
     )
   }
-  if ((stat.mode & 0o077) !== 0) {
+  if (isStrict && (stat.mode & 0o077) !== 0) {
     throw new ClusterError('DATA_DIRECTORY_OPEN', `other users can enter the directory ${path}; run chmod 700 on it`)
   }
+  // This is checked before a token is spent, or a cluster is created whose keys cannot be saved.
+  accessSync(path, constants.W_OK | constants.X_OK)
+  if (!isStrict && user !== undefined) adoptDirectory(path, program, user)
+}
+
+/**
+ * Makes sure that `path` is a directory in which no other user can read keys, or a link to one. Creates the missing
+ * parts of the path. Under strict file rules it creates only the last part, and refuses what it would have to tighten.
+ *
+ * @returns a function for a refused start. It removes the directories that this call created, if they are still empty.
+ */
+export function prepareDataDirectory(path: string, program: DirectoryUser = 'manager'): () => void {
   try {
-    // This is checked before a token is spent, or a cluster is created whose keys cannot be saved.
-    accessSync(path, constants.W_OK | constants.X_OK)
+    const created = createDirectory(path)
+    if (created[0] !== path) checkExisting(path, program)
+    return () => {
+      try {
+        for (const directory of created) rmdirSync(directory)
+      } catch {
+        // The directory is no longer empty, so it stays.
+      }
+    }
   } catch (error) {
     throw describeSystemError(error, path)
   }
-  return () => undefined
 }

@@ -1,9 +1,8 @@
-import { chmodSync, linkSync, lstatSync, renameSync, rmSync } from 'node:fs'
-import { connect, createServer, type Server } from 'node:net'
-import { dirname, join } from 'node:path'
+import { createHash, randomBytes } from 'node:crypto'
+import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../errors.ts'
-
-let attempts = 0
 
 /** True when another process answers on the socket. */
 async function isAnswered(path: string): Promise<boolean> {
@@ -13,8 +12,9 @@ async function isAnswered(path: string): Promise<boolean> {
       probe.destroy()
       resolve(true)
     })
-    probe.on('error', () => {
-      resolve(false)
+    probe.on('error', (error) => {
+      // A busy process has a full queue of connections.
+      resolve(codeOf(error) === 'EAGAIN')
     })
   })
 }
@@ -30,16 +30,33 @@ function publish(own: string, path: string): boolean {
   }
 }
 
-/** Removes the socket of a dead process. If the name belongs to another process by now, its socket is put back. */
-function clearAway(path: string, dead: number | undefined, aside: string): void {
+/** A temporary name beside `path`. It is no longer than any final name, whose length was checked. */
+const beside = (path: string, hex: string): string => join(dirname(path), `.${hex.slice(0, 8)}`)
+
+/** Identifies the file of that name. The inode alone does not, because a new file may reuse it. */
+function fileAt(path: string): string | null {
+  const found = lstatSync(path, { bigint: true, throwIfNoEntry: false })
+  return found === undefined ? null : `${found.ino} ${found.mtimeNs}`
+}
+
+/**
+ * Gives the listening socket `own` the name `path`, unless a running process has that name or is about to take it.
+ *
+ * The socket of a dead process is removed under a second lock. Otherwise, of several processes that find it dead, a
+ * slow one would remove the socket of a fast one. The second lock is claimed in the same way, since its holder may die.
+ */
+async function claim(own: string, path: string): Promise<boolean> {
+  if (publish(own, path)) return true
+  if (await isAnswered(path)) return false
+  const guard = beside(path, createHash('sha256').update(basename(path)).digest('hex'))
+  if (!(await claim(own, guard))) return false
   try {
-    renameSync(path, aside)
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return
-    throw error
+    const found = fileAt(path)
+    if (found !== null && !(await isAnswered(path)) && fileAt(path) === found) rmSync(path, { force: true })
+    return publish(own, path)
+  } finally {
+    rmSync(guard, { force: true })
   }
-  if (lstatSync(aside).ino !== dead) publish(aside, path)
-  rmSync(aside)
 }
 
 /**
@@ -50,23 +67,16 @@ function clearAway(path: string, dead: number | undefined, aside: string): void 
  * @returns false if a running process has the socket. The server is then closed.
  */
 export async function listenAlone(server: Server, path: string): Promise<boolean> {
-  // The temporary name is no longer than the final name, whose length was checked. It has a counter because a program
-  // may open a directory twice at once.
-  attempts += 1
-  const own = join(dirname(path), `.${process.pid}-${attempts % 10}`)
-  rmSync(own, { force: true })
+  // The name is random, because processes in two containers can have the same id.
+  const own = beside(path, randomBytes(4).toString('hex'))
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)
-    server.listen(own, resolve)
+    // Without `exclusive`, a worker of node:cluster would ask its primary process to listen.
+    server.listen({ path: own, exclusive: true }, resolve)
   })
   try {
     chmodSync(own, 0o600)
-    if (publish(own, path)) return true
-    const found = lstatSync(path, { throwIfNoEntry: false })?.ino
-    if (!(await isAnswered(path))) {
-      clearAway(path, found, `${own}.dead`)
-      if (publish(own, path)) return true
-    }
+    if (await claim(own, path)) return true
     server.close()
     return false
   } catch (error) {
@@ -78,14 +88,16 @@ export async function listenAlone(server: Server, path: string): Promise<boolean
 }
 
 /**
- * Holds a socket as a lock for as long as this process runs. Connections to it are closed without an answer.
+ * Holds a socket as a lock for as long as this process runs.
  *
+ * @param onConnection - By default, connections are closed without an answer.
  * @returns a function that releases the lock; null if a running process has it.
  */
-export async function holdSocket(path: string): Promise<(() => void) | null> {
-  const server = createServer((caller) => {
-    caller.destroy()
-  })
+export async function holdSocket(
+  path: string,
+  onConnection: (caller: Socket) => void = (caller) => caller.destroy(),
+): Promise<(() => void) | null> {
+  const server = createServer(onConnection)
   if (!(await listenAlone(server, path))) return null
   server.unref()
   return () => {

@@ -1,5 +1,6 @@
 import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
 import { ClusterError, codeOf } from '../errors.ts'
+import { acceptMountedKey, tightenKeyInVolume } from './volumes/mounted-key.ts'
 
 /**
  * Whether a user other than the owner can access the file of a critical key. If root owns the file and this process is
@@ -22,8 +23,10 @@ export function readOwnFile(
   unreadable = 'cannot be read',
 ): Uint8Array {
   try {
+    if (isShared(statSync(path))) tightenKeyInVolume(path)
     const stat = statSync(path)
-    if (isShared(stat)) throw refuse('can be read by others; run chmod 600 on it')
+    if (isShared(stat) && !acceptMountedKey(path, `the key file ${path}`))
+      throw refuse('can be read by others; run chmod 600 on it')
     if (stat.size > maxBytes) throw refuse('is too large; name the right one')
     return readFileSync(path)
   } catch (cause) {

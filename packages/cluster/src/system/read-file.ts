@@ -2,6 +2,7 @@ import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ClusterError, codeOf } from '../errors.ts'
 import { decodeText } from './typed-text.ts'
+import { acceptMountedKey } from './volumes/mounted-key.ts'
 
 /** PEM files and keys are far smaller. */
 const MAX_FILE_BYTES = 64 * 1024
@@ -52,11 +53,11 @@ function isOpenToOthers(path: string): boolean {
 
 /**
  * Like {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless
- * `warn` is given.
+ * `warn` is given or the file is on a read-only mount.
  */
 export function secretBytesAt(path: string, name: string, warn?: (message: string) => void): Uint8Array {
   const content = bytesAt(path, name)
-  if (!isOpenToOthers(path)) return content
+  if (!isOpenToOthers(path) || acceptMountedKey(path, name)) return content
   const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
   if (warn === undefined) throw new ClusterError('USAGE', message)
   warn(message)

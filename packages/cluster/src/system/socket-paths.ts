@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { ClusterError } from '../errors.ts'
+import { dataDirectoryIn } from './volumes/adopt-directory.ts'
 
 /**
  * The kernel's limit for a socket's path (`sun_path`), without the final zero byte. Linux allows four bytes more than
@@ -20,7 +21,8 @@ function socketIn(dataDirectory: string, name: string): string {
 }
 
 /** Where a manager listens for its operator. */
-export const operatorSocket = (dataDirectory: string): string => socketIn(dataDirectory, 'operator.sock')
+export const operatorSocket = (dataDirectory: string): string =>
+  socketIn(dataDirectoryIn(dataDirectory), 'operator.sock')
 
 /** The socket that a worker holds as the lock of its directory. It answers no requests. */
 export const workerSocket = (dataDirectory: string): string => socketIn(dataDirectory, 'worker.sock')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity'
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { joinCluster } from '@leastwise/swarm/node'
+import { joinPatiently } from '../contract/join-patiently.ts'
 import { formatAddress } from '../system/address.ts'
 import { serialOf } from '../system/credentials.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
@@ -62,24 +62,27 @@ function placeFor(nodeId: string): DeliveryPlace {
 /** Opens a node's state in memory. At the first start the node joins. */
 export async function openNodeMemory(
   memory: NodeMemory,
-  { managers, token, announce, signal, openLink }: NodeSettings,
+  { managers, token, announce, signal, openLink, waitForManagerMs, findManagers }: NodeSettings,
   { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: BeginTrust },
 ): Promise<NodeHome> {
   const [first, ...others] = managers
   const addresses = [formatAddress(first), ...others.map(formatAddress)] as const
   const isNew = memory.credentials === null
   const joined = async (by: SignedPolicy | null): Promise<NodeCredentials> => {
-    memory.credentials ??= await joinCluster({
-      addresses,
-      token: token(),
-      clock,
-      random: systemRandom,
-      signal,
-      onFailed: (failure) => {
-        announce({ event: 'join-failed', ...failure })
+    memory.credentials ??= await joinPatiently(
+      {
+        addresses,
+        token: token(),
+        clock,
+        random: systemRandom,
+        signal,
+        onFailed: (failure) => {
+          announce({ event: 'join-failed', ...failure })
+        },
+        ...linksToManagers(by, openLink),
       },
-      ...linksToManagers(by, openLink),
-    })
+      { waitForManagerMs, findManagers },
+    )
     return memory.credentials
   }
   const mark = {

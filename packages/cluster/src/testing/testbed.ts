@@ -5,6 +5,7 @@ import type { openManager, openNode } from '../api/opening.ts'
 import { ClusterError } from '../errors.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
+import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
 import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
@@ -124,7 +125,7 @@ export function createTestbed(): Testbed {
         openLink: connections.openLink,
         kill: over.signal,
         openHome: async (settings, beginTrust) => {
-          const leave = take(`the node in ${path}`)
+          const leave = await waitForDirectory(settings, () => take(`the node in ${path}`))
           const free = (): void => {
             renewals.delete(path)
             leave()

@@ -1,13 +1,16 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { openKeyFile, systemClock, systemFiles, systemRandom } from '@leastwise/identity/node'
+import { type KeyFile, openKeyFile, systemClock, systemFiles, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { createPendingKey, joinCluster } from '@leastwise/swarm/node'
+import { createPendingKey } from '@leastwise/swarm/node'
+import { joinPatiently } from '../contract/join-patiently.ts'
 import { codeOf } from '../errors.ts'
 import { formatAddress } from '../system/address.ts'
 import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey, serialOf } from '../system/credentials.ts'
 import { prepareDataDirectory } from '../system/data-directory.ts'
 import { takeDirectory } from '../system/take-directory.ts'
+import { dataDirectoryIn } from '../system/volumes/adopt-directory.ts'
+import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
 import { linksToManagers } from '../trust/signed-managers.ts'
 import { trustMarkIn } from '../trust/trust-mark.ts'
@@ -36,6 +39,9 @@ function knownManagers(path: string, given: readonly [string, ...string[]]): rea
   return given
 }
 
+/** The directory was checked when it was prepared, and may be a volume that its group can write. */
+const openKey = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
+
 interface StoredIdentity {
   readonly credentials: NodeCredentials
   readonly save: (credentials: NodeCredentials) => Promise<void>
@@ -43,12 +49,13 @@ interface StoredIdentity {
 }
 
 async function loadOrJoin(
-  { managers, token: ask, announce, signal, openLink }: NodeSettings,
+  settings: NodeSettings,
   dataDirectory: string,
   policy: SignedPolicy | null,
 ): Promise<StoredIdentity> {
+  const { managers, token: ask, announce, signal, openLink } = settings
   const path = join(dataDirectory, 'node.key')
-  const file = await openKeyFile(path)
+  const file = await openKey(path)
   const save = async (credentials: NodeCredentials): Promise<void> => {
     await saveCredentials(file, credentials)
   }
@@ -61,7 +68,7 @@ async function loadOrJoin(
   // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
   // that does not sign now, and a retry must not spend a single-use token again.
   const joiningPath = join(dataDirectory, 'joining.key')
-  const joining = await openKeyFile(joiningPath)
+  const joining = await openKey(joiningPath)
   const key = (await loadRecoveryKey(joining)) ?? (await createPendingKey())
   await saveRecoveryKey(joining, key)
   let isSent = false
@@ -72,18 +79,21 @@ async function loadOrJoin(
       return key.csr
     },
   }
-  const credentials = await joinCluster({
-    addresses: addressesOf(managers),
-    token,
-    pendingKey,
-    clock: systemClock,
-    random: systemRandom,
-    onFailed: (failure) => {
-      announce({ event: 'join-failed', ...failure })
+  const credentials = await joinPatiently(
+    {
+      addresses: addressesOf(managers),
+      token,
+      pendingKey,
+      clock: systemClock,
+      random: systemRandom,
+      onFailed: (failure) => {
+        announce({ event: 'join-failed', ...failure })
+      },
+      signal,
+      ...linksToManagers(policy, openLink),
     },
-    signal,
-    ...linksToManagers(policy, openLink),
-  }).catch((error: unknown) => {
+    settings,
+  ).catch((error: unknown) => {
     const mayWait = isSent && (signal.aborted || codeOf(error) === 'MANAGER_REFUSED')
     if (!mayWait) rmSync(joiningPath, { force: true })
     throw error
@@ -97,14 +107,15 @@ async function loadOrJoin(
 
 /** Opens a node's state in its data directory. At the first start the node joins. */
 export async function openNodeDirectory(settings: NodeSettings, beginTrust: BeginTrust): Promise<NodeHome> {
-  const { directory, managers, secrets, announce, signal } = settings
-  let undo = prepareDataDirectory(directory)
+  const { managers, secrets, announce, signal } = settings
+  const directory = dataDirectoryIn(settings.directory)
+  let undo = prepareDataDirectory(directory, 'node')
   try {
     // The directory is held open. A task of the same user could otherwise rename a parent directory and so get the next
     // key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
     const removeDirectory = undo
-    const leave = await takeDirectory(home.path, directory)
+    const leave = await waitForDirectory(settings, async () => await takeDirectory(home.path, directory))
     undo = () => {
       leave()
       removeDirectory()
@@ -142,7 +153,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     })
     const recoveryPath = join(home.path, 'recovery.key')
     const kept = async () => {
-      const recoveryFile = await openKeyFile(recoveryPath)
+      const recoveryFile = await openKey(recoveryPath)
       const recoveryKey = await loadRecoveryKey(recoveryFile)
       const evictions = await openEvictions(home.path, credentials, announce)
       return { recoveryFile, recoveryKey, evictions, history: await openTaskHistory(home.path) }

@@ -13,10 +13,20 @@ import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
  */
 export interface NodeOptions {
   /**
-   * The node's data directory. It is created if it is missing, but its parent must exist. The directory of a
-   * `leastwise-orchestrator` worker works, too.
+   * The node's data directory. It is created if it is missing. The directory of a `leastwise-orchestrator` worker
+   * works, too.
    */
   readonly directory: string
+  /**
+   * How long to wait while another process holds the directory, as in an overlapping deploy. The default is 0. After
+   * that time the call fails with `ALREADY_RUNNING`.
+   */
+  readonly waitForDirectoryMs?: number
+  /**
+   * How long the first join waits at least for a manager that is not up yet. Without it, the join fails with
+   * `MANAGER_UNREACHABLE` after five attempts. A refused token fails at once.
+   */
+  readonly waitForManagerMs?: number
   /**
    * The managers, as `HOST:PORT` or URL. One is enough, as the node learns the others. A function is called again while
    * no manager can be reached, since their addresses may have changed.
@@ -51,6 +61,8 @@ const OPTIONS = {
   signal: 'an AbortSignal?',
   token: 'a string or bytes?',
   trust: 'anything?',
+  waitForDirectoryMs: 'a whole number?',
+  waitForManagerMs: 'a whole number?',
 } as const
 
 /** Printable, and no longer than a DNS name. */

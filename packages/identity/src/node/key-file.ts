@@ -46,27 +46,33 @@ export interface KeyFile {
   ) => Promise<void>
 }
 
-/** Where a key file lives; both default to the system's. */
+/** Where a key file lives. `files` and `random` default to the system's. */
 export interface KeyFileOptions {
   readonly files?: Files
   readonly random?: RandomSource
+  /**
+   * Accepts a directory that its group can write, such as a Kubernetes volume with `fsGroup`. The group can then delete
+   * the file. A file of another user is still refused.
+   */
+  readonly allowGroupWrite?: boolean
 }
 
 const GROUP_AND_OTHERS = 0o077
 const WRITABLE_BY_OTHERS = 0o022
+const WRITABLE_BY_ALL = 0o002
 const STICKY = 0o1000
 const ROOT = 0
 
 const unsafe = (problem: string): IdentityError =>
   new IdentityError('KEY_FILE_UNSAFE', `the key file is not safe to use: ${problem}`)
 
-function checkDirectory(facts: FileFacts, user: number | null): void {
+function checkDirectory(facts: FileFacts, user: number | null, allowGroupWrite: boolean): void {
   if (user === null) return
   if (facts.owner !== user && facts.owner !== ROOT)
     throw unsafe(
       `its directory belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown)`,
     )
-  if ((facts.mode & WRITABLE_BY_OTHERS) !== 0 && (facts.mode & STICKY) === 0) {
+  if ((facts.mode & (allowGroupWrite ? WRITABLE_BY_ALL : WRITABLE_BY_OTHERS)) !== 0 && (facts.mode & STICKY) === 0) {
     throw unsafe('others may write in its directory; take that right away (chmod go-w)')
   }
 }
@@ -150,7 +156,7 @@ async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: Rand
  * @throws {@link IdentityError} `KEY_FILE_UNSAFE` if others could replace the file, `KEY_FILE_READ_FAILED` if its directory cannot be looked at.
  */
 export async function openKeyFile(path: string, options: KeyFileOptions = {}): Promise<KeyFile> {
-  const { files = systemFiles, random = systemRandom } = options
+  const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = options
   const place = heldPlace(files, path)
   const opened = await place().catch((error: unknown) => {
     throw readFailed(error)
@@ -159,7 +165,7 @@ export async function openKeyFile(path: string, options: KeyFileOptions = {}): P
     throw readFailed(error)
   })
   if (directory !== null) {
-    checkDirectory(directory, files.user())
+    checkDirectory(directory, files.user(), allowGroupWrite)
     await removeLeftovers(files, opened).catch((error: unknown) => {
       throw readFailed(error)
     })

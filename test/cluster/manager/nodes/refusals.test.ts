@@ -12,7 +12,8 @@ beforeAll(async () => {
   manager = await openManager({ directory: data, listen: '127.0.0.1:0' })
   await manager.secrets.create({ name: 'db', value: 'heron' })
   mkdirSync(join(directory, 'open'))
-  chmodSync(join(directory, 'open'), 0o755)
+  writeFileSync(join(directory, 'open', 'file'), '')
+  chmodSync(join(directory, 'open'), 0o777)
   const rules = '"rules":[{"signers":["targets"]}]'
   writeFileSync(join(directory, 'policy'), `{${rules},${rules}}`)
   await operate(['trust', 'init', join(directory, 'trust')], '', 'leastwise')
@@ -90,12 +91,8 @@ it.each([
     'ALREADY_RUNNING: another manager runs in DIR/manager; stop it first',
   ],
   [
-    'manager --data DIR/a/b --listen 127.0.0.1:0',
-    'DATA_DIRECTORY_MISSING: the directory DIR/a does not exist; create it first',
-  ],
-  [
     'manager --data DIR/open --listen 127.0.0.1:0',
-    'DATA_DIRECTORY_OPEN: other users can enter the directory DIR/open; run chmod 700 on it',
+    'DATA_DIRECTORY_OPEN: every user of this machine can write to DIR/open, and may have changed its files; check them and run chmod 700 on it, or choose a new directory',
   ],
   [
     'worker --data DIR/new --join PORT',

@@ -1,8 +1,10 @@
+import { parseDuration } from '../../system/duration.ts'
 import { countOf, type Given } from './command.ts'
 
 /**
- * One row of a table of flags. In `usage`, `--name` is a switch, `--name N` takes a whole number from 1 up, and any other
- * placeholder takes a string. The help prints `usage` and `meaning`.
+ * One row of a table of flags. In `usage`, `--name` is a switch, `--name N` takes a whole number from 1 up,
+ * `--name DURATION` gives milliseconds, and any other placeholder takes a string.
+ * The help prints `usage` and `meaning`.
  */
 export type Flag<Options = unknown> = Row<keyof Options & string>
 
@@ -45,12 +47,13 @@ export const helpOf = (flags: readonly Row[]): readonly (readonly [usage: string
 /**
  * Returns the options that the rows of a table name, for the flags that were given.
  *
- * @throws ClusterError `USAGE` for an invalid number.
+ * @throws ClusterError `USAGE` for an invalid number or duration.
  */
 export function optionsFrom<Options>(flags: readonly Flag<Options>[], given: Given): Partial<Options> {
   const entries = flags.flatMap(([usage, , { option } = {}]) => {
     const { name, placeholder } = parseUsage(usage)
     if (option === undefined || given.options[name] === undefined) return []
+    if (placeholder === 'DURATION') return [[option, parseDuration(String(given.options[name]), `--${name}`)]]
     return [[option, placeholder === 'N' ? countOf(given, name) : given.options[name]]]
   })
   return Object.fromEntries(entries) as Partial<Options>

@@ -78,6 +78,16 @@ export const workerFlags: readonly Flag<NodeOptions>[] = [
   ['--join HOST:PORT', 'a manager of its cluster'],
   ['--token-file FILE', 'the join token; needed at the first start only'],
   ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
+  [
+    '--wait-for-directory DURATION',
+    'wait that long while another process holds the directory',
+    { option: 'waitForDirectoryMs' },
+  ],
+  [
+    '--wait-for-manager DURATION',
+    'at the first start, wait that long for a manager that is not up yet',
+    { option: 'waitForManagerMs' },
+  ],
   ['--secrets DIR', 'where in memory the secrets of tasks lie; /dev/shm unless given'],
   ['--serve HOST:PORT', 'a service for the other nodes of the cluster, which says who asks'],
   [

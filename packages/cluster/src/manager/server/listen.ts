@@ -53,7 +53,8 @@ export async function listen(server: Server, where: Address): Promise<AddressInf
         )
       } else reject(asError(error))
     })
-    server.listen(port, host, BACKLOG, () => {
+    // Without `exclusive`, the workers of node:cluster would share a port, and a node would reach any of their managers.
+    server.listen({ port, host, backlog: BACKLOG, exclusive: true }, () => {
       resolve(server.address() as AddressInfo)
     })
   })

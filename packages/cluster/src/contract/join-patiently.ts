@@ -1,0 +1,36 @@
+import type { NodeCredentials } from '@leastwise/swarm'
+import { createPendingKey, type JoinOptions, joinCluster } from '@leastwise/swarm/node'
+import { codeOf } from '../errors.ts'
+
+const PAUSE_MS = 2000
+
+/** How a first join waits for a manager that is not up yet. */
+export interface JoinWait {
+  readonly waitForManagerMs?: number | undefined
+  /** Gives the current addresses before each further round. */
+  readonly findManagers?: (() => readonly string[]) | undefined
+}
+
+/**
+ * Joins as `joinCluster` does, and starts further rounds of attempts while no manager can be reached and time is left.
+ * All rounds use one key, so a lost answer does not spend the token twice.
+ */
+export async function joinPatiently(
+  options: JoinOptions,
+  { waitForManagerMs = 0, findManagers }: JoinWait,
+): Promise<NodeCredentials> {
+  if (waitForManagerMs === 0) return await joinCluster(options)
+  const { clock, signal, pendingKey = await createPendingKey() } = options
+  const until = clock.now() + waitForManagerMs
+  for (let { addresses } = options; ; ) {
+    try {
+      return await joinCluster({ ...options, addresses, pendingKey })
+    } catch (error) {
+      if (codeOf(error) !== 'MANAGER_UNREACHABLE' || clock.now() >= until) throw error
+    }
+    options.onFailed?.({ code: 'MANAGER_UNREACHABLE', address: addresses.join(), retryInMs: PAUSE_MS })
+    await clock.sleep(PAUSE_MS, { signal })
+    const [first, ...others] = findManagers?.() ?? []
+    if (first !== undefined) addresses = [first, ...others]
+  }
+}

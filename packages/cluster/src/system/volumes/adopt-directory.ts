@@ -1,0 +1,95 @@
+import { chmodSync, lstatSync, readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { ClusterError } from '../../errors.ts'
+import { hasStrictFileRules, warnOfPermissions } from './file-rules.ts'
+import { tighten, tightenTree } from './tighten.ts'
+
+/** The program that keeps its state in a data directory. */
+export type DirectoryUser = 'journal' | 'manager' | 'node'
+
+/** The names that each program creates in its directory. Nothing else there is ever changed. */
+const OWN_NAMES: Readonly<Record<DirectoryUser, RegExp>> = {
+  journal: /^(log|keys|keys\.tmp|creating)$/,
+  manager: /^(state|founding|operator\.sock)$/,
+  node: /^(\.?((node|joining|recovery)\.key|evictions|(managers|trust)\.json|tasks\.jsonl|trust-begun)(\..+)?|tasks|worker\.sock)$/,
+}
+
+/** A directory with only these names counts as empty: those of a new volume, and the temporary names of a lock. */
+const IGNORED = /^(lost\+found|\.gitkeep|\.keep|\.[\da-f]{8})$/
+
+const PRIVATE_NAME = '.leastwise-data'
+const OWNER = 0o700
+const GROUP_AND_OTHERS = 0o077
+const GROUP_WRITE = 0o020
+const OTHERS_WRITE = 0o002
+
+const namesIn = (path: string): readonly string[] => readdirSync(path).filter((name) => !IGNORED.test(name))
+
+/**
+ * Returns the directory that holds the state. That is `path`, unless `path` is an empty directory of root that all
+ * users can write, such as an `emptyDir` of Kubernetes. This user cannot tighten it, and so uses a subdirectory.
+ */
+export function dataDirectoryIn(path: string): string {
+  const user = process.geteuid?.()
+  if (user === undefined || hasStrictFileRules()) return path
+  try {
+    const names = namesIn(path)
+    const { uid, mode } = statSync(path)
+    const isOpenVolume = uid === 0 && user !== 0 && (mode & OTHERS_WRITE) !== 0 && names.length === 0
+    // A directory that holds state of its own is never replaced by a subdirectory, which another user may have made.
+    const hasState = names.some((name) => Object.values(OWN_NAMES).some((own) => own.test(name)))
+    return isOpenVolume || (names.includes(PRIVATE_NAME) && !hasState) ? join(path, PRIVATE_NAME) : path
+  } catch {
+    // The caller creates the directory, or reports why it cannot be used.
+    return path
+  }
+}
+
+/** Refuses a name that another user has created while the directory was open to that user. */
+function checkOwner(path: string, user: number): void {
+  const owner = lstatSync(path, { throwIfNoEntry: false })?.uid ?? user
+  if (owner !== user && owner !== 0)
+    throw new ClusterError(
+      'DATA_DIRECTORY_FOREIGN',
+      `${path} belongs to user ${owner}; run as that user, or choose another directory`,
+    )
+}
+
+/**
+ * Makes an existing directory of this user or of root fit for keys. It tightens the program's own files, and the
+ * directory if that holds nothing else. It warns if the directory stays open to other users.
+ *
+ * @throws ClusterError `DATA_DIRECTORY_OPEN` if the directory is not empty and all users can write to it.
+ */
+export function adoptDirectory(path: string, program: DirectoryUser, user: number): void {
+  const isOwn = (name: string): boolean => OWN_NAMES[program].test(name)
+  // The names are read before the mode, because another process may tighten and then fill the directory meanwhile.
+  const names = namesIn(path)
+  const { uid, mode } = statSync(path)
+  if ((mode & OTHERS_WRITE) !== 0 && (names.length > 0 || uid !== user))
+    throw new ClusterError(
+      'DATA_DIRECTORY_OPEN',
+      `every user of this machine can write to ${path}, and may have changed its files; check them and run chmod 700 on it, or choose a new directory`,
+    )
+  const isOpen = (mode & GROUP_AND_OTHERS) !== 0
+  const isTightened = isOpen && uid === user && names.every(isOwn)
+  const checkOwners = (): void => {
+    if ((mode & (GROUP_WRITE | OTHERS_WRITE)) !== 0)
+      for (const name of namesIn(path).filter(isOwn)) checkOwner(join(path, name), user)
+  }
+  // The first check leaves a refused directory unchanged. The second finds a file that was added meanwhile.
+  checkOwners()
+  if (isTightened) chmodSync(path, mode & OWNER)
+  checkOwners()
+  for (const name of namesIn(path).filter(isOwn)) {
+    const entry = join(path, name)
+    // The files of tasks have the modes that their tasks asked for.
+    if (name === 'tasks') tighten(entry)
+    else tightenTree(entry)
+  }
+  if (!isOpen || isTightened) return
+  const risk = (mode & GROUP_WRITE) === 0 ? 'other users can list' : 'the members of its group can delete or rename'
+  warnOfPermissions(
+    `${risk} the files in ${path}, but cannot read the keys there; to prevent that, use a subdirectory of it`,
+  )
+}

@@ -1,0 +1,30 @@
+import type { Clock } from '@leastwise/identity'
+import { systemClock } from '@leastwise/identity/node'
+import { codeOf } from '../../errors.ts'
+
+const RETRY_MS = 100
+
+/** How long to wait for a directory that another process holds. */
+export interface DirectoryWait {
+  readonly waitForDirectoryMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  readonly clock?: Clock | undefined
+}
+
+/** Calls `take` until the directory is free. When the time is over, the last refusal is thrown. */
+export async function waitForDirectory<Taken>(
+  { waitForDirectoryMs = 0, signal = new AbortController().signal, clock = systemClock }: DirectoryWait,
+  take: () => Promise<Taken> | Taken,
+): Promise<Taken> {
+  const until = clock.now() + waitForDirectoryMs
+  for (;;) {
+    try {
+      return await take()
+    } catch (error) {
+      const code = codeOf(error)
+      if ((code !== 'ALREADY_RUNNING' && code !== 'LOG_BUSY') || waitForDirectoryMs === 0 || clock.now() >= until)
+        throw error
+    }
+    await clock.sleep(RETRY_MS, { signal })
+  }
+}

@@ -1,0 +1,181 @@
+import { execFileSync } from 'node:child_process'
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Manager, openJournal, openManager, openNode } from '@leastwise/cluster'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ClusterError } from '../../../packages/cluster/src/errors.ts'
+import { prepareDataDirectory } from '../../../packages/cluster/src/system/data-directory.ts'
+import { holdSocket } from '../../../packages/cluster/src/system/listen-alone.ts'
+import { readOwnFile } from '../../../packages/cluster/src/system/own-file.ts'
+import { secretBytesAt } from '../../../packages/cluster/src/system/read-file.ts'
+import { setStrictFileRules } from '../../../packages/cluster/src/system/volumes/file-rules.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { isRoot, NOBODY } from '../support/cluster-processes.ts'
+
+const modeOf = (path: string): number => statSync(path).mode & 0o7777
+
+function directoryWith(mode: number, ...files: readonly string[]): string {
+  const path = join(tempDir(), 'data')
+  mkdirSync(path)
+  for (const file of files) writeFileSync(join(path, file), '', { mode: 0o600 })
+  chmodSync(path, mode)
+  return path
+}
+
+/** Does to a volume what Kubernetes does at each mount with `fsGroup`. */
+function applyFsGroup(path: string): void {
+  execFileSync('chmod', ['-R', 'g+rwX', path])
+  execFileSync('find', [path, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+'])
+}
+
+function watchWarnings(): () => readonly string[] {
+  const spy = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => {
+    spy.mockRestore()
+  })
+  return () => spy.mock.calls.map(([message]) => String(message))
+}
+
+async function joinOptions(manager: Manager, directory: string) {
+  const { token } = await manager.tokens.create({ role: 'worker' })
+  return { directory, managers: [manager.address], token }
+}
+
+const counter = { initial: 0, evolve: (sum: number, add: number) => sum + add }
+
+describe('a data directory', () => {
+  it.each([0o755, 0o777, 0o2770])('is tightened if it is empty and has mode %o', (mode) => {
+    const path = directoryWith(mode, 'lost+found')
+    prepareDataDirectory(path)
+    expect(modeOf(path)).toBe(0o700)
+  })
+
+  it('is created with its parents, which a refused start removes again', async () => {
+    const root = tempDir()
+    const directory = join(root, 'a', 'b', 'c')
+    await expect(openNode({ directory, managers: ['127.0.0.1:9'] })).rejects.toMatchObject({ code: 'TOKEN_NEEDED' })
+    expect(readdirSync(root)).toEqual([])
+    prepareDataDirectory(directory)
+    expect([modeOf(join(root, 'a')), modeOf(directory)]).toEqual([0o700, 0o700])
+  })
+
+  it('keeps its mode and causes a warning if it holds files of another program', () => {
+    const warnings = watchWarnings()
+    const path = directoryWith(0o755, 'notes')
+    chmodSync(join(path, 'notes'), 0o660)
+    prepareDataDirectory(path, 'node')
+    expect([modeOf(path), modeOf(join(path, 'notes'))]).toEqual([0o755, 0o660])
+    expect(warnings()).toEqual([expect.stringContaining(path)])
+  })
+
+  it('is refused unchanged if it is filled and all users can write to it', () => {
+    const path = directoryWith(0o777, 'node.key')
+    expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_OPEN')
+    expect(modeOf(path)).toBe(0o777)
+  })
+
+  it.skipIf(!isRoot)('is refused if a member of its group has put a file there (needs root)', () => {
+    const path = directoryWith(0o2770, 'managers.json')
+    chownSync(join(path, 'managers.json'), NOBODY, NOBODY)
+    expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
+    expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
+  })
+
+  it('is neither tightened nor created with parents under strict rules', () => {
+    onTestFinished(setStrictFileRules(true))
+    expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
+    expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
+  })
+
+  it('opens again after fsGroup was applied, unless all users can write the key', async () => {
+    const volume = tempDir()
+    const open = async () => await openManager({ directory: join(volume, 'manager'), listen: '127.0.0.1:0' })
+    const first = await open()
+    const options = await joinOptions(first, join(volume, 'node'))
+    const joined = await openNode(options)
+    const written = await openJournal({ ...counter, directory: join(volume, 'journal') })
+    await written.append(5)
+    await Promise.all([joined.close(), written.close()])
+    await first.close()
+    applyFsGroup(volume)
+    await using manager = await open()
+    await using journal = await openJournal({ ...counter, directory: join(volume, 'journal') })
+    const node = await openNode({ ...options, managers: [manager.address] })
+    await node.close()
+    expect([manager.id, node.id, journal.state]).toEqual([first.id, joined.id, 5])
+    expect(String(execFileSync('find', [volume, '-mindepth', '1', '-perm', '/g=rwx']))).toBe('')
+    chmodSync(join(volume, 'node', 'node.key'), 0o666)
+    await expect(openNode(options)).rejects.toMatchObject({ code: 'KEY_FILE_UNSAFE' })
+  })
+})
+
+describe('a key file', () => {
+  const readKey = (path: string): string => String(readOwnFile(path, 100, (why) => new ClusterError('USAGE', why)))
+
+  /** The layout in which Kubernetes mounts a secret. */
+  function mountedKey(mode: number): string {
+    const mount = tempDir()
+    chmodSync(mount, 0o755)
+    mkdirSync(join(mount, '..2026_01_31_12_00_00.1'))
+    symlinkSync('..2026_01_31_12_00_00.1', join(mount, '..data'))
+    symlinkSync('..data/key', join(mount, 'key'))
+    writeFileSync(join(mount, '..data', 'key'), 'heron')
+    chmodSync(join(mount, 'key'), mode)
+    return join(mount, 'key')
+  }
+
+  it.each([0o440, 0o644])('is read with a warning from a mount with mode %o', (mode) => {
+    const warnings = watchWarnings()
+    const path = mountedKey(mode)
+    expect([readKey(path), String(secretBytesAt(path, 'the key')), modeOf(path)]).toEqual(['heron', 'heron', mode])
+    expect(warnings()[0]).toContain('defaultMode')
+  })
+
+  it('is refused in a mount if all users can write it, or under strict rules', () => {
+    expect(() => readKey(mountedKey(0o666))).toThrowCode('USAGE')
+    expect(() => secretBytesAt(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
+    onTestFinished(setStrictFileRules(true))
+    expect(() => readKey(mountedKey(0o644))).toThrowCode('USAGE')
+  })
+
+  it('is tightened in a volume with fsGroup, and refused with that mode elsewhere', () => {
+    const [inVolume, elsewhere] = [join(directoryWith(0o700, 'key'), 'key'), join(directoryWith(0o700, 'key'), 'key')]
+    applyFsGroup(join(inVolume, '..'))
+    chmodSync(elsewhere, 0o660)
+    expect([readKey(inVolume), modeOf(inVolume)]).toEqual(['', 0o600])
+    expect(() => readKey(elsewhere)).toThrowCode('USAGE')
+  })
+})
+
+describe('a directory that is in use', () => {
+  it('goes to exactly one of many callers after its holder has died', async () => {
+    const path = join(tempDir(), 'worker.sock')
+    for (let round = 0; round < 10; round += 1) {
+      // An ordinary file refuses connections, like the socket of a dead process.
+      writeFileSync(path, '')
+      const holders = (await Promise.all(Array.from({ length: 8 }, async () => await holdSocket(path)))).filter(
+        (release) => release !== null,
+      )
+      expect(holders).toHaveLength(1)
+      holders[0]?.()
+      expect(existsSync(path)).toBe(false)
+    }
+  })
+
+  it('is awaited by a node and a journal with waitForDirectoryMs', async () => {
+    await using manager = await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' })
+    const options = await joinOptions(manager, join(tempDir(), 'node'))
+    const kept = { ...counter, directory: join(tempDir(), 'journal') }
+    const [oldNode, oldJournal] = [await openNode(options), await openJournal(kept)]
+    const waiting = [
+      openNode({ ...options, waitForDirectoryMs: 60_000 }),
+      openJournal({ ...kept, waitForDirectoryMs: 60_000 }),
+    ] as const
+    await expect(openNode({ ...options, waitForDirectoryMs: 150 })).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
+    await oldJournal.append(3)
+    await Promise.all([oldNode.close(), oldJournal.close()])
+    await using node = await waiting[0]
+    await using journal = await waiting[1]
+    expect([node.id, journal.state]).toEqual([oldNode.id, 3])
+  })
+})
