@@ -66,6 +66,15 @@ function noticesIn({ moduleIds }) {
 /** Modules from outside whose names are all unused stay as an import that would run them. Lines keep their numbers. */
 const withoutIdleImports = (code) => code.replace(/^import "(?![./]|reflect-metadata)[^"]+";$/gm, '')
 
+/**
+ * Node 20 and 22 add the symbols of `using` only to their main realm, so the realm of a Jest test may lack them. Chunks
+ * that name them begin with this line, which has no effect elsewhere.
+ */
+const DISPOSE_SYMBOLS = ['dispose', 'asyncDispose']
+  .map((name) => `Symbol.${name} ??= Symbol.for("nodejs.${name}");`)
+  .join(' ')
+const usesDispose = ({ modules }) => Object.values(modules).some(({ code }) => /Symbol\.(asyncD|d)ispose/.test(code))
+
 async function build(dir, entries, input, output) {
   const bundler = await rolldown({
     cwd: dir, // what is written names sources from here
@@ -86,6 +95,7 @@ async function build(dir, entries, input, output) {
       entryFileNames: '[name].js',
       chunkFileNames: '[name].js',
       minifyInternalExports: false,
+      intro: (chunk) => (usesDispose(chunk) ? DISPOSE_SYMBOLS : ''),
       comments: { legal: true, annotation: true, jsdoc: false },
       sourcemap: true,
       sourcemapExcludeSources: true, // the sources are in the package

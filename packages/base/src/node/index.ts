@@ -1,4 +1,15 @@
 export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
 export { systemDigest, systemRandom } from './crypto.ts'
+export {
+  hasModeBits,
+  hasProcFile,
+  isFileLocked,
+  isWindows,
+  keepAlive,
+  listenOnPipe,
+  lockFile,
+  socketAddress,
+  syncFile,
+} from './platform.ts'
 export { type OpenFile, replaceAtomically, syncDirectory, systemFileSteps } from './replace-atomically.ts'
 export { resetsApart } from './resets-apart.ts'

@@ -1,6 +1,7 @@
 import { closeSync, constants, fsync, openSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { isWindows, syncFile } from './platform.ts'
 
 /** A file that is being written. Each method is one step at which power may fail. */
 export interface OpenFile {
@@ -20,8 +21,9 @@ export interface FileSteps {
   readonly remove: (path: string) => Promise<void>
 }
 
-/** Makes the names in a directory durable. */
+/** Makes the names in a directory durable. Windows has no call for that. */
 export async function syncDirectory(directory: string): Promise<void> {
+  if (isWindows()) return
   // Opening and closing take less time than a trip to the thread pool.
   const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
   try {
@@ -46,7 +48,7 @@ export const systemFileSteps = (mode = 0o600): FileSteps => ({
         await handle.writeFile(bytes)
       },
       sync: async () => {
-        await handle.sync()
+        await syncFile(handle)
       },
       close: async () => {
         await handle.close()

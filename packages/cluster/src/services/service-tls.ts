@@ -1,4 +1,5 @@
-import { Server, TLSSocket, type TlsOptions } from 'node:tls'
+import { type SecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
+import { isError } from '@leastwise/base'
 import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
 import type { PeerRefused } from '../contract/events.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
@@ -27,19 +28,24 @@ const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
 const openServers = new WeakSet<Server>()
 const warnedServers = new WeakSet<Server>()
 
+/** Node keeps here what `server.addContext` was given. */
+type WithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
+
 /**
- * Warns about a server for which `serve` was never called. Node calls this function in each handshake, before it
- * selects a certificate.
+ * Selects the certificate of a handshake as Node's own callback does, and warns about a server for which `serve` was
+ * never called.
  */
-function warnIfNotServed(this: unknown, _name: string, done: (error: null) => void): void {
-  const { server } = this as { readonly server?: Server }
+function selectContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
+  const { server } = this as { readonly server?: WithContexts }
   if (server !== undefined && !openServers.has(server) && !warnedServers.has(server)) {
     warnedServers.add(server)
     process.emitWarning(
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
     )
   }
-  done(null)
+  // Without `serve` no caller is checked, so the host's certificates are not used either.
+  const contexts = server !== undefined && openServers.has(server) ? server._contexts : undefined
+  done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
 }
 
 /** Uses OpenSSL's readable `reason`, because its full messages contain memory addresses and source lines. */
@@ -52,7 +58,7 @@ function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
   try {
     answer = admit(peer)
   } catch (error) {
-    if (error instanceof Error) throw error
+    if (isError(error)) throw error
   }
   // A rejection without a handler would end the process.
   Promise.resolve(answer).catch(() => undefined)
@@ -80,7 +86,7 @@ export function createServiceTls(
         requestCert: true,
         rejectUnauthorized: false,
         ALPNProtocols: [...protocols],
-        SNICallback: warnIfNotServed,
+        SNICallback: selectContext,
       }
     },
     serve: (server: Server, options: Admission): HotTls => {

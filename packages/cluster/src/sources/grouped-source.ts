@@ -1,3 +1,4 @@
+import { isError } from '@leastwise/base'
 import type { Secret } from '@leastwise/secrets'
 import { asError } from '../errors.ts'
 import type { ReadingSource } from './secret-source.ts'
@@ -5,7 +6,7 @@ import { sourceFailed } from './source-failed.ts'
 
 /** Wipes the values among the results of a group. */
 export function wipeAll(results: Iterable<Error | Secret>): void {
-  for (const result of results) if (!(result instanceof Error)) result[Symbol.dispose]()
+  for (const result of results) if (!isError(result)) result[Symbol.dispose]()
 }
 
 /**
@@ -25,7 +26,7 @@ export function groupedSource(
   }
   const read: ReadingSource['read'] = async (path, { signal }) => {
     const [result = sourceFailed('the source gave no result')] = await readAll([path], signal)
-    if (result instanceof Error) throw result
+    if (isError(result)) throw result
     return result
   }
   const isCopy = (source: ReadingSource | undefined): source is ReadingSource =>

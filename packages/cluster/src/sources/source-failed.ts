@@ -1,3 +1,4 @@
+import { isError } from '@leastwise/base'
 import { ClusterError } from '../errors.ts'
 
 export const sourceFailed = (message: string, cause?: unknown): ClusterError =>
@@ -5,6 +6,6 @@ export const sourceFailed = (message: string, cause?: unknown): ClusterError =>
 
 /** The pause that the error of a busy source asks for; 0 if it names none, and null for any other error. */
 export function retryAfterOf(error: unknown): number | null {
-  const ms = error instanceof Error && 'retryAfterMs' in error ? error.retryAfterMs : null
+  const ms = isError(error) && 'retryAfterMs' in error ? error.retryAfterMs : null
   return typeof ms === 'number' && ms >= 0 ? ms : null
 }

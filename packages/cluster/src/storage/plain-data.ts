@@ -1,3 +1,5 @@
+import { isDate, isMap, isSet } from 'node:util/types'
+import { plainClassOf } from '@leastwise/base'
 import { asError, ClusterError } from '../errors.ts'
 
 /**
@@ -29,15 +31,12 @@ function toJson(value: unknown): Json {
   }
   if (typeof value === 'bigint') return { [BIG]: value.toString() }
   // Dates share this tag with plain objects. A string as the value means a date.
-  if (value instanceof Date) return { [PLAIN]: dateText(value) }
+  if (isDate(value)) return { [PLAIN]: dateText(value) }
   if (value instanceof Uint8Array) return { [BYTES]: Buffer.from(value).toString('base64') }
-  if (value instanceof Map) return { [MAP]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
-  if (value instanceof Set) return { [SET]: [...value].map(toJson) }
+  if (isMap(value)) return { [MAP]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
+  if (isSet(value)) return { [SET]: [...value].map(toJson) }
   if (Array.isArray(value)) return value.map(toJson)
-  if (
-    typeof value === 'object' &&
-    (Object.getPrototypeOf(value) === Object.prototype || Object.getPrototypeOf(value) === null)
-  ) {
+  if (typeof value === 'object' && (plainClassOf(value) === 'Object' || Object.getPrototypeOf(value) === null)) {
     const entries = Object.entries(value).filter(([, item]) => item !== undefined)
     const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
     // A user's object with a key that looks like a tag must not be decoded as another type.
@@ -56,8 +55,7 @@ function isJson(value: unknown): boolean {
     return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)
   if (value === null) return true
   if (Array.isArray(value)) return value.every(isJson) && !value.includes(undefined)
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype !== Object.prototype && prototype !== null) return false
+  if (plainClassOf(value) !== 'Object' && Object.getPrototypeOf(value) !== null) return false
   for (const key of Object.keys(value)) {
     const item = (value as Readonly<Record<string, unknown>>)[key]
     if (TAGS.has(key) || !(item === undefined || isJson(item))) return false

@@ -1,4 +1,5 @@
 import type { Writable } from 'node:stream'
+import { isError } from '@leastwise/base'
 import { ClusterError, codeOf } from '../errors.ts'
 
 /**
@@ -44,7 +45,7 @@ export function readable<T>(answer: T, pem: readonly string[] = []): T {
 
 /** Formats a thrown value for debugging: the message on one line, and each stack frame on its own line. */
 export const traceOf = (thrown: unknown): string =>
-  (thrown instanceof Error ? (thrown.stack ?? thrown.message) : 'something that is no error was thrown')
+  (isError(thrown) ? (thrown.stack ?? thrown.message) : 'something that is no error was thrown')
     .split(/\n(?= {4}at )/)
     .map(onOneLine)
     .join('\n')

@@ -1,6 +1,7 @@
-import { closeSync, constants, existsSync, openSync, type Stats } from 'node:fs'
+import { closeSync, constants, openSync, type Stats } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
-import { type OpenFile, systemFileSteps } from '@leastwise/base/node'
+import { isError } from '@leastwise/base'
+import { hasProcFile, type OpenFile, systemFileSteps } from '@leastwise/base/node'
 
 export type { OpenFile }
 
@@ -51,7 +52,7 @@ const DESCRIPTORS = '/proc/self/fd'
 
 /** True when `error` is the system's error of that code. */
 export const isSystemError = (error: unknown, code: string): boolean =>
-  error instanceof Error && 'code' in error && error.code === code
+  isError(error) && 'code' in error && error.code === code
 
 async function orNull<Value>(work: Promise<Value>): Promise<Value | null> {
   try {
@@ -84,7 +85,7 @@ const unused = new FinalizationRegistry<number>(closeSync)
 export const systemFiles: Files = {
   user: () => process.geteuid?.() ?? null,
   hold: async (directory) => {
-    if (!existsSync(DESCRIPTORS)) return null
+    if (!hasProcFile(DESCRIPTORS)) return null
     const descriptor = await orNull(
       Promise.resolve().then(() => openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)),
     )

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
 import { link, open, readdir, readFile, readlink, rename, truncate, unlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isError } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import { isListening, listenIn } from './holder-socket.ts'
 import { ifThere, isPresent } from './system-error.ts'
@@ -117,7 +118,7 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   try {
     process.kill(pid, 0)
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'EPERM'
+    return isError(error) && 'code' in error && error.code === 'EPERM'
   }
   const seen = await seenOf(pid)
   if (await isOver(pid, seen.state)) return false

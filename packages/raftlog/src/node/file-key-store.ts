@@ -1,4 +1,5 @@
 import type { Stats } from 'node:fs'
+import { hasModeBits } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import type { KeyStore } from '../ports.ts'
 import { readSmallFile, replaceFile } from './small-file.ts'
@@ -9,7 +10,7 @@ const MAX_KEY_FILE_BYTES = 16 * 1024
 
 function check(found: Stats): void {
   if (!found.isFile()) throw new RaftLogError('KEYS_MALFORMED', 'the key file is not a file; give the right path')
-  if ((found.mode & OTHERS) !== 0) {
+  if (hasModeBits(found, OTHERS)) {
     throw new RaftLogError(
       'DIRECTORY_UNSAFE',
       'the key file is open to other users; set its mode to 0600 and rotate its keys',

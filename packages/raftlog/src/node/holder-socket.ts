@@ -2,6 +2,7 @@ import { constants } from 'node:fs'
 import { chmod, open, unlink } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { isFileLocked, isWindows, lockFile } from '@leastwise/base/node'
 import { codeOf } from './system-error.ts'
 
 const PRIVATE_FILE = 0o600
@@ -24,9 +25,19 @@ async function withSocketPath<T>(directory: string, name: string, use: (path: st
  * Listens on a socket in a directory until this process ends, or until the result is called. The socket is found by its file, so
  * it answers in every container that sees the directory, also while this process is busy.
  *
+ * On Windows, a locked file takes the place of the socket.
+ *
  * @returns null where the file system has no sockets.
  */
 export async function listenIn(directory: string, name: string): Promise<(() => Promise<void>) | null> {
+  if (isWindows()) {
+    const unlock = lockFile(join(directory, name))
+    if (unlock === null) return null
+    return async () => {
+      unlock()
+      await Promise.resolve()
+    }
+  }
   // Clients only test whether they can connect, and the operating system accepts a connection by itself.
   const server = createServer((socket) => {
     socket.destroy()
@@ -51,6 +62,7 @@ export async function listenIn(directory: string, name: string): Promise<(() => 
 
 /** Whether a process listens on a socket in a directory. Without permission to connect, the result is true. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
+  if (isWindows()) return isFileLocked(join(directory, name))
   return await withSocketPath(
     directory,
     name,

@@ -2,7 +2,7 @@ import { constants, fdatasync, ftruncateSync, writeSync, writevSync } from 'node
 import { type FileHandle, open, readdir, rename, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { syncDirectory } from '@leastwise/base/node'
+import { syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import { temporaryName } from '../format/file-names.ts'
 import type { AppendHandle, LogFiles, ReadHandle, WriteAhead } from '../ports.ts'
@@ -182,7 +182,7 @@ export function nodeFiles(directory: string): LogFiles {
         const handle = await open(path(name), constants.O_RDWR | constants.O_NOFOLLOW)
         try {
           if ((await handle.stat()).size > sizeBytes) await handle.truncate(sizeBytes)
-          await handle.sync()
+          await syncFile(handle)
         } catch (error) {
           doubt()
           throw error

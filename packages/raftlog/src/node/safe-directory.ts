@@ -1,6 +1,6 @@
 import { mkdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { syncDirectory } from '@leastwise/base/node'
+import { hasModeBits, syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import { isAbsent, isPresent, systemError } from './system-error.ts'
 
@@ -20,7 +20,7 @@ export async function enterDirectory(directory: string, create: boolean): Promis
     if (!found.isDirectory()) throw unsafe('is not a directory; give the directory itself')
     const me = process.geteuid?.()
     if (me !== undefined && found.uid !== me) throw unsafe('belongs to another user; run this as that user')
-    if ((found.mode & OTHERS_WRITE) !== 0) throw unsafe('can be written by other users; set its mode to 0700')
+    if (hasModeBits(found, OTHERS_WRITE)) throw unsafe('can be written by other users; set its mode to 0700')
     return true
   } catch (error) {
     if (isAbsent(error) && !create) return false

@@ -1,3 +1,4 @@
+import { isError } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
 
 /** What the system's codes mean for a log; CODE stands for the code itself. */
@@ -19,7 +20,7 @@ const MEANINGS: readonly (readonly [codes: readonly string[], code: RaftLogError
 
 /** The code that the system gave. */
 export const codeOf = (error: unknown): string =>
-  error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'unknown'
+  isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : 'unknown'
 
 /** Whether the system said that there is no such file. */
 export const isAbsent = (error: unknown): boolean => codeOf(error) === 'ENOENT'

@@ -4,14 +4,15 @@ import { replaceAtomically } from '@leastwise/base/node'
 
 const PIECE_BYTES = 1024 * 1024
 
-/** Reads a file in pieces that all use one buffer. */
+/** Reads a file in pieces that all use one buffer. It then closes the file, since Windows replaces no open file. */
 async function* readPieces(file: FileHandle): AsyncGenerator<Uint8Array, void, void> {
   const piece = new Uint8Array(PIECE_BYTES)
   for (;;) {
     const { bytesRead } = await file.read(piece, 0, PIECE_BYTES, null)
-    if (bytesRead === 0) return
+    if (bytesRead === 0) break
     yield piece.subarray(0, bytesRead)
   }
+  await file.close()
 }
 
 /**

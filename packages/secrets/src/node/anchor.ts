@@ -1,13 +1,17 @@
-import { closeSync, constants, existsSync, fstatSync, openSync, readlinkSync, type Stats, statSync } from 'node:fs'
+import { closeSync, constants, fstatSync, openSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../errors.ts'
 
-/** Where the files are that this process has open. The system finds them sooner by the process's number than by the link `self`. */
-const DESCRIPTORS = existsSync('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
+/** The directory of this process's open files. It is found at the first use, so that an import reads no file. */
+let descriptors: string | null | undefined
 
 /** A path to an open directory that stays with it whatever becomes of its name. Outside of Linux there is only the name. */
-export const anchorOf = (descriptor: number, path: string): string =>
-  DESCRIPTORS === null ? path : `${DESCRIPTORS}/${descriptor}`
+export function anchorOf(descriptor: number, path: string): string {
+  // The kernel resolves the number of the process faster than the link `self`.
+  descriptors ??= hasProcFile('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
+  return descriptors === null ? path : `${descriptors}/${descriptor}`
+}
 
 /**
  * Refuses what another file system was mounted on: that may be a disk, and is not ours to wipe.

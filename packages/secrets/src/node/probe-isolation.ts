@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
+import { isError } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { Secret } from '../secret.ts'
 import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from './isolation-capabilities.ts'
@@ -27,7 +28,7 @@ const probeUser = (): { readonly uid: number; readonly gid: number } => {
 const isRefusal = (error: unknown): boolean =>
   error instanceof SecretsError
     ? error.code === 'OWNER_REFUSED' || error.code === 'ISOLATION_UNAVAILABLE'
-    : error instanceof Error && 'syscall' in error
+    : isError(error) && 'syscall' in error
 
 /** Two tasks with a file each: one is started, the other is what it must not reach. */
 async function attempt(

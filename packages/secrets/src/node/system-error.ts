@@ -1,8 +1,9 @@
+import { isError } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 
 /** The system's own code of an error, such as `ENOENT`; `null` for an error of another kind. */
 export function systemCode(error: unknown): string | null {
-  const code = error instanceof Error && 'syscall' in error && 'code' in error ? error.code : null
+  const code = isError(error) && 'syscall' in error && 'code' in error ? error.code : null
   return typeof code === 'string' ? code : null
 }
 

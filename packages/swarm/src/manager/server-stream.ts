@@ -1,4 +1,5 @@
 import type { HandlerContext } from '@connectrpc/connect'
+import { isPromise } from '@leastwise/base'
 import { cutKey, returnsKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
@@ -158,7 +159,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     if (!context.values.get(returnsKey)) this.#endWith(context.signal)
     if (this.#isOver) return
     const content = begin(this)
-    if (content instanceof Promise)
+    if (isPromise(content))
       content.then((later) => {
         this.#read(later)
       }, this.#fail)

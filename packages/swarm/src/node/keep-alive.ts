@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { keepAlive } from '@leastwise/base/node'
 
 /**
  * The idle time before TCP keep-alive probes the peer, in milliseconds. Ten seconds without an answer close the
@@ -15,5 +16,5 @@ const KEEP_ALIVE_MS = 30_000
  * not used, because gRPC servers may disconnect a client that pings often.
  */
 export function enableKeepAlive<Connection extends Socket>(connection: Connection): Connection {
-  return connection.setKeepAlive(true, KEEP_ALIVE_MS)
+  return keepAlive(connection, KEEP_ALIVE_MS)
 }

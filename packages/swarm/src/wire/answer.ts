@@ -1,4 +1,5 @@
 import { Code, ConnectError } from '@connectrpc/connect'
+import { isError } from '@leastwise/base'
 import { SwarmError, type SwarmErrorCode, TunnelError } from '../errors.ts'
 import { CODE_TRAILER, codeOf } from './status.ts'
 
@@ -124,7 +125,7 @@ function errorFromStatus(error: ConnectError): SwarmError {
  */
 export function toNodeError(error: unknown): Error {
   if (!(error instanceof ConnectError)) {
-    if (error instanceof Error && codeOf(error) !== null && !isConnectionError(error)) return error
+    if (isError(error) && codeOf(error) !== null && !isConnectionError(error)) return error
     return new SwarmError(
       'MANAGER_UNREACHABLE',
       'there is no connection to the manager; check its address, and that it runs',

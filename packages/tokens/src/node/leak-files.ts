@@ -1,5 +1,6 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
+import { isError } from '@leastwise/base'
 import { redact } from '../leaks/leak-redaction.ts'
 import { createByteScanner, MAX_MARK_BYTES, mayLeak } from './leak-bytes.ts'
 import { type FileFinding, leaksInName, type UnreadReason } from './leak-finding.ts'
@@ -182,7 +183,7 @@ function* look(file: number, buffer: Buffer, limit: number): Generator<number, n
 
 /** Why the system gave no content. */
 export function reasonOf(error: unknown): UnreadReason {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined
+  const code = isError(error) && 'code' in error ? error.code : undefined
   if (code === 'ENOENT' || code === 'ENOTDIR') return 'absent'
   if (code === 'EACCES' || code === 'EPERM') return 'denied'
   return code === 'ELOOP' ? 'symbolic-link' : 'failed'

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { isError } from '@leastwise/base'
 import { redact } from '../leaks/leak-redaction.ts'
 import { byteReader } from './leak-byte-reader.ts'
 import { createByteScanner } from './leak-bytes.ts'
@@ -140,7 +141,7 @@ async function ended(git: ChildProcess, signal: AbortSignal): Promise<number | n
     return code
   } catch (error) {
     signal.throwIfAborted()
-    if (error instanceof Error && 'syscall' in error) return null // git is not installed
+    if (isError(error) && 'syscall' in error) return null // git is not installed
     throw error
   } finally {
     signal.removeEventListener('abort', stop)

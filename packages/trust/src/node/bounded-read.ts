@@ -1,9 +1,10 @@
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { isError } from '@leastwise/base'
 
 /** Whether nothing lies at that path. */
 const isAbsent = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR')
+  isError(error) && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR')
 
 /**
  * The beginning of a file, at most one byte more than `maxBytes`; `null` when there is none.

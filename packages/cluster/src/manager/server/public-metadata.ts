@@ -33,12 +33,19 @@ export function publicMetadata(directory: string): MetadataPort {
     )
   return {
     read: async function* (name) {
-      await using file = NAME.test(name) ? await opened(join(directory, name)) : null
-      if (file === null || !(await file.stat()).isFile()) return
-      for (;;) {
-        const { bytesRead, buffer } = await file.read(new Uint8Array(PART_BYTES))
-        if (bytesRead === 0) return
-        yield buffer.subarray(0, bytesRead)
+      const file = NAME.test(name) ? await opened(join(directory, name)) : null
+      if (file === null) return
+      // Under Jest and Yarn's Plug'n'Play, `using` cannot close a file handle.
+      try {
+        if (!(await file.stat()).isFile()) return
+        for (;;) {
+          const part = new Uint8Array(PART_BYTES)
+          const { bytesRead } = await file.read(part, 0, PART_BYTES, null)
+          if (bytesRead === 0) return
+          yield part.subarray(0, bytesRead)
+        }
+      } finally {
+        await file.close()
       }
     },
   }

@@ -1,10 +1,13 @@
+import { isMap, isSet } from 'node:util/types'
+import { plainClassOf } from '@leastwise/base'
+
 /** A record with more fields counts as a table and is not copied. Even listing its fields would be expensive. */
 const MAX_FIELDS = 64
 /** A copy of this many entries takes a few hundredths of a millisecond. */
 const MAX_ENTRIES = 2048
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
+  typeof value === 'object' && value !== null && plainClassOf(value) === 'Object'
 
 /**
  * Returns a function that copies the top level of a large state at a bounded cost: the fields of a record, and short
@@ -17,8 +20,8 @@ export function createTopCopier(): (state: unknown) => unknown {
     const fits = (size: number): boolean => size <= left && (left -= size) >= 0
     const copy = (value: unknown): unknown => {
       if (Array.isArray(value)) return fits(value.length) ? value.slice() : value
-      if (value instanceof Map) return fits(value.size) ? new Map(value) : value
-      return value instanceof Set && fits(value.size) ? new Set(value) : value
+      if (isMap(value)) return fits(value.size) ? new Map(value) : value
+      return isSet(value) && fits(value.size) ? new Set(value) : value
     }
     if (isTable || !isRecord(state)) return copy(state)
     const fields = Object.entries(state)

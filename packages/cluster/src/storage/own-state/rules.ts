@@ -1,3 +1,4 @@
+import { isPromise as isAnyPromise } from '@leastwise/base'
 import { asError } from '../../errors.ts'
 import { checkArgument } from '../../system/options.ts'
 import { FIRST_VERSION } from './history.ts'
@@ -67,8 +68,9 @@ export interface Rules {
 
 /** Also handles the promise's rejection, so that a promise that the host returned by mistake cannot end the process. */
 export function isPromise(value: unknown): boolean {
-  if (value instanceof Promise) value.catch(() => undefined)
-  return value instanceof Promise
+  if (!isAnyPromise(value)) return false
+  value.catch(() => undefined)
+  return true
 }
 
 function parseRule(call: string, given: Readonly<Record<string, unknown>>): Rule {

@@ -1,3 +1,5 @@
+import { plainClassOf } from '@leastwise/base'
+
 /**
  * A host's value as a string from which an exact copy can be made.
  *
@@ -89,19 +91,20 @@ class Encoder {
   }
 
   #object(value: object, levels: number): string {
+    const kind = plainClassOf(value)
+    if (kind === 'Object') return this.#record('o', value, levels)
     const prototype: unknown = Object.getPrototypeOf(value)
-    if (prototype === Object.prototype) return this.#record('o', value, levels)
     if (prototype === null) return this.#detail(this.#record('bare', value, levels))
     // An array from another realm, such as a test runner's, also counts as an array.
     if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levels)
     this.extra += LONGER_TAG
-    if (prototype === Set.prototype) return this.#list('set', value as Set<unknown>, levels)
-    if (prototype === Map.prototype) {
+    if (kind === 'Set') return this.#list('set', value as Set<unknown>, levels)
+    if (kind === 'Map') {
       const map = value as Map<unknown, unknown>
       this.extra += 2 * map.size
       return this.#list('map', [...map].flat(), levels)
     }
-    if (prototype === Date.prototype) {
+    if (kind === 'Date') {
       const time = (value as Date).getTime()
       if (Number.isNaN(time)) this.flaw ??= 'an invalid date cannot be kept'
       return `["date","${time}"]`

@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { syncFile } from '@leastwise/base/node'
 import { systemFiles } from '@leastwise/identity/node'
 import type { TaskState } from '@leastwise/swarm'
 import { ClusterError, codeOf } from '../../errors.ts'
@@ -128,7 +129,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     try {
       const all = [...ends].map(([taskId, end]) => JSON.stringify(running.has(taskId) ? [taskId] : [taskId, end]))
       await written.writeFile(`${[HEAD, ...all].join('\n')}\n`)
-      await written.sync()
+      await syncFile(written)
       await rename(fresh, path)
       await systemFiles.syncDirectory(dirname(path))
     } catch (error) {
@@ -150,7 +151,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     }
     try {
       await file.writeFile(batch.map((line) => `${JSON.stringify(line)}\n`).join(''))
-      await file.datasync()
+      await syncFile(file, 'data')
       lines += batch.length
     } catch (error) {
       await file.close().catch(() => undefined)

@@ -5,11 +5,15 @@ import { open } from 'node:fs/promises'
 async function hashFile(path: string): Promise<string | null> {
   try {
     // `O_NONBLOCK` keeps the call from blocking if the path is a pipe.
-    await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
-    if (!(await file.stat()).isFile()) return null
-    const hash = createHash('sha256')
-    for await (const part of file.createReadStream({ autoClose: false })) hash.update(part as Uint8Array)
-    return hash.digest('hex')
+    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
+    try {
+      if (!(await file.stat()).isFile()) return null
+      const hash = createHash('sha256')
+      for await (const part of file.createReadStream({ autoClose: false })) hash.update(part as Uint8Array)
+      return hash.digest('hex')
+    } finally {
+      await file.close()
+    }
   } catch {
     return null
   }

@@ -1,4 +1,5 @@
 import type { KeyObject } from 'node:crypto'
+import { isError } from '@leastwise/base'
 import type { IdentityErrorCode } from '../../errors.ts'
 import { IdentityError } from '../../errors.ts'
 import type { Grant } from '../../issuing/issue.ts'
@@ -50,7 +51,7 @@ export interface IssueAnswer extends IssueOutcomes {
 
 /** What a port threw, as an error. */
 export const errorOf = (thrown: unknown): Error =>
-  thrown instanceof Error ? thrown : new TypeError('a port threw something that is no error')
+  isError(thrown) ? thrown : new TypeError('a port threw something that is no error')
 
 /** A refusal loses its code on the way between threads, so it goes in parts. */
 export function refusalOf(thrown: unknown): IssueRefusal {

@@ -1,9 +1,9 @@
-import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { type BatchResult, type Share, settle } from './batch.ts'
 import { chunkOf, resultsOf } from './issue-chunk.ts'
 import { errorOf, type IssueAnswer, type ThreadAuthority } from './issue-message.ts'
+import { requireHere } from './require-here.ts'
 
 /** A thread with as much work as keeps it busy. */
 export interface IssueThread {
@@ -27,7 +27,7 @@ export const CHUNKS_IN_HAND = 2
 
 // A thread runs what the package was built to, wherever this file itself was loaded from.
 const entry = (): URL =>
-  new URL('./batch/issue-worker.js', pathToFileURL(createRequire(import.meta.url).resolve('@leastwise/identity/node')))
+  new URL('./batch/issue-worker.js', pathToFileURL(requireHere().resolve('@leastwise/identity/node')))
 
 const refuseAll = ({ from, to }: Share, error: Error): readonly BatchResult[] =>
   new Array<BatchResult>(to - from).fill({ error })

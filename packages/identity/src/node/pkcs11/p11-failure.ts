@@ -1,3 +1,4 @@
+import { isError } from '@leastwise/base'
 import { IdentityError, type IdentityErrorCode } from '../../errors.ts'
 
 // Return values of PKCS #11 (version 2.40, section 5.1), by what they mean here.
@@ -9,7 +10,7 @@ const ALREADY_INITIALIZED = 0x191
 
 /** The return value that stands behind an error of the addon, or 0. */
 export function returnValueOf(error: unknown): number {
-  if (!(error instanceof Error) || !error.message.startsWith('CKR_')) return 0
+  if (!isError(error) || !error.message.startsWith('CKR_')) return 0
   const { code } = error as { readonly code?: unknown }
   return typeof code === 'number' ? code : 0
 }
@@ -28,7 +29,7 @@ export const isInitialized = (error: unknown): boolean => returnValueOf(error) =
 
 /** The standard's name of a return value, which says nothing about the caller's own data. */
 const nameOf = (error: unknown): string =>
-  error instanceof Error && /^CKR_[A-Z0-9_]{1,60}$/u.test(error.message) ? ` (${error.message})` : ''
+  isError(error) && /^CKR_[A-Z0-9_]{1,60}$/u.test(error.message) ? ` (${error.message})` : ''
 
 export const hsmError = (
   code: IdentityErrorCode,

@@ -1,5 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { isError } from '@leastwise/base'
+import { requireHere } from '../batch/require-here.ts'
 import { hsmError, isInitialized, isTokenGone, returnValueOf, tokenFailure } from './p11-failure.ts'
 import type { P11Library, P11Package, P11Slot } from './p11-shape.ts'
 
@@ -34,7 +36,7 @@ export const loadP11: LoadP11 = async () => {
 
 /** The package initializes a library without a word about threads. Its own dependency does it before, and is told. */
 function withLocks({ Crypto }: P11Package): P11Package {
-  const { resolve } = createRequire(import.meta.url)
+  const { resolve } = requireHere()
   const { Module } = createRequire(resolve(PACKAGE))(ITS_LIBRARY_LOADER) as Loader
   return {
     Crypto,
@@ -74,7 +76,7 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
       session.close()
       return opened.module
     } catch (error) {
-      if (error instanceof Error && error.message.startsWith('Slot by index')) break
+      if (isError(error) && error.message.startsWith('Slot by index')) break
       if (returnValueOf(error) === 0) {
         throw hsmError(
           'HSM_LIBRARY_INVALID',

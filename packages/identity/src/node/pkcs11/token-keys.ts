@@ -1,3 +1,4 @@
+import { isError } from '@leastwise/base'
 import { hsmError } from './p11-failure.ts'
 import type { P11Crypto, P11Key } from './p11-shape.ts'
 
@@ -58,7 +59,7 @@ async function allKeys({ keyStorage }: P11Crypto): Promise<readonly P11Key[]> {
       keys.push(await keyStorage.getItem(id))
     } catch (error) {
       // A kind of key that the package does not know is none of ours; a lost session is another matter.
-      if (error instanceof Error && error.message.startsWith('CKR_')) throw error
+      if (isError(error) && error.message.startsWith('CKR_')) throw error
     }
   }
   return keys

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
 import type { TLSSocket } from 'node:tls'
+import { keepAlive } from '@leastwise/base/node'
 import type { HotTls } from '../hot-tls.ts'
 import type { AlpnProtocol, ManagerServerName } from '../tls-options.ts'
 import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
@@ -51,7 +52,8 @@ function createConnector(hot: HotTls, options: HotConnectorOptions, opened: (soc
       protocols,
       servername,
     })
-    opened(socket.setNoDelay().setKeepAlive(tcp.keepAlive, tcp.keepAliveInitialDelay))
+    if (tcp.keepAlive) keepAlive(socket, tcp.keepAliveInitialDelay)
+    opened(socket.setNoDelay())
     whenAdmitted(socket, (error) => {
       if (error === null) callback(null, socket)
       else callback(error, null)

@@ -1,3 +1,4 @@
+import { isError, isPromise } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 
 /**
@@ -10,11 +11,11 @@ export function refusalBy<Facts extends readonly unknown[]>(
 ): Error | undefined {
   try {
     const result = check(...facts)
-    if (!(result instanceof Promise)) return undefined
+    if (!isPromise(result)) return undefined
     result.catch(() => undefined)
     return new IdentityError('PEER_UNTRUSTED', 'the check of the peer returned a promise; make it synchronous')
   } catch (error) {
-    if (error instanceof Error) return error
+    if (isError(error)) return error
     return new IdentityError(
       'PEER_UNTRUSTED',
       'the check of the peer threw a value that is not an error; throw an error',

@@ -1,3 +1,4 @@
+import { hasModeBits } from '@leastwise/base/node'
 import type { HeadFile } from '../../anchor/counter-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
 import { readSmallFile, replaceFile } from '../small-file.ts'
@@ -19,7 +20,7 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
         if (!found.isFile() || found.size > maxBytes) {
           throw new RaftLogError('ANCHOR_MALFORMED', 'the anchor is not a file of its size; give the right path')
         }
-        if ((found.mode & OTHERS_WRITE) !== 0) {
+        if (hasModeBits(found, OTHERS_WRITE)) {
           throw new RaftLogError('DIRECTORY_UNSAFE', 'the anchor can be written by other users; set its mode to 0600')
         }
       }),

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { open, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { syncDirectory } from '@leastwise/base/node'
+import { syncDirectory, syncFile } from '@leastwise/base/node'
 import type { BackupReceipt } from '../../backup/create-backup.ts'
 import { RaftLogError } from '../../errors.ts'
 import { guarded, ifThere, isPresent } from '../system-error.ts'
@@ -39,7 +39,7 @@ export async function writeBackupFile(
         const { done, value } = await pieces.next()
         if (done === true) {
           await guarded(async () => {
-            await handle.sync()
+            await syncFile(handle)
             await rename(temporary, path)
             await syncDirectory(dirname(path))
           })

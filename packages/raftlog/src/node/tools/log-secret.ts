@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { systemRandom } from '@leastwise/base/node'
+import { hasModeBits, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { combineShares } from '../../keepers/unlock-shares.ts'
 import { clearWrapper, UNLOCK_KEY_BYTES, unlockKeyWrapper } from '../../keys/key-wrapper.ts'
@@ -28,7 +28,7 @@ async function readSecret(path: string, input: () => Promise<Uint8Array>): Promi
     try {
       const found = await handle.stat()
       if (!found.isFile()) throw wrong('secret is not in a file; pipe it in with "-"')
-      if ((found.mode & OTHERS) !== 0) {
+      if (hasModeBits(found, OTHERS)) {
         throw new RaftLogError('DIRECTORY_UNSAFE', 'secret is open to other users; set the mode of its file to 0600')
       }
       if (found.size > MAX_SECRET_BYTES) throw tooLong()

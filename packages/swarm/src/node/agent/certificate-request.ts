@@ -42,6 +42,11 @@ export interface CertifyOptions {
    * fetched.
    */
   readonly fetchInstead?: () => string
+  /**
+   * Opens another connection to the same manager. It is used after a status request got no answer, because a NAT or a
+   * load balancer may have dropped the first connection silently.
+   */
+  readonly reopen?: () => ManagerLink
   /** Omitted for a renewal, which is authenticated by the connection's certificate. */
   readonly token?: string
   /** Default `active`. */
@@ -66,8 +71,9 @@ const REFUSED_WHEN_GRANTED: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED'
 
 function issuingManager(
   link: ManagerLink,
-  { key, token = '', expected, availability = 'active', issue, fetchInstead }: CertifyOptions,
+  { key, token = '', expected, availability = 'active', issue, fetchInstead, reopen }: CertifyOptions,
 ): IssuingManager {
+  let isSilent = false
   return {
     issue: async ({ signal }) => {
       if (issue !== undefined) return await issue({ signal })
@@ -85,7 +91,13 @@ function issuingManager(
       return idField(answer.nodeId, 'manager', 'node id')
     },
     status: async (nodeId, { signal }) => {
-      const answer = await call(signal, async (options) => await link.nodeCa.nodeCertificateStatus({ nodeId }, options))
+      using fresh = isSilent ? reopen?.() : undefined
+      const { nodeCa } = fresh ?? link
+      const asking = call(signal, async (options) => await nodeCa.nodeCertificateStatus({ nodeId }, options))
+      const answer = await asking.catch((error: unknown) => {
+        isSilent = true
+        throw error
+      })
       const state = answer.status?.state ?? 0
       return {
         state: state === 0 ? null : issuanceStates.decode(state, 'manager'),

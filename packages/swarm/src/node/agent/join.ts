@@ -9,7 +9,7 @@ import { isWrongTime } from '../../wire/answer.ts'
 import { eventCodeOf } from '../../wire/status.ts'
 import { fetchBridges, isUntrustedManager } from '../server/bridges.ts'
 import { certify, createPendingKey, type PendingKey } from './certificate-request.ts'
-import { type LinkOptions, openManagerLink } from './manager-link.ts'
+import { type LinkOptions, type ManagerLink, openManagerLink } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
 // Table (steps of a join):
@@ -106,8 +106,10 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
     bundle: TrustBundle,
     bridges: readonly string[],
   ): Promise<NodeCredentials> => {
-    using link = openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
+    const open = (): ManagerLink => openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
+    using link = open()
     return await certify(link, {
+      reopen: open,
       key,
       token,
       availability,

@@ -1,4 +1,5 @@
 import { posix } from 'node:path'
+import { isError } from '@leastwise/base'
 import { type Clock, MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
 import { asError, codeOf } from '../../../errors.ts'
 import { wipeAll } from '../../../sources/grouped-source.ts'
@@ -74,7 +75,7 @@ const rethrow = (error: unknown): never => {
 
 /** Wipes a value that is invalid for a secret, and returns an error instead. */
 function validated(result: Error | Secret | undefined): Error | Secret {
-  if (result instanceof Error) return coded(result)
+  if (isError(result)) return coded(result)
   if (typeof result?.expose !== 'function') return sourceFailed('the source gave no Secret; correct the source')
   if (result.wiped) return sourceFailed('the source gave a wiped Secret; let it return a new one each time')
   const { sizeBytes } = result
@@ -114,7 +115,7 @@ function reading(name: string, source: ReadingSource, pace: Pace): Omit<ReadingC
       const results = await pace
         .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAll })
         .catch(coded)
-      return new Map(froms.map((from, at) => [from, results instanceof Error ? results : validated(results[at])]))
+      return new Map(froms.map((from, at) => [from, isError(results) ? results : validated(results[at])]))
     },
   }
 }
@@ -145,11 +146,9 @@ function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<Leasin
       }
       const made = await pace.inTurn(null, { send, discard: giveBack }).catch(rethrow)
       const { value, lease } = made
-      if (lease !== null && !(value instanceof Error)) return { value, lease }
+      if (lease !== null && !isError(value)) return { value, lease }
       giveBack(made)
-      throw value instanceof Error
-        ? value
-        : sourceFailed('the source gave a lease without a lifetime; correct the source')
+      throw isError(value) ? value : sourceFailed('the source gave a lease without a lifetime; correct the source')
     },
     renew: async (id) => {
       const send = async (signal: AbortSignal): Promise<HeldLease | null> => {

@@ -1,0 +1,39 @@
+// Jest runs a program in a realm of its own, while Node's modules stay in the main realm. Their errors and promises,
+// and the results of `structuredClone` and `Response.json`, then fail `instanceof`. These checks work in every realm.
+
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice('[object '.length, -1)
+
+/** Like `instanceof Error`, for every realm. */
+export const isError = (value: unknown): value is Error =>
+  value instanceof Error || (typeof value === 'object' && ['Error', 'DOMException'].includes(tagOf(value)))
+
+/** Like `instanceof Promise`, for every realm. */
+export const isPromise = (value: unknown): value is Promise<unknown> =>
+  value instanceof Promise || (typeof value === 'object' && tagOf(value) === 'Promise')
+
+/** The built-in classes that plain data consists of. */
+export type PlainClass = 'Date' | 'Map' | 'Object' | 'Set'
+
+/** The source text of a built-in class. No program can define a function with such a text. */
+const BUILT_IN = /^function (Date|Map|Object|Set)\(\) \{\s+\[native code\]\s+\}$/
+/** Remembers the answer for each prototype, because a large state has millions of objects. */
+const known = new WeakMap<object, PlainClass | null>()
+
+function classWith(prototype: object): PlainClass | null {
+  const maker: unknown = Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value
+  if (typeof maker !== 'function' || maker.prototype !== prototype) return null
+  return (BUILT_IN.exec(Function.prototype.toString.call(maker))?.[1] ?? null) as PlainClass | null
+}
+
+/** Names the built-in class, of any realm, of which a value is a direct instance. A subclass gives null. */
+export function plainClassOf(value: object): PlainClass | null {
+  const prototype = Object.getPrototypeOf(value) as object | null
+  if (prototype === Object.prototype) return 'Object'
+  if (prototype === null) return null
+  let found = known.get(prototype)
+  if (found === undefined) {
+    found = classWith(prototype)
+    known.set(prototype, found)
+  }
+  return found
+}
