@@ -30,6 +30,8 @@ export interface KnownHead {
   /** Data key that it lies under. */
   readonly keyId: string
   readonly tag: Uint8Array
+  /** The stored bytes. */
+  readonly value: Uint8Array
 }
 
 /** What every part of one open log works with. */
@@ -192,7 +194,7 @@ export function logView(parts: LogParts): LogView & { readonly load: (signal: Ab
     const record = decodeHead(body)
     if (record?.change !== clear.sequence) throw damaged('head')
     if (floor !== null && record.change < floor) throw rolledBack()
-    const fresh = { record, modRevision: kv.modRevision, seenAt, keyId: clear.keyId, tag: clear.tag }
+    const fresh = { record, modRevision: kv.modRevision, seenAt, keyId: clear.keyId, tag: clear.tag, value: kv.value }
     // An answer may be overtaken by a later one; that is no step back.
     if (known === null || record.change > known.record.change) {
       know(fresh)
@@ -239,7 +241,7 @@ export function logView(parts: LogParts): LogView & { readonly load: (signal: Ab
     )
     return {
       put: { kind: 'put', key: places.head, value },
-      head: { record, modRevision: 0n, seenAt: 0n, keyId: key.id, tag },
+      head: { record, modRevision: 0n, seenAt: 0n, keyId: key.id, tag, value },
     }
   }
 

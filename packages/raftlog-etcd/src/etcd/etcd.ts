@@ -41,6 +41,11 @@ export interface Compare {
   readonly target: 'modRevision' | 'createRevision' | 'version'
   readonly is: '=' | '<' | '>' | '!='
   readonly value: bigint
+  /**
+   * The value that the key must have as well. A database that is rolled back uses its revisions again, so a client for
+   * such a database compares these bytes. Other clients may ignore them.
+   */
+  readonly holds?: Uint8Array
 }
 
 /** One step of a transaction. No key may be written twice in one. */

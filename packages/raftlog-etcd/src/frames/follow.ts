@@ -1,7 +1,9 @@
+import { equalBytes } from '@leastwise/base'
 import { EtcdLogError } from '../errors.ts'
 import type { WatchAnswer } from '../etcd/etcd.ts'
+import type { ChainEnd } from '../head/head-record.ts'
 import { type JoinedSignal, joinSignals } from '../joined-signal.ts'
-import { isPassing } from '../log-refusals.ts'
+import { isPassing, rolledBack } from '../log-refusals.ts'
 import type { KnownHead, LogView } from '../log-view.ts'
 import { type Patience, patienceFor } from '../patience.ts'
 import type { FollowStep } from '../shared-log.ts'
@@ -80,6 +82,7 @@ function watchHead(view: LogView, signal: AbortSignal): HeadWatch {
 
   return {
     newerThan: async (head) => {
+      let wasCompacted = false
       for (;;) {
         signal.throwIfAborted()
         try {
@@ -89,7 +92,10 @@ function watchHead(view: LogView, signal: AbortSignal): HeadWatch {
           signal.throwIfAborted()
           if (!isPassing(error)) throw error
           stop()
-          await clock.sleep(PAUSE_MS, { signal })
+          // A compaction is no failure of the store. A pause here would delay the commits that wait for this reader.
+          const isCompacted = error instanceof EtcdLogError && error.code === 'ETCD_COMPACTED'
+          if (!isCompacted || wasCompacted) await clock.sleep(PAUSE_MS, { signal })
+          wasCompacted = isCompacted
           const next = await refreshed(view, signal)
           if (next !== null && next.modRevision !== head.modRevision) return next
           if (next !== null) head = next
@@ -122,6 +128,10 @@ async function present(view: LogView, signal: AbortSignal): Promise<KnownHead> {
   }
 }
 
+/** Whether a later end of the chain has fewer frames than an earlier one, or another frame in the same place. */
+const isForked = (later: ChainEnd, earlier: ChainEnd): boolean =>
+  later.frames < earlier.frames || (later.frames === earlier.frames && !equalBytes(later.tag, earlier.tag))
+
 /** Entries from an index on, then what is appended, each once and in order. */
 export async function* followLog(
   view: LogView,
@@ -130,9 +140,12 @@ export async function* followLog(
 ): AsyncGenerator<FollowStep, void, void> {
   let head = await present(view, signal)
   let next = from ?? head.record.base.index + 1n
+  /** The end of the entries that were given last. */
+  let after: ChainEnd | null = null
   await using watch = watchHead(view, signal)
   for (;;) {
     try {
+      if (after !== null && isForked(head.record.last, after)) throw rolledBack()
       if (next <= head.record.base.index) {
         const snapshot = await loadSnapshot(view, signal)
         if (snapshot === null)
@@ -145,12 +158,13 @@ export async function* followLog(
         next = snapshot.index + 1n
       }
       const to = head.record.last.index
-      for await (const entries of readFrames(view, head, { from: next, to, signal })) {
+      for await (const entries of readFrames(view, head, { from: next, to, after, signal })) {
         const last = entries.at(-1)
         if (last === undefined) continue
         next = last.index + 1n
         yield { kind: 'entries', entries }
       }
+      after = head.record.last
       head = await watch.newerThan(head)
     } catch (error) {
       signal.throwIfAborted()

@@ -4,6 +4,7 @@ import { EtcdLogError } from '../errors.ts'
 import type { KeyValue, RangeAnswer } from '../etcd/etcd.ts'
 import type { ChainEnd } from '../head/head-record.ts'
 import { VALUE_KIND } from '../keys/sealed-value.ts'
+import { rolledBack } from '../log-refusals.ts'
 import type { KnownHead, LogView } from '../log-view.ts'
 import { decodeEntries } from './frame-body.ts'
 
@@ -41,6 +42,8 @@ export async function openFrameAt(view: LogView, kv: KeyValue, signal: AbortSign
 export interface ReadRange {
   readonly from: bigint
   readonly to: bigint
+  /** The end of what the caller has read before. If `from` is the next entry, its frame must follow that end. */
+  readonly after?: ChainEnd | null
   readonly signal: AbortSignal
 }
 
@@ -54,7 +57,7 @@ export interface ReadRange {
 export async function* readFrames(
   view: LogView,
   start: KnownHead,
-  { from, to, signal }: ReadRange,
+  { from, to, after = null, signal }: ReadRange,
 ): AsyncGenerator<readonly Entry[], void, void> {
   let head = start
   let next = from
@@ -86,6 +89,7 @@ export async function* readFrames(
         throw damaged('frame lies under a data key that is gone')
       }
       checkLink(frame, before, next, head)
+      if (after?.index === next - 1n && !equalBytes(frame.previous, after.tag)) throw rolledBack()
       signal.throwIfAborted()
       if (held !== null) yield held
       if (next > to) return

@@ -123,7 +123,10 @@ function prepare(view: LogView, planned: KnownHead, next: HeadChange): Attempt {
   const { record, operations, compare = [], refused, roster } = next
   const { put, head } = view.sealHead({ ...record, change: planned.record.change + 1n }, roster?.key)
   const request: TxnRequest = {
-    compare: [{ key: places.head, target: 'modRevision', is: '=', value: planned.modRevision }, ...compare],
+    compare: [
+      { key: places.head, target: 'modRevision', is: '=', value: planned.modRevision, holds: planned.value },
+      ...compare,
+    ],
     success: [...operations, put],
     failure: [{ kind: 'range', range: { key: places.head } }],
   }
