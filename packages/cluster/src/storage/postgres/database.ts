@@ -1,0 +1,145 @@
+import { EtcdLogError } from '@leastwise/raftlog-etcd'
+import { ClusterError, codeOf } from '../../errors.ts'
+import { POSTGRES_SCHEMA, RAISED } from './schema.ts'
+
+/** The part of a `Pool` of the package `pg` that the log uses. Each query must be a transaction of its own. */
+export interface PostgresPool {
+  readonly query: (text: string, values?: string[]) => Promise<{ readonly rows: readonly unknown[] }>
+}
+
+/** Calls the functions of the schema. */
+export interface Database {
+  /** @throws EtcdLogError, or the reason of the signal. */
+  readonly call: (name: FunctionName, request: unknown, signal: AbortSignal) => Promise<unknown>
+  readonly close: () => Promise<void>
+}
+
+type FunctionName = 'changes' | 'compact' | 'lease' | 'range' | 'txn'
+
+interface Pools {
+  readonly main: PostgresPool
+  /** Leases have a connection of their own, so that they are renewed while all other connections are busy. */
+  readonly leases: PostgresPool
+  readonly end: () => Promise<void>
+}
+
+// Limit (Members): silence of PostgreSQL during one call | $ | `ETCD_UNREACHABLE`
+const CALL_TIMEOUT_MS = 10_000
+const CONNECTIONS = 3
+
+async function openPools(connectionString: string): Promise<Pools> {
+  const { default: pg } = await import('pg').catch((cause: unknown) => {
+    throw new ClusterError('USAGE', 'the package pg cannot be loaded; install it with npm install pg', { cause })
+  })
+  const open = (max: number) =>
+    new pg.Pool({
+      connectionString,
+      max,
+      connectionTimeoutMillis: CALL_TIMEOUT_MS,
+      query_timeout: CALL_TIMEOUT_MS,
+      keepAlive: true,
+      // The pool drops an idle connection that fails. Without a listener that error would end the process.
+    }).on('error', () => undefined)
+  const [main, leases] = [open(CONNECTIONS), open(1)]
+  return {
+    main,
+    leases,
+    end: async () => {
+      await Promise.all([main.end(), leases.end()])
+    },
+  }
+}
+
+const unreachable = (what: string): EtcdLogError =>
+  new EtcdLogError('ETCD_UNREACHABLE', `${what}; check the address of the primary database, and try again`)
+
+/** The SQLSTATEs of a missing function, table, and row of the counter. */
+const MISSING = ['42883', '42P01', 'P0002']
+
+/** Translates an error of the driver. The result has no cause, because that may hold the connection string. */
+function translate(error: unknown): Error {
+  if (error instanceof EtcdLogError || error instanceof ClusterError) return error
+  const code = codeOf(error) ?? ''
+  const said = error instanceof Error && 'severity' in error ? `${code}: ${error.message}` : code
+  if (code === RAISED.compacted)
+    return new EtcdLogError('ETCD_COMPACTED', 'PostgreSQL no longer has this revision; read the newest one')
+  if (code === RAISED.standby) return unreachable('this PostgreSQL server is a standby')
+  if (code === 'ERR_INVALID_URL')
+    return new ClusterError('USAGE', 'the connection string is no URL; give postgres://USER:PASSWORD@HOST/DATABASE')
+  if (code === '53100') return new EtcdLogError('ETCD_FULL', 'the disk of PostgreSQL is full; free some space')
+  if (code.startsWith('28') || code.includes('CERT') || code === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE')
+    return new EtcdLogError(
+      'ETCD_UNTRUSTED',
+      `the login to PostgreSQL failed (${said}); check the user, the password and the certificates`,
+    )
+  if (code === RAISED.refused || /^(22|23|3D|3F|42)...$/.test(code))
+    return new EtcdLogError(
+      'ETCD_REFUSED',
+      `PostgreSQL refused the request (${said}); check the name of the database and the rights of the role`,
+    )
+  return unreachable(`PostgreSQL did not answer${said === '' ? '' : ` (${said})`}`)
+}
+
+/** Waits for the work until the signal fires or the time is over. The work itself may go on. */
+async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  let end = (): void => undefined
+  const over = new Promise<never>((_, reject) => {
+    end = () => {
+      reject(unreachable('PostgreSQL did not answer in time'))
+    }
+  })
+  const timer = setTimeout(end, CALL_TIMEOUT_MS)
+  signal.addEventListener('abort', end)
+  try {
+    return await Promise.race([work, over])
+  } finally {
+    clearTimeout(timer)
+    signal.removeEventListener('abort', end)
+  }
+}
+
+/** Connects at the first call, and then creates the schema if it is missing. A pool of the host stays open. */
+export function openDatabase(target: string | PostgresPool): Database {
+  let pools: Promise<Pools> | null = null
+  let closing: Promise<void> | null = null
+  let hasAnswered = false
+
+  const query = async (name: FunctionName, request: unknown): Promise<unknown> => {
+    pools ??=
+      typeof target === 'string'
+        ? openPools(target)
+        : Promise.resolve({ main: target, leases: target, end: () => Promise.resolve() })
+    const pool = (await pools)[name === 'lease' ? 'leases' : 'main']
+    // The answer is text, so the type parsers of a host's pool do not change it.
+    const send = async () =>
+      await pool.query(`SELECT leastwise_v1_${name}($1::jsonb)::text AS answer`, [JSON.stringify(request)])
+    const isFirst = !hasAnswered
+    const { rows } = await send().catch(async (error: unknown) => {
+      if (!MISSING.includes(codeOf(error) ?? '')) throw error
+      if (!isFirst) throw new EtcdLogError('LOG_ROLLED_BACK', 'the tables in PostgreSQL are gone; restore the database')
+      await pool.query(POSTGRES_SCHEMA)
+      return await send()
+    })
+    hasAnswered = true
+    return JSON.parse((rows[0] as { readonly answer: string }).answer)
+  }
+  const close = async (): Promise<void> => {
+    const open = await pools?.catch(() => null)
+    await open?.end()
+  }
+  return {
+    call: async (name, request, signal) => {
+      signal.throwIfAborted()
+      if (closing !== null) throw new EtcdLogError('ETCD_UNREACHABLE', 'the client of PostgreSQL is closed')
+      try {
+        return await within(query(name, request), signal)
+      } catch (error) {
+        signal.throwIfAborted()
+        throw translate(error)
+      }
+    },
+    close: async () => {
+      await (closing ??= close())
+    },
+  }
+}

@@ -1,0 +1,100 @@
+import { randomBytes } from 'node:crypto'
+import {
+  type EtcdClient,
+  EtcdLogError,
+  MAX_REQUEST_BYTES,
+  type Operation,
+  type RangeAnswer,
+  type RangeRequest,
+} from '@leastwise/raftlog-etcd'
+import { openDatabase, type PostgresPool } from './database.ts'
+import { keyValueOf, type Row } from './rows.ts'
+import { createSharedPoll } from './shared-poll.ts'
+
+interface Rows {
+  readonly revision: string
+  /** One row more than the limit, if there is one. */
+  readonly rows: readonly Row[]
+}
+
+interface Outcome {
+  readonly revision: string
+  readonly succeeded: boolean
+  readonly ranges: readonly Rows[]
+}
+
+const MIN_LEASE_SECONDS = 2
+
+const base64 = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+
+const encodeRange = (range: RangeRequest): object => ({ ...range, revision: range.revision?.toString() })
+
+function encodeOperation(operation: Operation): object {
+  if (operation.kind === 'range') return { kind: 'range', range: encodeRange(operation.range) }
+  if (operation.kind === 'delete') return operation
+  return { ...operation, value: base64(operation.value), lease: operation.lease?.toString() }
+}
+
+function decodeRange({ revision, rows }: Rows, limit = rows.length): RangeAnswer {
+  return { revision: BigInt(revision), kvs: rows.slice(0, limit).map(keyValueOf), more: rows.length > limit }
+}
+
+const sizeOf = (operations: readonly Operation[]): number =>
+  operations.reduce((sum, each) => sum + (each.kind === 'put' ? each.key.length + each.value.length : 0), 0)
+
+/**
+ * The key-value store of a shared log, in PostgreSQL.
+ *
+ * @param target - A connection string, or a pool that stays open.
+ */
+export function postgresClient(target: string | PostgresPool): EtcdClient {
+  const database = openDatabase(target)
+  const closed = new AbortController()
+  const lease = async (kind: string, id: bigint, signal: AbortSignal, seconds?: number): Promise<number> =>
+    1000 * Number(await database.call('lease', { kind, id: String(id), seconds }, signal))
+  const close = async (): Promise<void> => {
+    closed.abort(new EtcdLogError('ETCD_UNREACHABLE', 'the client of PostgreSQL is closed'))
+    await database.close()
+  }
+  return {
+    range: async (request, { signal }) =>
+      decodeRange((await database.call('range', encodeRange(request), signal)) as Rows, request.limit),
+    txn: async ({ compare, success, failure = [] }, { signal }) => {
+      if (sizeOf(success) + sizeOf(failure) > MAX_REQUEST_BYTES)
+        throw new EtcdLogError('ETCD_REFUSED', 'the request is too large for one transaction; write less at a time')
+      const request = {
+        compare: compare.map(({ value, holds, ...rest }) => ({
+          ...rest,
+          value: String(value),
+          holds: holds === undefined ? undefined : base64(holds),
+        })),
+        success: success.map(encodeOperation),
+        failure: failure.map(encodeOperation),
+      }
+      const { revision, succeeded, ranges } = (await database.call('txn', request, signal)) as Outcome
+      const asked = (succeeded ? success : failure).filter((operation) => operation.kind === 'range')
+      return {
+        revision: BigInt(revision),
+        succeeded,
+        ranges: ranges.map((rows, at) => decodeRange(rows, asked[at]?.range.limit)),
+      }
+    },
+    compact: async (revision, { signal }) => {
+      await database.call('compact', { revision: String(revision) }, signal)
+    },
+    watch: createSharedPoll(database, closed.signal),
+    grantLease: async (ttlMs, { signal }) => {
+      // A random id is not given twice, even after a rollback.
+      const id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n
+      const seconds = Math.max(Math.ceil(ttlMs / 1000), MIN_LEASE_SECONDS)
+      return { lease: id, ttlMs: await lease('grant', id, signal, seconds) }
+    },
+    keepLease: async (id, { signal }) => await lease('keep', id, signal),
+    revokeLease: async (id, { signal }) => {
+      await lease('revoke', id, signal)
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}

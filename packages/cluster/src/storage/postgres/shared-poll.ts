@@ -1,0 +1,97 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { type EtcdClient, EtcdLogError, type KeyRange, type WatchAnswer } from '@leastwise/raftlog-etcd'
+import type { Database } from './database.ts'
+import { keyValueOf, type Row } from './rows.ts'
+import { REVISIONS_PER_POLL } from './schema.ts'
+
+/** LISTEN would be faster, but it needs a direct connection. */
+const POLL_MS = 50
+
+interface Changes {
+  readonly revision: string
+  readonly compacted: string
+  readonly watches: readonly (readonly Row[])[]
+}
+
+/** A watch that waits for its next changes. */
+interface Waiting {
+  readonly range: KeyRange
+  /** The first revision that no poll has covered. */
+  from: bigint
+  readonly resolve: (rows: readonly Row[]) => void
+  readonly reject: (error: unknown) => void
+}
+
+const gone = (why: string): EtcdLogError => new EtcdLogError('ETCD_COMPACTED', `${why}; read the newest revision`)
+
+/** Returns the `watch` of a client. All its watches share one query in each interval, until `closed` fires. */
+export function createSharedPoll(database: Database, closed: AbortSignal): EtcdClient['watch'] {
+  const waiting = new Set<Waiting>()
+  let isPolling = false
+
+  /** @returns whether a watch is still behind. */
+  const poll = async (asked: readonly Waiting[]): Promise<boolean> => {
+    const request = asked.map(({ range: { key, end }, from }) => ({ key, end, from: String(from) }))
+    const answer = (await database.call('changes', request, closed)) as Changes
+    const next = BigInt(answer.revision) + 1n
+    let isBehind = false
+    for (const [at, watch] of asked.entries()) {
+      const rows = answer.watches[at] ?? []
+      if (watch.from <= BigInt(answer.compacted)) watch.reject(gone('PostgreSQL no longer has this revision'))
+      // The reader then reads the newest state, and so notices the rollback.
+      else if (watch.from > next) watch.reject(gone('PostgreSQL is at an earlier revision than before'))
+      else {
+        const covered = watch.from + BigInt(REVISIONS_PER_POLL)
+        watch.from = covered < next ? covered : next
+        isBehind ||= covered < next
+        if (rows.length > 0) watch.resolve(rows)
+      }
+    }
+    return isBehind
+  }
+  const run = async (): Promise<void> => {
+    isPolling = true
+    while (waiting.size > 0) {
+      const asked = [...waiting]
+      const isBehind = await poll(asked).catch((error: unknown) => {
+        for (const watch of asked) watch.reject(error)
+        return false
+      })
+      if (!isBehind) await pause(POLL_MS, undefined, { signal: closed }).catch(() => undefined)
+    }
+    isPolling = false
+  }
+
+  const nextRows = async (range: KeyRange, from: bigint, signal: AbortSignal) => {
+    signal.throwIfAborted()
+    let settle: Pick<Waiting, 'reject' | 'resolve'> = { resolve: () => undefined, reject: () => undefined }
+    const answered = new Promise<readonly Row[]>((resolve, reject) => {
+      settle = { resolve, reject }
+    })
+    const watch: Waiting = { range, from, ...settle }
+    const abort = (): void => {
+      watch.reject(signal.reason)
+    }
+    signal.addEventListener('abort', abort)
+    waiting.add(watch)
+    if (!isPolling) void run()
+    try {
+      return { rows: await answered, next: watch.from }
+    } finally {
+      waiting.delete(watch)
+      signal.removeEventListener('abort', abort)
+    }
+  }
+
+  return async function* (range, revision, { signal }): AsyncGenerator<WatchAnswer, void, void> {
+    for (let from = revision; ; ) {
+      const { rows, next } = await nextRows(range, from, signal)
+      from = next
+      const events = rows.map((row) => {
+        const { key, value, modRevision } = keyValueOf(row)
+        return { kind: row[1] === null ? ('delete' as const) : ('put' as const), key, value, modRevision }
+      })
+      yield { revision: next - 1n, events }
+    }
+  }
+}

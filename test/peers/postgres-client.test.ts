@@ -1,0 +1,92 @@
+import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import pg from 'pg'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { postgresClient } from '../../packages/cluster/src/storage/postgres/postgres-client.ts'
+import { etcdClientContract } from '../contract/etcd-client.ts'
+import { describePeer, needs } from './support/needs.ts'
+import { startPostgres, type TestDatabase, type TestPostgres } from './support/postgres.ts'
+
+const call = { signal: new AbortController().signal }
+const put = (key: string, byte: number) => ({ kind: 'put', key, value: Uint8Array.of(byte) }) as const
+
+function connect(target: Parameters<typeof postgresClient>[0]): EtcdClient {
+  const client = postgresClient(target)
+  onTestFinished(client.close)
+  return client
+}
+
+describePeer('the key-value store in PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+  let postgres: TestPostgres
+  let database: TestDatabase
+  let count = 0
+  beforeAll(async () => {
+    postgres = await startPostgres()
+    database = await postgres.createDatabase()
+  })
+  afterAll(async () => {
+    await postgres.close()
+  })
+  const underTest = (url: string) => ({ client: connect(url), prefix: `/test${(count += 1)}/` })
+
+  etcdClientContract('PostgreSQL', () => underTest(database.url))
+  etcdClientContract('PostgreSQL through PgBouncer', () => underTest(database.pooledUrl))
+
+  it('creates its schema once when six clients start together through PgBouncer', async () => {
+    const { pooledUrl } = await postgres.createDatabase()
+    const write = async (_: unknown, at: number) =>
+      (await connect(pooledUrl).txn({ compare: [], success: [put('a', at)] }, call)).revision
+    expect((await Promise.all(Array.from({ length: 6 }, write))).sort()).toEqual([2n, 3n, 4n, 5n, 6n, 7n])
+  })
+
+  it('compares the bytes of a key beside its revision', async () => {
+    const client = connect(database.url)
+    const { revision } = await client.txn({ compare: [], success: [put('bytes', 1)] }, call)
+    const holds = async (byte: number): Promise<boolean> => {
+      const condition = { key: 'bytes', target: 'modRevision', is: '=', value: revision } as const
+      return (await client.txn({ compare: [{ ...condition, holds: Uint8Array.of(byte) }], success: [] }, call))
+        .succeeded
+    }
+    expect([await holds(1), await holds(2)]).toEqual([true, false])
+  })
+
+  it('deletes the keys of an expired lease while no client writes', async () => {
+    const client = connect(database.url)
+    const { lease } = await client.grantLease(60_000, call)
+    const { revision } = await client.txn({ compare: [], success: [{ ...put('leased', 1), lease }] }, call)
+    await database.query('UPDATE leastwise_leases SET expires = now()')
+    expect(await client.keepLease(lease, call)).toBe(0)
+    const next = await client
+      .watch({ key: 'leased' }, revision + 1n, call)
+      [Symbol.asyncIterator]()
+      .next()
+    expect(next.value).toMatchObject({ events: [{ kind: 'delete', key: 'leased' }] })
+  })
+
+  it('commits synchronously in a session that has switched that off, and leaves the pool of a host open', async () => {
+    const session = new pg.Client({ connectionString: database.url, options: '-c synchronous_commit=off' })
+    await session.connect()
+    onTestFinished(async () => {
+      await session.end()
+    })
+    const client = connect(session)
+    await client.range({ key: 'a' }, call)
+    await session.query('BEGIN')
+    await client.txn({ compare: [], success: [put('durable', 1)] }, call)
+    await client.close()
+    expect((await session.query('SHOW synchronous_commit')).rows).toEqual([{ synchronous_commit: 'on' }])
+  })
+
+  it('names the cause of a failed connection, and never the password', async () => {
+    const withPassword = database.url.replace('app@', 'app:heron@')
+    const urls = [`${withPassword}x`, withPassword.replace('app:', 'stranger:'), 'postgres://app:heron@127.0.0.1:x/a']
+    const errors = await Promise.all(
+      urls.map((url) =>
+        connect(url)
+          .range({ key: 'a' }, call)
+          .catch((e: unknown) => e),
+      ),
+    )
+    expect(errors).toMatchObject([{ code: 'ETCD_REFUSED' }, { code: 'ETCD_UNTRUSTED' }, { code: 'USAGE' }])
+    for (const error of errors) expect(JSON.stringify(error, ['message', 'stack', 'cause'])).not.toContain('heron')
+  })
+})

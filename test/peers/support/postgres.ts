@@ -1,0 +1,100 @@
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import pg from 'pg'
+import { until } from '../../support/until.ts'
+import { program } from './needs.ts'
+
+/** An empty database that belongs to a role without special rights. */
+export interface TestDatabase {
+  readonly url: string
+  /** The same database through PgBouncer in transaction mode. */
+  readonly pooledUrl: string
+  /** Runs SQL as the database's owner, and returns the rows. */
+  readonly query: (text: string) => Promise<Record<string, unknown>[]>
+  /** The output of `pg_dump`. */
+  readonly dump: () => Promise<string>
+}
+
+export interface TestPostgres {
+  readonly createDatabase: () => Promise<TestDatabase>
+  readonly close: () => Promise<void>
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  await once(server.close(), 'close')
+  return port
+}
+
+async function query(connectionString: string, text: string): Promise<Record<string, unknown>[]> {
+  const client = new pg.Client({ connectionString })
+  try {
+    await client.connect()
+    return (await client.query<Record<string, unknown>>(text)).rows
+  } finally {
+    await client.end()
+  }
+}
+
+/** Neither server runs as root. */
+function serverAccount(): { uid: number; gid: number } | null {
+  if (process.getuid?.() !== 0) return null
+  const id = (flag: string): number => Number(spawnSync('id', [flag, 'nobody'], { encoding: 'utf8' }).stdout)
+  return { uid: id('-u'), gid: id('-g') }
+}
+
+/** Starts PostgreSQL and PgBouncer on loopback. The suite needs `initdb` and `pgbouncer`. */
+export async function startPostgres(): Promise<TestPostgres> {
+  const directory = mkdtempSync(join(tmpdir(), 'lw-'))
+  const account = serverAccount()
+  if (account !== null) chownSync(directory, account.uid, account.gid)
+  const options = { ...account, cwd: directory, env: {} }
+  const bin = (name: string): string => join(dirname(program('initdb')), name)
+  const run = promisify(execFile)
+  await run(bin('initdb'), ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync'], options)
+  const [port, pooledPort] = [await freePort(), await freePort()]
+  writeFileSync(join(directory, 'users.txt'), '"postgres" ""\n"app" ""\n', { mode: 0o644 })
+  const settings = [
+    `[databases]\n* = host=127.0.0.1 port=${port}`,
+    `[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = ${pooledPort}\nunix_socket_dir =`,
+    'auth_type = trust\nauth_file = users.txt\npool_mode = transaction\ndefault_pool_size = 4\nserver_idle_timeout = 1\n',
+  ]
+  writeFileSync(join(directory, 'pgbouncer.ini'), settings.join('\n'), { mode: 0o644 })
+  const start = (file: string, ...args: string[]): ChildProcess => spawn(file, args, { ...options, stdio: 'ignore' })
+  const urlOf = (user: string, at: number, name: string): string => `postgres://${user}@127.0.0.1:${at}/${name}`
+  const admin = urlOf('postgres', port, 'postgres')
+  const postgres = start(bin('postgres'), '-D', 'data', '-h', '127.0.0.1', '-p', String(port), '-k', '', '-F')
+  const pooler = start(program('pgbouncer'), 'pgbouncer.ini')
+  await until('PostgreSQL', () => query(admin, 'CREATE ROLE app LOGIN').catch(() => null))
+  await until('PgBouncer', () => query(urlOf('postgres', pooledPort, 'postgres'), 'SELECT 1').catch(() => null))
+  let count = 0
+  return {
+    createDatabase: async () => {
+      count += 1
+      const name = `test${count}`
+      await query(admin, `CREATE DATABASE ${name} OWNER app`)
+      const url = urlOf('app', port, name)
+      return {
+        url,
+        pooledUrl: urlOf('app', pooledPort, name),
+        query: async (text) => await query(url, text),
+        dump: async () => (await run(bin('pg_dump'), [url], { env: {}, maxBuffer: 2 ** 28 })).stdout,
+      }
+    },
+    close: async () => {
+      for (const server of [pooler, postgres]) {
+        if (server.exitCode !== null) continue
+        server.kill(server === pooler ? 'SIGTERM' : 'SIGINT')
+        await once(server, 'exit')
+      }
+      rmSync(directory, { recursive: true, force: true })
+    },
+  }
+}
