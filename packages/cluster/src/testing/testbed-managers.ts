@@ -53,6 +53,10 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
       throw new TypeError(
         'openManager of a testbed: a cluster in a testbed has one manager; leave out the options managers and token',
       )
+    if (settings.replicas !== null || settings.directory === undefined)
+      throw new TypeError(
+        'openManager of a testbed: a testbed has no database; give a directory instead of postgresLog',
+      )
     signal.throwIfAborted()
     const path = resolve(settings.directory)
     const leave = take(`the manager in ${path}`)

@@ -102,7 +102,7 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
 export async function runManager(given: Given, profile: Profile): Promise<number> {
   const { command } = profile
   const settings = settingsFrom(given, command)
-  const { directory } = settings
+  const { directory = '' } = settings
   const print = announcer(given.options['json'] === true, profile)
   const stop = new AbortController()
   const halt = (): void => {

@@ -13,6 +13,13 @@ export type ManagerIdentity = Omit<KeyFileContent, 'companion'>
 /** The manager's key file: its identity and the log's data keys, always replaced together, under one wrapper. */
 export interface ManagerKeys {
   readonly identity: () => ManagerIdentity
+  /** Present if the identity is in the log instead of a file. Any replica may replace it then. */
+  readonly shared?: {
+    /** Runs a task on the newest identity, while no other replica runs one. */
+    readonly exclusively: <T>(task: () => Promise<T>) => Promise<T>
+    /** Calls the listener after each new certificate. `isOwn` is true if this replica has saved it. */
+    readonly onChange: (listener: (isOwn: boolean) => void) => void
+  }
   readonly locked: () => boolean
   /** The wrapper that the file is saved under now. The owner of a companion must wrap that companion with it. */
   readonly wrapper: () => KeyWrapper

@@ -3,7 +3,7 @@ import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tok
 import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
-import { ClusterError } from '../../errors.ts'
+import { ClusterError, codeOf } from '../../errors.ts'
 import { lockWith, wrapperOf } from '../../storage/lock-wrapper.ts'
 import { unpins } from '../ca/issuing/pinned-key.ts'
 import { type Handler, handle } from './handler.ts'
@@ -30,6 +30,14 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
     return await identity.change(async ({ renew, endFormer }) => {
       // An earlier call in the queue may have changed the lock meanwhile.
       check()
+      if (engine.replicas !== undefined) {
+        // The new identity is written only after the old unlock key has lost its access to the log.
+        const stays =
+          (await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)) ??
+          (await renew().then(endFormer, (error: unknown) => codeOf(error) ?? 'INTERNAL'))
+        recheck()
+        return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
+      }
       const unpinned = unpins(keys)
       await own?.expose()
       let oldKeyStays: string | null = null

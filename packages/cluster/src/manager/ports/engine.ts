@@ -1,11 +1,12 @@
 import type { KeyWrapper, Membership } from '@leastwise/identity'
 import type { BackupSource, SealedLog, SnapshotSource } from '@leastwise/raftlog'
-import type { SwarmManager } from '@leastwise/swarm'
+import type { LogBroker, SwarmManager } from '@leastwise/swarm'
 import type { Announce } from '../../contract/events.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 import type { Store } from '../state/store.ts'
 import type { Issuing } from './issuing.ts'
+import type { Replicas } from './replicas.ts'
 
 /** A manager that shares the log. */
 export interface LogMember {
@@ -33,11 +34,15 @@ export interface PresenceWork {
   readonly store: Store
   /** Is notified when another running process has the identity of this manager. */
   readonly manager: Pick<SwarmManager, 'rival'>
+  /** Reads the output of tasks from the nodes that are connected here. */
+  readonly logs: Pick<LogBroker, 'read'>
 }
 
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
 export interface Engine {
-  readonly kind: 'etcd' | 'file'
+  readonly kind: 'etcd' | 'file' | 'postgres'
+  /** Absent for a manager with a key file. */
+  readonly replicas?: Replicas
   /** The source of backups. It also tells how far back the log reaches. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
   /** How many bytes of an unfinished write were dropped when the log was opened, or null. */

@@ -32,6 +32,8 @@ export interface OwnIdentity {
    * @param exposed - Whether the keys of the other certificates were exposed.
    */
   readonly settle: (exposed: boolean) => Promise<boolean>
+  /** Returns a signal that fires when another replica next replaces the certificate. Absent without replicas. */
+  readonly replacedElsewhere?: () => AbortSignal
   /** Trusts another bundle. */
   readonly trust: (trustBundle: string) => Promise<void>
 }

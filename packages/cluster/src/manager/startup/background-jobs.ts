@@ -38,6 +38,8 @@ export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (e
     }
     await Promise.all(jobs.map(async (job) => await job.catch(onError)))
   }
+  const sharing = engine.sharePresence({ store, presence, announce, manager, logs: parts.logs }, { signal })
+  if (settings.replicas?.isVisitor === true) return supervise([sharing])
   const usingKeys = supervise([
     parts.rotation.run(signal),
     parts.sightings.run(signal),
@@ -51,7 +53,7 @@ export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (e
     watchMembership({ store, nodeId, signal, recheck, beginGrace: standing.beginGrace }),
     forgetPresence({ store, presence, signal }),
     issuing.run(signal),
-    engine.sharePresence({ store, presence, announce, manager }, { signal }),
+    sharing,
     forgetEnded({ ...clock, store, announce }, signal),
     removeAbsent({ store, presence, clock, announce }, signal),
     parts.pushing.run(signal),

@@ -29,6 +29,17 @@ export async function authorityOf(
   return await foundOn(await importOwnCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }))
 }
 
+/** @throws ClusterError `CLOCK_WRONG` */
+export function foundingTime(): number {
+  const now = Date.now()
+  if (now < EARLIEST_TIME)
+    throw new ClusterError(
+      'CLOCK_WRONG',
+      `the clock of this machine says ${new Date(now).toISOString()}, which is before this program was made; set it, and then found the cluster`,
+    )
+  return now
+}
+
 /**
  * Founds a cluster, or joins an existing one.
  *
@@ -43,12 +54,7 @@ export async function firstStart(directory: string, options: FirstStartOptions):
     await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal })
     return []
   }
-  const now = Date.now()
-  if (now < EARLIEST_TIME)
-    throw new ClusterError(
-      'CLOCK_WRONG',
-      `the clock of this machine says ${new Date(now).toISOString()}, which is before this program was made; set it, and then found the cluster`,
-    )
+  const now = foundingTime()
   const authority = await authorityOf(options, now)
   try {
     return await (shared?.found ?? foundCluster)(directory, {

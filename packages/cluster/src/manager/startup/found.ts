@@ -13,9 +13,15 @@ import { type GenesisOptions, newCluster } from './genesis.ts'
 /** The paths of a manager's durable state inside its data directory. */
 export const statePlaces = (
   dataDirectory: string,
-): { readonly state: string; readonly keyFile: string; readonly log: string; readonly sightings: string } => {
+): Readonly<Record<'keyFile' | 'log' | 'movedLog' | 'sightings' | 'state', string>> => {
   const state = join(dataDirectory, 'state')
-  return { state, keyFile: join(state, 'node.key'), log: join(state, 'log'), sightings: join(state, 'sightings') }
+  return {
+    state,
+    keyFile: join(state, 'node.key'),
+    log: join(state, 'log'),
+    movedLog: join(state, 'log.moved'),
+    sightings: join(state, 'sightings'),
+  }
 }
 
 export const isFounded = (dataDirectory: string): boolean => existsSync(statePlaces(dataDirectory).state)

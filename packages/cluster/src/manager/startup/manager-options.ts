@@ -7,18 +7,19 @@ import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
 import { checkMember, knownOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/outside.ts'
+import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import type { SharedLog } from './shared-log.ts'
 
 /** Options of {@link openManager}. */
 export interface ManagerOptions<States extends Readonly<Record<string, AnyDecider>>> {
-  /** The manager's own directory; its last part is made when it is missing. One of `leastwise-orchestrator` opens, too. */
-  readonly directory: string
+  /** The manager's own directory; its last part is made when it is missing. One of `leastwise-orchestrator` opens, too. Only with `postgresLog` it is optional. */
+  readonly directory?: string
   /** `HOST:PORT` for nodes; port 0 lets the system choose. Optional with `url`. Docker's engines and nodes of release 0.2 need it. */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
   readonly url?: string
-  /** Needed once the manager is locked. */
-  readonly unlockKey?: string
+  /** Needed once the manager is locked, and always with `postgresLog`. Replicas take `[next, old]` while the key is changed. */
+  readonly unlockKey?: string | readonly string[]
   /** Where secrets are kept outside of the cluster, such as `{ vault: vaultSource(…) }` of `leastwise/sources`. Give each manager the same. */
   readonly sources?: Readonly<Record<string, SecretSource>>
   /** Deciders of your own, by name. Their state is kept in the manager's log. Commands, events and states are plain data. */
@@ -27,8 +28,8 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly advertise?: string
   /** `HOST:PORT` for operators on other machines. Each needs an identity of their own. */
   readonly operatorListen?: string
-  /** Several managers share a log: `etcdLog(…)` of `leastwise/etcd`. An anchor remembers how far a log in the directory had come. */
-  readonly log?: Anchoring | SharedLog
+  /** Several managers share a log: `etcdLog(…)` of `leastwise/etcd`. Replicas without a disk take `postgresLog(…)` of `leastwise/postgres`. An anchor remembers how far a log in the directory had come. */
+  readonly log?: Anchoring | ReplicaLog | SharedLog
   /** Other managers of the cluster that this one joins, needed the first time. One is enough. */
   readonly managers?: readonly [string, ...string[]]
   /** The join token with which this manager joins the others. */
@@ -83,15 +84,23 @@ const OPTIONS = {
   url: 'a string?',
 } as const
 
+const REPLICA_OPTIONS = {
+  ...OPTIONS,
+  directory: 'the path of a directory?',
+  unlockKey: 'a string or a list of strings?',
+} as const
+
 /** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
-  const { ownCa, log, root, sources, url, listen, advertise } = knownOptions('openManager', options, OPTIONS)
+  const isReplica = isReplicaLog((Object(options) as AnyManagerOptions).log)
+  const known = knownOptions('openManager', options, isReplica ? REPLICA_OPTIONS : OPTIONS)
+  const { ownCa, log, root, sources, url, listen, advertise } = known
   if (ownCa !== undefined)
     knownOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // With any other value the root key or the log would silently stay in this directory.
   if (root !== undefined)
     checkMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
-  if (log !== undefined && !('anchor' in log))
+  if (log !== undefined && !isReplica && !('anchor' in log))
     checkMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
   if (listen === undefined && url === undefined)

@@ -13,6 +13,8 @@ import type { RootPlace } from '../ca/root/root-place.ts'
 import type { Sources } from '../secrets/sources/outside.ts'
 import { parseAdvertised } from '../server/advertised.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
+import { isReplicaLog } from './replicas/replica-log.ts'
+import { type ReplicaSettings, resolveReplicaOptions } from './replicas/replica-settings.ts'
 import type { SharedLog } from './shared-log.ts'
 
 /**
@@ -31,6 +33,8 @@ interface Converted {
   readonly advertise: Address | null
   /** Null for the log in the data directory. */
   readonly shared: SharedLog | null
+  /** Null for a manager with a key file. */
+  readonly replicas: ReplicaSettings | null
   /** The anchor that records the position of the log in the data directory; null for none. */
   readonly anchoring: Anchoring | null
   /** Null for a root whose key is in the log. */
@@ -67,12 +71,13 @@ export interface JoinAsManager {
 const asBytes = (key: string | Uint8Array): Uint8Array =>
   typeof key === 'string' ? new TextEncoder().encode(key) : key
 
-function keyFor(isLocked: boolean, unlockKey: string | undefined): Uint8Array | null {
+function keyFor(isLocked: boolean, unlockKey: AnyManagerOptions['unlockKey']): Uint8Array | null {
   if (isLocked && unlockKey === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'the manager is locked; give its unlock key')
   if (!isLocked && unlockKey !== undefined)
     throw new ClusterError('NOT_LOCKED', 'the manager is not locked; open it without an unlock key, then lock it')
-  return unlockKey === undefined ? null : asBytes(typedCredential('unlock key', unlockKey))
+  const [key] = [unlockKey].flat()
+  return key === undefined ? null : asBytes(typedCredential('unlock key', key))
 }
 
 function joinWith(managers: readonly string[] | undefined, token: string | undefined): JoinAsManager | null {
@@ -103,7 +108,9 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
     ...(given.url === undefined ? {} : { url: parseManagerUrl(given.url) }),
     operatorListen: operatorListen === undefined ? null : { ...parseHostAndPort(operatorListen), ...reach },
     advertise: advertise === undefined ? null : parseAdvertised(advertise),
-    ...(log !== null && 'anchor' in log ? { anchoring: log, shared: null } : { anchoring: null, shared: log }),
+    replicas: resolveReplicaOptions(options),
+    anchoring: log !== null && 'anchor' in log ? log : null,
+    shared: log === null || 'anchor' in log || isReplicaLog(log) ? null : log,
     root: given.root ?? null,
     ownCa:
       ownCa === undefined

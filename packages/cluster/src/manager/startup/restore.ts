@@ -18,6 +18,8 @@ import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { decide } from '../state/cluster-decider.ts'
 import { openStore } from '../state/store.ts'
 import { isFounded, makeState } from './found.ts'
+import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
+import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
 import type { SharedLog } from './shared-log.ts'
 
 /** The manager that a backup has brought back. */
@@ -30,16 +32,19 @@ export interface Restored {
 
 /** Options of `restoreManager`. */
 export interface RestoreOptions {
-  /** The backup. */
-  readonly file: string
-  /** The new directory of the manager. It must hold no manager. */
-  readonly directory: string
-  /** The unlock key under which the backup was made. */
+  /** The backup. It may be left out only to move `directory` into PostgreSQL. */
+  readonly file?: string
+  /**
+   * The new directory of the manager. It must hold no manager. With `postgresLog`, give it only instead of `file`: the
+   * stopped manager in it then moves into the database, and no longer starts in the directory.
+   */
+  readonly directory?: string
+  /** The unlock key under which the backup was made. A directory that moves and is not locked gets this key. */
   readonly unlockKey: string | Uint8Array
   /** The digest that `backup` gave. Without it, every backup under this unlock key is accepted, also an older one. */
   readonly digest?: string
-  /** An empty etcd for the log: `etcdLog(…)` of `leastwise/etcd`. The log goes into the directory unless given. */
-  readonly log?: SharedLog
+  /** An empty etcd or database: `etcdLog(…)` or `postgresLog(…)`. The log goes into the directory unless given. */
+  readonly log?: ReplicaLog | SharedLog
   readonly signal?: AbortSignal
 }
 
@@ -55,10 +60,11 @@ export function parseDigest(text: string): Uint8Array {
 }
 
 function validate(options: RestoreOptions): RestoreOptions {
-  const { log } = knownOptions('restoreManager', options, {
+  const { log } = Object(options) as RestoreOptions
+  knownOptions('restoreManager', options, {
     digest: 'a string?',
-    directory: 'the path of a directory',
-    file: 'the path of a file',
+    directory: isReplicaLog(log) ? 'the path of a directory?' : 'the path of a directory',
+    file: isReplicaLog(log) ? 'the path of a file?' : 'the path of a file',
     log: 'an object?',
     signal: 'an AbortSignal?',
     unlockKey: 'a string or bytes',
@@ -71,11 +77,15 @@ function validate(options: RestoreOptions): RestoreOptions {
 
 /**
  * Skips eviction numbers. Nodes may know evictions that are newer than the backup, and their numbers must not be
- * reused.
+ * reused. A backup of replicas also has the manager's key in its state, which now belongs into the key file alone.
  */
 async function leaveNumbersOut(log: SealedLog): Promise<void> {
   const { state } = await openStore(log)
-  await log.append([encodePlain(decide(state(), [{ part: 'evictions', command: { type: 'restored' } }]))])
+  const commands = [
+    { part: 'evictions', command: { type: 'restored' } },
+    { part: 'replicas', command: null },
+  ] as const
+  await log.append([encodePlain(decide(state(), commands))])
 }
 
 /**
@@ -87,14 +97,13 @@ async function leaveNumbersOut(log: SealedLog): Promise<void> {
  *
  * @throws {@link ClusterError} `ALREADY_FOUNDED`, `CLUSTER_EXISTS`
  */
-export async function restoreManager(options: RestoreOptions): Promise<Restored> {
-  const {
-    file,
-    directory: dataDirectory,
-    unlockKey,
-    log: shared,
-    signal = new AbortController().signal,
-  } = validate(options)
+async function restoreDirectory(
+  file: string,
+  dataDirectory: string,
+  shared: SharedLog | undefined,
+  options: Pick<RestoreOptions, 'digest' | 'unlockKey'> & { readonly signal: AbortSignal },
+): Promise<Restored> {
+  const { unlockKey, signal } = options
   const noted = options.digest === undefined ? null : parseDigest(options.digest)
   const wrapper = wrapperOf(new TextEncoder().encode(typedCredential('unlock key', unlockKey)))
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
@@ -158,4 +167,19 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
     removeNewDirectory()
     throw error
   }
+}
+
+/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
+export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+  const { file = '', directory = '', log, signal = new AbortController().signal } = validate(options)
+  if (!isReplicaLog(log)) return await restoreDirectory(file, directory, log, { ...options, signal })
+  if ((file === '') === (directory === '') || (file === '' && options.digest !== undefined))
+    throw new TypeError('restoreManager: with postgresLog, give either a file with its digest, or a directory to move')
+  const destination = { log, unlockKey: typedCredential('unlock key', options.unlockKey), signal }
+  // The key is validated before anything is renamed.
+  wrapperOf(Buffer.from(destination.unlockKey)).forget()
+  const unpack = async (into: string) => await restoreDirectory(file, into, undefined, { ...options, ...destination })
+  const moving = file === '' ? moveIntoDatabase(directory, destination) : restoreIntoDatabase(unpack, destination)
+  const { clusterId, nodeId, index } = await moving
+  return { clusterId, nodeId, entries: Number(index) }
 }

@@ -40,13 +40,16 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
   const { nodeId, clusterId, engine, keys, store, presence, clock, now, sleep, isReadOnly } = parts
   const listening = await listenForNodes(parts, { ...options, tunnels, signal })
   const { address, swarm, tls, services, identity, recheck } = listening
-  await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address } }])
-  if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
+  if (settings.replicas?.isVisitor !== true) {
+    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address } }])
+    if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
+  }
 
   const outside = createOutside(settings.sources, { store, now, sleep, announce }, signal)
   const eraser = createEraser({ store, engine, now, sleep, announce })
   const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, now, sleep, announce })
   const jobs = runBackgroundJobs({ ...parts, ...listening, settings, outside, eraser, conditions }, signal, fail)
+  await engine.replicas?.introduced
 
   const context = {
     ...parts,
@@ -60,7 +63,9 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     outside,
     store: judging(store),
     believeClock: clock.believe,
-    logs: logsAnywhere({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
+    logs:
+      engine.replicas?.outputThrough(listening.logs, presence) ??
+      logsAnywhere({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
     connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
   }
   const operations = operationsOf(context, signal)

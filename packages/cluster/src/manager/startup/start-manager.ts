@@ -63,13 +63,38 @@ const readyEvent = (
   ...(engine.repairedBytes === null ? {} : { repaired: engine.repairedBytes }),
 })
 
-/** Opens the manager in a directory. At the first start it founds a cluster or joins one. */
-export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
-  const { directory, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
-  const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
+/** The directory of a manager, with the socket for operators on this machine. */
+interface Home {
+  readonly close: () => void
+  /** Removes a directory that was made for a start that has failed, and returns the error to throw. */
+  readonly giveUp: (error: unknown) => unknown
+}
+
+/** The operator's socket keeps a second manager out of the directory. A replica may have no directory. */
+async function openHome(directory: string | undefined, find: Parameters<typeof serveOperator>[1]): Promise<Home> {
+  if (directory === undefined) return { close: () => undefined, giveUp: (error) => error }
   // Validates the socket's path before anything is created.
-  operatorSocket(directory)
+  const socket = operatorSocket(directory)
   const removeNewDirectory = prepareDataDirectory(directory)
+  const giveUp = (error: unknown): unknown => {
+    removeNewDirectory()
+    return describeSystemError(error, directory)
+  }
+  const operator = await serveOperator(directory, find).catch((error: unknown) => {
+    throw giveUp(error)
+  })
+  const close = (): void => {
+    operator.close()
+    operator.closeAllConnections()
+    rmSync(socket, { force: true })
+  }
+  return { close, giveUp }
+}
+
+/** Opens the manager in a directory or a database. At the first start it founds a cluster or joins one. */
+export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
+  const { directory = '', replicas, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
+  const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
   const stopped = new AbortController()
   const { signal } = stopped
   const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent)
@@ -87,9 +112,7 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     // A manager that cannot store its state, or that was evicted, must not admit any node.
     close().catch(() => undefined)
   }
-  const open = async (unlockKey: Uint8Array | null): Promise<void> => {
-    const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
-    const opened = await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal })
+  const serve = async (opened: Opened): Promise<void> => {
     let opening: Serving
     try {
       opening = await serveCluster(opened, { settings, externalCa, rootSigner, events, fail, find, ...metadata })
@@ -109,6 +132,24 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     serving = opening
     announce(readyEvent(opened, opening, operatorAddress))
   }
+  const open = async (unlockKey: Uint8Array | null): Promise<void> => {
+    const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
+    await serve(await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal }))
+  }
+  const startInDirectory = async (): Promise<void> => {
+    if (root?.kind === 'signer') rootSigner = await root.open()
+    hadIdentity = isFounded(directory)
+    if (!hadIdentity) {
+      // Validates the unlock key before a cluster is created.
+      settings.unlockKey(false)
+      await proveAddresses([listen, operatorListen].filter((address) => address !== null))
+      const tokens = await firstStart(directory, { ...settings, externalCa, rootSigner, signal })
+      tokens.forEach(settings.onToken)
+    }
+    const unlockKey = settings.unlockKey(await isLocked(directory))
+    if (unlockKey === 'wait') announce({ event: 'locked', data: directory })
+    else await open(unlockKey)
+  }
 
   const find = routeRequests({
     serving: () => serving,
@@ -123,16 +164,10 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   const ended = new Promise<Error | null>((resolve) => {
     tellEnd = resolve
   })
-  // The operator's socket is opened first, since it keeps a second manager out of this directory.
-  const operator = await serveOperator(directory, find).catch((error: unknown) => {
-    removeNewDirectory()
-    throw describeSystemError(error, directory)
-  })
+  const home = await openHome(settings.directory, find)
   const end = async (): Promise<void> => {
     stopped.abort()
-    operator.close()
-    operator.closeAllConnections()
-    rmSync(operatorSocket(directory), { force: true })
+    home.close()
     try {
       await serving?.close()
       serving = null
@@ -154,24 +189,16 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
   settings.signal.addEventListener('abort', stop)
   try {
     settings.signal.throwIfAborted()
-    if (root?.kind === 'signer') rootSigner = await root.open()
-    hadIdentity = isFounded(directory)
-    if (!hadIdentity) {
-      // Validates the unlock key before a cluster is created.
-      settings.unlockKey(false)
-      await proveAddresses([listen, operatorListen].filter((address) => address !== null))
-      const tokens = await firstStart(directory, { ...settings, externalCa, rootSigner, signal })
-      tokens.forEach(settings.onToken)
+    if (replicas === null) await startInDirectory()
+    else {
+      const { openReplica } = await import('./replicas/open-replica.ts')
+      await serve(await openReplica(replicas, { ...settings, signal }))
     }
-    const unlockKey = settings.unlockKey(await isLocked(directory))
-    if (unlockKey === 'wait') announce({ event: 'locked', data: directory })
-    else await open(unlockKey)
     isStarting = false
     if (signal.aborted) await close()
   } catch (error) {
     await close()
-    removeNewDirectory()
-    throw describeSystemError(error, directory)
+    throw home.giveUp(error)
   }
   return { serving: () => serving, ended, signal, close }
 }

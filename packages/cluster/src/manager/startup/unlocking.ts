@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
@@ -47,6 +48,11 @@ export async function openManager(
   { wrapper, shared, anchoring, now, signal }: OpenOptions,
 ): Promise<Opened> {
   const places = statePlaces(dataDirectory)
+  if (existsSync(places.movedLog))
+    throw new ClusterError(
+      'ENGINE_DIFFERS',
+      'this manager has moved into PostgreSQL; open it with postgresLog, without this directory',
+    )
   const file = await openKeyFile(places.keyFile)
   const used = wrapper ?? clearWrapper
   const content = await file.load(used)

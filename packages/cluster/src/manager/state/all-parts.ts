@@ -10,6 +10,7 @@ import { issuerList } from './parts/issuer-list.ts'
 import { managerList } from './parts/manager-list.ts'
 import { networkRing } from './parts/network-ring.ts'
 import { receiptBook } from './parts/receipt-book.ts'
+import { replicaIdentity } from './parts/replica-identity.ts'
 import { secretsPart } from './parts/secrets.ts'
 import { taskList } from './parts/task-list.ts'
 import { tokensPart } from './parts/tokens.ts'
@@ -36,4 +37,5 @@ export const PARTS = {
   receipts: receiptBook,
   absences: absenceBook,
   grants: grantBook,
+  replicas: replicaIdentity,
 } as const

@@ -4,19 +4,27 @@ import { codeOf } from '../../../errors.ts'
 import { validityOf } from '../../keys/identity-views.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 
+interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'>, Pick<Trigger, 'wake'> {
+  readonly clock: Clock
+}
+
 /** Renews this manager's own certificate in time, and whenever `wake` resolves. */
-export async function keepRenewed(
-  {
-    nodeId,
-    keys,
-    identity,
-    announce,
-    clock,
-    wake,
-  }: Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'> & { readonly clock: Clock } & Pick<
-      Trigger,
-      'wake'
-    >,
+export async function keepRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
+  // A certificate that another replica has renewed needs a new schedule.
+  for (;;) {
+    const replaced = parts.identity.replacedElsewhere?.()
+    const isReplaced = (): boolean => replaced?.aborted === true && !signal.aborted
+    try {
+      await renewOnSchedule(parts, replaced === undefined ? signal : AbortSignal.any([signal, replaced]))
+    } catch (error) {
+      if (!isReplaced()) throw error
+    }
+    if (!isReplaced()) return
+  }
+}
+
+async function renewOnSchedule(
+  { nodeId, keys, identity, announce, clock, wake }: RenewalParts,
   signal: AbortSignal,
 ): Promise<void> {
   const schedule = renewals(validityOf(keys.identity()), {

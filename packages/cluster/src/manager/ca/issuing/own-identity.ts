@@ -7,7 +7,7 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import { fingerprintOf } from './fingerprint.ts'
 
 export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' | 'store'> {
-  readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity'>
+  readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity' | 'shared'>
   /**
    * Creates the next identity and records it in the log.
    *
@@ -23,6 +23,16 @@ const MAX_TRIES = 3
 
 export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {
   const inTurn = createSerialQueue()
+  const { shared } = keys
+  const alone = async <T>(task: () => Promise<T>): Promise<T> =>
+    await inTurn(async () => await (shared === undefined ? task() : shared.exclusively(task)))
+  let replaced = new AbortController()
+  shared?.onChange((isOwn) => {
+    adopt(keys.identity())
+    if (isOwn) return
+    replaced.abort()
+    replaced = new AbortController()
+  })
 
   /** @returns whether the certificate in use is the only accepted one. */
   const endOthers = async (exposed: boolean): Promise<boolean> => {
@@ -42,7 +52,7 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
   const replace = async (key?: 'new', save = keys.saveIdentity): Promise<ManagerIdentity> => {
     const identity = await next(key)
     await save(identity)
-    adopt(identity)
+    if (shared === undefined) adopt(identity)
     return identity
   }
   const endFormer = async (): Promise<string | null> => {
@@ -58,19 +68,24 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
   }
   return {
     change: async (task) =>
-      await inTurn(async () => await task({ renew: async (save) => await replace('new', save), endFormer })),
-    renew: async (key) =>
-      await inTurn(async () => {
+      await alone(async () => await task({ renew: async (save) => await replace('new', save), endFormer })),
+    renew: async (key) => {
+      const before = shared === undefined ? null : keys.identity().certificateChain
+      return await alone(async () => {
+        // All replicas see the same reason to renew. The first one does it for all.
+        if (before !== null && key === undefined && keys.identity().certificateChain !== before) return keys.identity()
         const identity = await replace(key)
         await endOthers(false)
         return identity
-      }),
+      })
+    },
+    ...(shared === undefined ? {} : { replacedElsewhere: () => replaced.signal }),
     settle: async (exposed) => await inTurn(async () => await endOthers(exposed)),
     trust: async (trustBundle) => {
       await inTurn(async () => {
         const identity = { ...keys.identity(), trustBundle }
         await keys.saveIdentity(identity)
-        adopt(identity)
+        adopt(shared === undefined ? identity : keys.identity())
       })
     },
   }

@@ -31,8 +31,8 @@ export function rootExposedBy(
   now: number,
 ): readonly ClusterCommand[] {
   const authority = foundedCluster(state)
-  // Only its own manager could read a log in a data directory.
-  if (kind === 'file' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !hasKey(authority)) return []
+  // Only its own manager could read a log in a data directory or in PostgreSQL.
+  if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !hasKey(authority)) return []
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
   return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }]
 }

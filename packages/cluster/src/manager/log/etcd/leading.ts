@@ -32,17 +32,20 @@ const PASSING: ReadonlySet<string> = new Set([
 
 const isPassing = (error: unknown): boolean => error instanceof EtcdLogError && PASSING.has(error.code)
 
+/** Work that one manager does for all, until the signal fires. */
+type LeaderJob = (member: EtcdMember, work: BackgroundWork, signal: AbortSignal) => Promise<void>
+
 /** Waits for the leadership, runs the leader's jobs, and waits again when the leadership is lost. */
 export async function leadForAll(
   member: EtcdMember,
   work: BackgroundWork,
   { signal }: { readonly signal: AbortSignal },
+  jobs: readonly LeaderJob[] = [signLeftovers, keepSnapshots, expelRemoved, letIn],
 ): Promise<void> {
   for (;;) {
     await using leadership = await lead(member.log, signal)
     work.announce({ event: 'leading', nodeId: member.nodeId })
     const ends = AbortSignal.any([leadership.signal, signal])
-    const jobs = [signLeftovers, keepSnapshots, expelRemoved, letIn]
     await untilAllEnd(jobs, [member, work, ends], work.announce, ends)
     signal.throwIfAborted()
     work.announce({ event: 'leading-ended', nodeId: member.nodeId })
@@ -94,7 +97,11 @@ async function letIn({ etcd, log, keys }: EtcdMember, { store, now, announce }: 
   await admitManagers({ etcd, log, store, identity: keys.identity, now, onAdmitted, signal })
 }
 
-async function signLeftovers(_: EtcdMember, { store, issuing }: BackgroundWork, signal: AbortSignal): Promise<void> {
+export async function signLeftovers(
+  _: EtcdMember,
+  { store, issuing }: BackgroundWork,
+  signal: AbortSignal,
+): Promise<void> {
   for await (const _state of store.watch({ signal })) {
     const waiting = unsignedIn(store)
     if (waiting.length === 0) continue
@@ -129,7 +136,11 @@ async function expelRemoved({ log }: EtcdMember, { store }: BackgroundWork, sign
   }
 }
 
-async function keepSnapshots({ log }: EtcdMember, { store }: BackgroundWork, signal: AbortSignal): Promise<void> {
+export async function keepSnapshots(
+  { log }: EtcdMember,
+  { store }: BackgroundWork,
+  signal: AbortSignal,
+): Promise<void> {
   let size = 0
   for await (const _state of store.watch({ signal })) {
     const entries = log.lastIndex - (log.snapshotAt?.index ?? 0n)

@@ -1,0 +1,37 @@
+import { systemClock } from '@leastwise/raftlog/node'
+import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
+import { deadlineOf } from '../../../system/deadline.ts'
+import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
+
+const KEEP_MS = 2000
+const REVOKE_MS = 1000
+
+/** A lease that is renewed until it is disposed. Its rows are deleted then, or soon after this process has died. */
+export interface HeldLease extends AsyncDisposable {
+  readonly id: bigint
+  /** Fires when the lease is lost or disposed, and with the signal of the caller. */
+  readonly signal: AbortSignal
+}
+
+export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<HeldLease> {
+  const { lease: id } = await client.grantLease(PRESENCE_TTL_MS, { signal: given })
+  const over = new AbortController()
+  const signal = AbortSignal.any([given, over.signal])
+  const keep = async (): Promise<never> => {
+    do await systemClock.sleep(KEEP_MS, { signal })
+    while ((await client.keepLease(id, { signal })) > 0)
+    throw new EtcdLogError('ETCD_UNREACHABLE', 'a lease in the database has expired; try again')
+  }
+  keep().catch((error: unknown) => {
+    over.abort(error)
+  })
+  return {
+    id,
+    signal,
+    [Symbol.asyncDispose]: async () => {
+      over.abort()
+      using patience = deadlineOf(new AbortController().signal, REVOKE_MS)
+      await client.revokeLease(id, patience).catch(() => undefined)
+    },
+  }
+}

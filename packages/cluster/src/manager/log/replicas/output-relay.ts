@@ -1,0 +1,204 @@
+import { createECDH, type ECDH } from 'node:crypto'
+import { systemClock, systemRandom } from '@leastwise/raftlog/node'
+import type { Compare } from '@leastwise/raftlog-etcd'
+import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
+import { createId } from '@leastwise/tokens'
+import { codeOf } from '../../../errors.ts'
+import { fieldsIn } from '../../../storage/plain-data.ts'
+import type { PresenceWork } from '../../ports/engine.ts'
+import type { Replicas } from '../../ports/replicas.ts'
+import { holdLease } from './hold-lease.ts'
+import type { Replica } from './replica-presence.ts'
+import { folderOf, followRows, openRow, sealRow } from './rows.ts'
+
+// Replicas have no addresses of their own, so task output goes through the database. The reader writes a request under
+// a lease. The replica that has the node answers in numbered rows, which the reader deletes. Rows live on in archives
+// of the write-ahead log, so each read has a key of its own, from an exchange of ephemeral keys.
+
+type Task = Parameters<LogBroker['read']>[0]
+type ReadOptions = Parameters<LogBroker['read']>[1]
+
+/** The most rows that wait for one reader. */
+const WINDOW = 8
+const ROW_BYTES = 128 * 1024
+/** The bytes of a row that one piece of output takes besides its data. */
+const PIECE_BYTES = 128
+const LOOK_MS = 100
+/** The smallest difference between the times of two outputs of a task, in milliseconds. */
+const TICK_MS = 0.001
+const MAX_TRIES = 3
+/** An uncompressed P-256 point. Each answer begins with the sender's. */
+const POINT_BYTES = 65
+
+/** The content of one answer. The last one has `end`: `done` or the code of an error. */
+interface Part {
+  readonly outputs: readonly TaskOutput[]
+  readonly end?: string
+}
+
+function createExchange(): ECDH {
+  const exchange = createECDH('prime256v1')
+  exchange.generateKeys()
+  return exchange
+}
+
+/** The token from the sealed request proves that the other side is a replica. */
+const secretOf = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
+  Buffer.concat([own.computeSecret(point), token])
+
+const rowKey = (id: string, number: number): string => folderOf(`output/${id}`).key + String(number)
+
+const unreachable = (cause?: unknown): SwarmError =>
+  new SwarmError('OUTPUT_UNREACHABLE', 'the node of the task, or its replica, does not answer; try again', { cause })
+
+/** Answers one request, at the pace of its reader. */
+async function answer(
+  { client, keys }: Replica,
+  work: PresenceWork,
+  key: string,
+  row: Uint8Array,
+  signal: AbortSignal,
+) {
+  await work.store.upToDate()
+  const said = openRow(keys.identity().privateKey, key, row)
+  const ask = fieldsIn(said, { nodeId: 'string', taskId: 'string', since: 'number', point: 'bytes', token: 'bytes' })
+  const lease = fieldsIn(said, { lease: 'bigint' })?.lease
+  if (ask === null || lease === undefined) throw unreachable()
+  const id = key.slice(key.lastIndexOf('/') + 1)
+  const exchange = createExchange()
+  const secret = secretOf(exchange, ask.point, ask.token)
+  let sent = 0
+  const send = async (part: Part): Promise<void> => {
+    const at = rowKey(id, sent)
+    while (sent >= WINDOW && (await client.range({ key: rowKey(id, sent - WINDOW) }, { signal })).kvs.length > 0)
+      await systemClock.sleep(LOOK_MS, { signal })
+    const value = Buffer.concat([exchange.getPublicKey(), sealRow(secret, at, part)])
+    const compare: Compare[] = [{ key, target: 'version', is: '>', value: 0n }]
+    await client.txn({ compare, success: [{ kind: 'put', key: at, value, lease }] }, { signal })
+    sent += 1
+  }
+
+  // Output that arrives during a write shares the next row.
+  let [outputs, bytes]: [TaskOutput[], number] = [[], 0]
+  let sending = Promise.resolve()
+  const failed = new AbortController()
+  const flush = async (): Promise<void> => {
+    const part = { outputs }
+    ;[outputs, bytes] = [[], 0]
+    await send(part)
+  }
+  let end = 'done'
+  try {
+    const follow = (said as { readonly follow?: unknown }).follow === true
+    const options = { since: ask.since, follow, signal: AbortSignal.any([signal, failed.signal]) }
+    for await (const output of work.logs.read({ nodeId: ask.nodeId, taskId: ask.taskId }, options)) {
+      bytes += output.data.length + PIECE_BYTES
+      if (outputs.push({ ...output, data: Uint8Array.from(output.data) }) === 1) {
+        sending = sending.then(flush)
+        sending.catch((error: unknown) => {
+          failed.abort(error)
+        })
+      }
+      if (bytes >= ROW_BYTES) await sending
+    }
+  } catch (error) {
+    end = codeOf(error) ?? 'INTERNAL'
+  }
+  await sending
+  await send({ outputs: [], end })
+}
+
+/** Answers the requests for the output of nodes that are connected here, until the signal fires or the database fails. */
+export async function answerReaders(replica: Replica, work: PresenceWork, signal: AbortSignal): Promise<void> {
+  const running = new Map<string, AbortController>()
+  try {
+    for await (const rows of followRows(replica.client, folderOf(`asks/${replica.replicaId}`), signal)) {
+      for (const [key, reading] of running) if (!rows.has(key) && running.delete(key)) reading.abort()
+      for (const [key, row] of rows) {
+        if (running.has(key)) continue
+        const reading = new AbortController()
+        running.set(key, reading)
+        // A reader whose request is gone asks again.
+        answer(replica, work, key, row, reading.signal)
+          .catch(async () => await replica.client.txn({ compare: [], success: [{ kind: 'delete', key }] }, { signal }))
+          .catch(() => undefined)
+      }
+    }
+  } finally {
+    for (const reading of running.values()) reading.abort()
+  }
+}
+
+/** Reads through another replica. It throws when that replica is gone, or gives up. */
+async function* readThrough(
+  { client, keys }: Replica,
+  otherId: string,
+  task: Task,
+  { since = 0, follow = false, signal: given }: ReadOptions,
+): AsyncGenerator<Part, void, void> {
+  await using lease = await holdLease(client, given)
+  const id = createId(systemRandom)
+  const key = folderOf(`asks/${otherId}`).key + id
+  const [exchange, token] = [createExchange(), systemRandom.bytes(32)]
+  const point = Uint8Array.from(exchange.getPublicKey())
+  const ask = { nodeId: task.nodeId, taskId: task.taskId, since, follow, point, token, lease: lease.id }
+  const value = sealRow(keys.identity().privateKey, key, ask)
+  await client.txn({ compare: [], success: [{ kind: 'put', key, value, lease: lease.id }] }, lease)
+  const gone = new AbortController()
+  const signal = AbortSignal.any([lease.signal, gone.signal])
+  const untilDeleted = async (watched: string): Promise<void> => {
+    for await (const rows of followRows(client, { key: watched }, signal)) if (rows.size === 0) return
+  }
+  const giveUp = (cause?: unknown): void => {
+    gone.abort(unreachable(cause))
+  }
+  for (const watched of [key, folderOf('present').key + otherId]) untilDeleted(watched).then(giveUp, giveUp)
+
+  let next = 0
+  for await (const rows of followRows(client, folderOf(`output/${id}`), signal))
+    for (let row = rows.get(rowKey(id, next)); row !== undefined; row = rows.get(rowKey(id, next))) {
+      const at = rowKey(id, next)
+      const secret = secretOf(exchange, row.subarray(0, POINT_BYTES), token)
+      const part = openRow(secret, at, row.subarray(POINT_BYTES)) as Part | null
+      if (part === null) throw unreachable()
+      yield part
+      await client.txn({ compare: [], success: [{ kind: 'delete', key: at }] }, { signal })
+      next += 1
+    }
+}
+
+/** Reads what tasks print, whichever replica their nodes are connected to. It resumes when the node moves. */
+export const createOutputReader =
+  (replica: Replica): Replicas['outputThrough'] =>
+  (here, presence) => ({
+    read: async function* (task, options) {
+      let { since = 0 } = options
+      for (let tries = 1; ; tries += 1) {
+        const otherId = presence.here().includes(task.nodeId) ? null : presence.managerOf(task.nodeId)
+        const parts = async function* (): AsyncGenerator<TaskOutput, void, void> {
+          if (otherId === null) return yield* here.read(task, { ...options, since })
+          for await (const { outputs, end } of readThrough(replica, otherId, task, { ...options, since })) {
+            yield* outputs
+            if (end === 'done') return
+            if (end === 'OUTPUT_FORGOTTEN')
+              throw new SwarmError(end, 'the node no longer has the output of the task; see task inspect')
+            if (end !== undefined) throw unreachable()
+          }
+        }
+        try {
+          for await (const output of parts()) {
+            since = output.at + TICK_MS
+            tries = 0
+            yield output
+          }
+          return
+        } catch (error) {
+          options.signal.throwIfAborted()
+          const isMoved = otherId !== null || presence.managerOf(task.nodeId) !== null
+          if (codeOf(error) === 'OUTPUT_FORGOTTEN' || !isMoved) throw error
+          if (tries >= MAX_TRIES) throw unreachable(error)
+          await systemClock.sleep(LOOK_MS, options)
+        }
+      }
+    },
+  })

@@ -1,0 +1,34 @@
+import type { KeyWrapper } from '@leastwise/raftlog'
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { type MemberKey, openMemberKey } from '@leastwise/raftlog-etcd'
+import { parseUnlockKey } from '@leastwise/tokens'
+import { lockWith } from '../../../storage/lock-wrapper.ts'
+
+/** The keys that a replica derives from one unlock key. Each unlock key is one member of the log. */
+export interface ReplicaKey {
+  /** The id of the member. It tells nothing about the unlock key. */
+  readonly id: string
+  /** The box key of the member. */
+  readonly key: MemberKey
+  /** Seals the row with the ids and the pin. */
+  readonly rowSecret: Uint8Array
+  /** Encrypts backups. */
+  readonly wrapper: KeyWrapper
+}
+
+/** @throws TokenError if the string is no unlock key. */
+export function deriveReplicaKey(text: string): ReplicaKey {
+  using unlockKey = parseUnlockKey(text)
+  const derive = (purpose: string, bytes: number): Uint8Array =>
+    unlockKey.expose((secret) =>
+      nodeCipherSuite.hkdf(secret, new Uint8Array(32), Buffer.from(`leastwise replica ${purpose} v1`), bytes),
+    )
+  const wrapper = lockWith(unlockKey)
+  wrapper.forget()
+  return {
+    id: Buffer.from(derive('member id', 16)).toString('hex'),
+    key: openMemberKey(derive('box key', 32)),
+    rowSecret: derive('row key', 32),
+    wrapper,
+  }
+}

@@ -1,0 +1,99 @@
+import { nodeOf, trustBundleOf } from '@leastwise/identity'
+import { openSigner, systemDigest } from '@leastwise/identity/node'
+import type { KeyWrapper } from '@leastwise/raftlog'
+import type { SharedLog } from '@leastwise/raftlog-etcd'
+import { hashPublicKey } from '@leastwise/tokens'
+import { ClusterError } from '../../../errors.ts'
+import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { foundedCluster } from '../../state/founded-cluster.ts'
+import type { Store } from '../../state/store.ts'
+import { LEADERSHIP_MS } from '../etcd/leading.ts'
+
+export const unsupported = (what: string, remedy: string): ClusterError =>
+  new ClusterError('REPLICAS_UNSUPPORTED', `replicas without a disk do not support ${what}; ${remedy}`)
+
+const noKeyFile = (): Promise<never> =>
+  Promise.reject(unsupported('a pinned key', 'sign the policy without keys of managers, or use a directory'))
+
+function identityIn(state: ClusterState): ManagerIdentity {
+  if (state.replicas === null)
+    throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no key of the manager; restore it from a backup')
+  return { ...state.replicas, trustBundle: trustBundleOf(foundedCluster(state)) }
+}
+
+/** The keys of a replica. They can be used once `follow` was called. */
+export interface ReplicaKeys extends ManagerKeys {
+  readonly shared: NonNullable<ManagerKeys['shared']>
+  /** Takes the identity from the store, now and after each change. */
+  readonly follow: (store: Store, signal: AbortSignal) => void
+}
+
+/** Keeps the manager's identity in the log instead of a key file. */
+export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () => KeyWrapper): ReplicaKeys {
+  let following: { readonly store: Store; readonly signal: AbortSignal; identity: ManagerIdentity } | null = null
+  let saving: string | null = null
+  const listeners = new Set<(isOwn: boolean) => void>()
+  const open = (): NonNullable<typeof following> => {
+    if (following === null) throw new ClusterError('INTERNAL', 'the store is not open yet')
+    return following
+  }
+
+  const saveIdentity = async ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): Promise<void> => {
+    const current = open()
+    // Each replica takes the trusted roots from the log by itself.
+    if (certificateChain === current.identity.certificateChain || certificateChain === null) {
+      current.identity = { ...current.identity, trustBundle }
+      return
+    }
+    const publicKeyHash = hashPublicKey(openSigner(privateKey).publicKey, systemDigest)
+    saving = certificateChain
+    try {
+      await current.store.commit(({ membership }) => {
+        // A replica that has lost the lock must not store its key with the certificate of another replica's key.
+        const self = nodeOf(membership, nodeId)
+        if (self?.certificate !== certificateChain || self.publicKeyHash !== publicKeyHash)
+          throw new ClusterError('INTERNAL', 'another replica has renewed the certificate meanwhile')
+        return [{ part: 'replicas', command: { privateKey: Uint8Array.from(privateKey), certificateChain } }]
+      })
+    } finally {
+      saving = null
+    }
+  }
+
+  return {
+    follow: (store, signal) => {
+      const current = { store, signal, identity: identityIn(store.state()) }
+      following = current
+      store.onChange(({ after }) => {
+        if (after.replicas === null || after.replicas.certificateChain === current.identity.certificateChain) return
+        current.identity = identityIn(after)
+        for (const listener of [...listeners]) listener(current.identity.certificateChain === saving)
+      })
+    },
+    shared: {
+      onChange: (listener) => {
+        listeners.add(listener)
+      },
+      exclusively: async (task) => {
+        const { store, signal } = open()
+        // This fails while the database is down. The campaign would wait instead.
+        await store.upToDate()
+        await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_MS, signal })
+        await store.upToDate()
+        return await task()
+      },
+    },
+    identity: () => open().identity,
+    saveIdentity,
+    locked: () => true,
+    wrapper,
+    companion: () => null,
+    sealed: () => null,
+    keyStore: { load: noKeyFile, save: noKeyFile },
+    saveCompanion: noKeyFile,
+    saveSealed: noKeyFile,
+    checkOpens: noKeyFile,
+    withIdentity: noKeyFile,
+  }
+}

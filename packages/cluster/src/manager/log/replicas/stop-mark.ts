@@ -1,0 +1,40 @@
+import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
+import { keyOf, type Rows } from './rows.ts'
+
+// Only a running replica can notice that the database was rolled back. It leaves this mark, so that its replacement
+// does not accept the older log. The mark covers accidents. A hostile database can delete it.
+
+export const STOP_MARK: string = keyOf('claim/stopped')
+
+/** Returns the number of the mark, or null if there is no mark. */
+export function stopMarkIn(rows: Rows): number | null {
+  const value = rows.get(STOP_MARK)
+  if (value === undefined) return null
+  const text = Buffer.from(value).toString()
+  return /^[1-9]\d{0,8}$/.test(text) ? Number(text) : 1
+}
+
+/** The number comes from the time, so an option that accepted one rollback does not accept the next. */
+export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
+  const put = {
+    kind: 'put',
+    key: STOP_MARK,
+    value: Buffer.from(String((Math.floor(now / 1000) % 999_999_999) + 1)),
+  } as const
+  await client.txn({ compare: [{ key: STOP_MARK, target: 'version', is: '=', value: 0n }], success: [put] }, { signal })
+}
+
+export async function removeStopMark(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  await client.txn({ compare: [], success: [{ kind: 'delete', key: STOP_MARK }] }, { signal })
+}
+
+/** @param mark - Null if the mark is not known yet. */
+export const rolledBack = (mark: number | null): EtcdLogError =>
+  new EtcdLogError(
+    'LOG_ROLLED_BACK',
+    `the database has lost changes that a replica had seen; restore its newest state${
+      mark === null
+        ? ''
+        : `, or accept the loss, evictions included, with acceptRollback: ${mark} in postgresLog or --accept-rolled-back-log ${mark}`
+    }`,
+  )

@@ -1,0 +1,21 @@
+import type { SnapshotSource } from '@leastwise/raftlog'
+import type { LogBroker } from '@leastwise/swarm'
+import type { PresenceBoard } from '../state/presence-board.ts'
+
+/** The additional parts of an engine whose processes are identical replicas of one manager. */
+export interface Replicas {
+  /** Resolves when this replica has first tried to exchange its list of nodes with the others. */
+  readonly introduced: Promise<void>
+  /**
+   * Makes this the only unlock key, and changes the data key.
+   *
+   * @returns null, or the code of the error that left an earlier key in force. The new key works in both cases.
+   * @throws ClusterError `REPLICA_LACKS_KEY` while another replica runs with another key.
+   */
+  readonly keepOnlyKey: (unlockKey: string, snapshot: SnapshotSource) => Promise<string | null>
+  /** Returns a reader of task output that asks the replica to which the node is connected. */
+  readonly outputThrough: (
+    here: Pick<LogBroker, 'read'>,
+    presence: Pick<PresenceBoard, 'here' | 'managerOf'>,
+  ) => Pick<LogBroker, 'read'>
+}

@@ -1,0 +1,56 @@
+import type { PostgresPool } from '../../../storage/postgres/database.ts'
+import { postgresClient } from '../../../storage/postgres/postgres-client.ts'
+import { checkArgument, knownOptions, noneUndefined } from '../../../system/options.ts'
+import type { ReplicaLog } from './replica-log.ts'
+
+/** Options of {@link postgresLog}. Give either `connectionString` or `pool`. */
+export interface PostgresLogOptions {
+  /** `postgres://USER:PASSWORD@HOST/DATABASE`, as the package `pg` reads it. A replica opens up to four connections. */
+  readonly connectionString?: string
+  /** A `Pool` of `pg` that stays open when the manager closes. Leave it a free connection, or leases expire. */
+  readonly pool?: PostgresPool
+  /** The id of the cluster that the database must hold. An emptied database is then refused, and gets no new cluster. */
+  readonly clusterId?: string
+  /** Accepts a database that was rolled back, and the loss of later changes. The number is in the error. */
+  readonly acceptRollback?: number
+}
+
+/**
+ * Keeps all state of a manager in PostgreSQL, encrypted under `unlockKey`. All processes that open it are replicas of
+ * one manager: they have the same id, key and certificate. The first one creates the tables and founds the cluster.
+ * It also works through PgBouncer in transaction mode. Failures of the database have the codes `ETCD_UNREACHABLE`,
+ * `ETCD_UNTRUSTED`, `ETCD_REFUSED`, `ETCD_FULL` and `APPEND_UNKNOWN`, as for etcd.
+ *
+ * `openManager` needs no `directory` then. If it has one, that holds only the socket for `leastwise --data`.
+ *
+ * @throws TypeError for an option that does not exist, or is `undefined`.
+ *
+ * @example
+ * ```ts no-run needs PostgreSQL
+ * import { openManager } from 'leastwise'
+ * import { postgresLog } from 'leastwise/postgres'
+ *
+ * const log = postgresLog({ connectionString: process.env.DATABASE_URL })
+ * const manager = await openManager({ log, unlockKey: process.env.UNLOCK_KEY, listen: '0.0.0.0:4242' })
+ * ```
+ */
+export function postgresLog(options: PostgresLogOptions): ReplicaLog {
+  const { connectionString, pool, clusterId, acceptRollback } = knownOptions('postgresLog', options, {
+    acceptRollback: 'a whole number from 1 up?',
+    clusterId: 'an id?',
+    connectionString: 'a string?',
+    pool: 'an object?',
+  })
+  noneUndefined('postgresLog', options)
+  const target = connectionString ?? pool
+  // With an empty string, `pg` would connect to a default database.
+  if (target === undefined || target === '' || (connectionString !== undefined && pool !== undefined))
+    throw new TypeError('postgresLog: give either a connectionString or a pool')
+  if (pool !== undefined) checkArgument('postgresLog', 'pool.query', pool.query, 'a function')
+  return {
+    kind: 'replicas',
+    connect: () => postgresClient(target),
+    clusterId: clusterId ?? null,
+    acceptRollback: acceptRollback ?? null,
+  }
+}

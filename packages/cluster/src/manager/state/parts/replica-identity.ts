@@ -1,0 +1,29 @@
+import type { StatePart } from '../state-part.ts'
+
+/** The key and certificate that all replicas of a manager without a disk share. */
+export interface ReplicaIdentity {
+  readonly privateKey: Uint8Array
+  readonly certificateChain: string
+}
+
+/** Null removes the identity, when the cluster moves back into a directory. */
+export interface ReplicaIdentityEvent {
+  readonly type: 'replica-identity-set'
+  readonly identity: ReplicaIdentity | null
+}
+
+/** The identity of the replicas. It is null in a cluster whose managers have key files. */
+export const replicaIdentity: StatePart<ReplicaIdentity | null, ReplicaIdentity | null, ReplicaIdentityEvent> = {
+  initial: null,
+
+  decide: (state, identity) =>
+    state?.certificateChain === identity?.certificateChain ? [] : [{ type: 'replica-identity-set', identity }],
+
+  evolve: (_state, { identity }) => identity,
+
+  history: (identity) => (identity === null ? [] : [{ type: 'replica-identity-set', identity }]),
+
+  kinds: {
+    'replica-identity-set': { effect: 'gives', generation: 3 },
+  },
+}

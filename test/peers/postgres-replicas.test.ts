@@ -1,0 +1,266 @@
+import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { connect } from 'node:tls'
+import { createUnlockKey, type Manager, openManager, openNode, restoreManager } from '@leastwise/cluster'
+import { postgresLog } from '@leastwise/cluster/postgres'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { type EngineUnderTest, hostApiContract, severalManagersContract } from '../contract/host-api.ts'
+import { until } from '../support/until.ts'
+import { describePeer, needs } from './support/needs.ts'
+import { startPostgres, type TestDatabase, type TestPostgres } from './support/postgres.ts'
+import { replicasOn, secretNames, untilReady } from './support/replicas.ts'
+
+/** The serial number of the certificate that a replica shows. */
+async function serialAt({ address }: Manager): Promise<string> {
+  const { hostname: host, port } = new URL(`tcp://${address}`)
+  const socket = connect({ host, port: Number(port), rejectUnauthorized: false, ALPNProtocols: ['h2'] })
+  await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
+  const { serialNumber } = new X509Certificate(socket.getPeerCertificate().raw)
+  socket.destroy()
+  return serialNumber
+}
+
+/** Copies the tables, and returns a function that puts the copy back, as a failover to a late standby does. */
+async function saveTables({ query }: TestDatabase): Promise<() => Promise<unknown>> {
+  const each = (sql: (table: string) => string): string =>
+    `BEGIN; SELECT FROM leastwise_counter FOR UPDATE; ${['counter', 'keys'].map(sql).join(';')}; COMMIT`
+  await query(each((table) => `CREATE TABLE saved_${table} AS TABLE leastwise_${table}`))
+  const restore = `UPDATE leastwise_counter SET (revision, compacted) = (SELECT revision, compacted FROM saved_counter);
+    DELETE FROM leastwise_keys; INSERT INTO leastwise_keys TABLE saved_keys`
+  return async () => await query(restore)
+}
+
+const refusalOf = async (work: Promise<unknown>): Promise<unknown> => await work.catch((error: unknown) => error)
+
+describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+  let postgres: TestPostgres
+  beforeAll(async () => {
+    postgres = await startPostgres()
+  })
+  afterAll(async () => {
+    await postgres.close()
+  })
+
+  async function emptyDatabase(): Promise<EngineUnderTest> {
+    const { pooledUrl } = await postgres.createDatabase()
+    const unlockKey = createUnlockKey()
+    return {
+      openNode,
+      // A further replica needs no token.
+      openManager: async ({ token: _token, managers: _managers, ...options }) =>
+        await openManager({ unlockKey, ...options }),
+      log: postgresLog({ connectionString: pooledUrl }),
+    }
+  }
+  hostApiContract('in PostgreSQL', emptyDatabase)
+  severalManagersContract('in PostgreSQL', emptyDatabase)
+
+  it('make one cluster when they start together, and can all be replaced', async () => {
+    const { open, joinWorker } = await replicasOn(postgres)
+    const replicas = await Promise.all([open(), open(), open()])
+    const [first] = replicas
+    expect(new Set(replicas.map(({ id, trustBundle }) => id + trustBundle)).size).toBe(1)
+    await first.secrets.create({ name: 'db', value: 'heron' })
+    const node = await joinWorker(first)
+    await untilReady(replicas[1], node)
+    await Promise.all(replicas.map(({ close }) => close()))
+    await expect(open({ unlockKey: createUnlockKey() })).rejects.toThrowCode('KEYS_WRONG')
+    const next = await open({ listen: first.address })
+    await untilReady(next, node)
+    expect([next.trustBundle, secretNames(next), next.nodes.list().length]).toEqual([first.trustBundle, ['db'], 2])
+  })
+
+  it('share each renewed certificate, and finish a root rotation that a replacement knows', async () => {
+    const { open, joinWorker } = await replicasOn(postgres)
+    const [first, second] = await Promise.all([open(), open()])
+    const node = await joinWorker(second)
+    const [before, formerRoot] = [await serialAt(first), first.trustBundle]
+    await first.settings.update({ nodeCertificateLifetimeMs: 2 * 3_600_000 })
+    await until('one new certificate', async () => {
+      const serials = await Promise.all([first, second].map(serialAt))
+      return serials[0] !== before && serials[0] === serials[1]
+    })
+    await first.root.rotate()
+    await first.root.rotated()
+    await Promise.all([first.close(), second.close()])
+    const next = await open({ listen: second.address })
+    await untilReady(next, node)
+    expect(next.trustBundle).not.toContain(formerRoot)
+  })
+
+  it('leave no secret, name, id of a node or key in a dump, and relay the output of a task', async () => {
+    const { open, joinWorker, database, unlockKey } = await replicasOn(postgres)
+    const [first, second] = await Promise.all([open(), open()])
+    await first.secrets.create({ name: 'password-of-the-shop', value: 'heron-and-egret' })
+    const node = await joinWorker(first)
+    node.run(async (task) => await task.spawn('sh', ['-c', 'seq -f "printed-line-%g" 3000; sleep 1; echo last']))
+    await untilReady(second, node)
+    const { id } = await second.tasks.create({ nodeId: node.id, spec: {} })
+    const read = async (follow: boolean): Promise<string> => {
+      let text = ''
+      for await (const line of second.tasks.output(id, { follow })) text += line.text
+      return text
+    }
+    const printed = `${Array.from({ length: 3000 }, (_, at) => `printed-line-${at + 1}\n`).join('')}last\n`
+    expect([await read(true), await read(false)]).toEqual([printed, printed])
+    const dump = await database.dump()
+    expect(dump).toContain('/leastwise-replicas/present/')
+    const hidden = ['password-of-the-shop', 'heron-and-egret', 'printed-line', 'CERTIFICATE', node.id, unlockKey]
+    for (const text of [...hidden, `"${hostname()}"`])
+      for (const form of [text, Buffer.from(text).toString('hex')]) expect(dump).not.toContain(form)
+  })
+
+  it('give back their leases when they close, and leave the pool of the host open', async () => {
+    const { open, database } = await replicasOn(postgres)
+    const pool = new pg.Pool({ connectionString: database.url })
+    onTestFinished(async () => {
+      await pool.end()
+    })
+    const manager = await open({ log: postgresLog({ pool }) })
+    for await (const { event } of manager.events()) if (event === 'leading') break
+    await manager.close()
+    expect((await pool.query('SELECT id FROM leastwise_leases')).rows).toEqual([])
+  })
+
+  it('refuse the features that need a key file', async () => {
+    const { open, directory } = await replicasOn(postgres)
+    const manager = await open()
+    for (const refused of [manager.autolock.off, manager.pinKey, () => open({ issueFrom: 'intermediate' })])
+      await expect(refused()).rejects.toThrowCode('REPLICAS_UNSUPPORTED')
+    await expect(open({ unlockKey: [] })).rejects.toThrowCode('KEYS_LOCKED')
+    await (await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0' })).close()
+    await expect(open({ directory: join(directory, 'm') })).rejects.toThrowCode('ENGINE_DIFFERS')
+  })
+
+  it('retire the old unlock key once each replica has the new one', async () => {
+    const { open, unlockKey: old } = await replicasOn(postgres)
+    const next = createUnlockKey()
+    const straggler = await open()
+    await straggler.secrets.create({ name: 'db', value: 'heron' })
+    const [first, second] = await Promise.all([open({ unlockKey: [next, old] }), open({ unlockKey: [next, old] })])
+    await expect(first.autolock.on({ unlockKey: next })).rejects.toThrowCode('REPLICA_LACKS_KEY')
+    await straggler.close()
+    const before = await serialAt(second)
+    await first.autolock.on({ unlockKey: next })
+    await second.secrets.create({ name: 'mail', value: 'egret' })
+    expect(await serialAt(second)).not.toBe(before)
+    await expect(open()).rejects.toThrowCode('KEYS_WRONG')
+    for (const unlockKey of [next, [next, old]]) expect(secretNames(await open({ unlockKey }))).toEqual(['db', 'mail'])
+  })
+
+  describe('and a database that changes behind their back', () => {
+    it('stop after a rollback, and so does each replacement until the operator accepts the loss', async () => {
+      const { open, log, database } = await replicasOn(postgres)
+      const manager = await open()
+      const rollBack = await saveTables(database)
+      await manager.secrets.create({ name: 'lost', value: 'heron' })
+      await rollBack()
+      await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+      const refusal = await refusalOf(open())
+      expect(refusal).toMatchObject({ code: 'LOG_ROLLED_BACK' })
+      const acceptRollback = Number(/acceptRollback: (\d+)/.exec(String(refusal))?.[1])
+      await expect(open({ log: log({ acceptRollback: acceptRollback + 1 }) })).rejects.toThrowCode('LOG_ROLLED_BACK')
+      expect(secretNames(await open({ log: log({ acceptRollback }) }))).toEqual([])
+      expect(secretNames(await open())).toEqual([])
+    })
+
+    it('stop when they were cut off while another history grew past their own', async () => {
+      const { open, database } = await replicasOn(postgres)
+      const pool = new pg.Pool({ connectionString: database.url })
+      onTestFinished(async () => {
+        await pool.end()
+      })
+      let isCut = false
+      const query = async (text: string, values?: string[]) => {
+        const result = isCut ? null : await pool.query(text, values)
+        if (result === null || isCut) throw new Error('cut off')
+        return result
+      }
+      const survivor = await open({ log: postgresLog({ pool: { query } }) })
+      const rollBack = await saveTables(database)
+      await survivor.secrets.create({ name: 'lost', value: 'heron' })
+      isCut = true
+      await rollBack()
+      const replacement = await open()
+      for (const name of ['a', 'b', 'c']) await replacement.secrets.create({ name, value: 'egret' })
+      isCut = false
+      await expect(survivor.secrets.create({ name: 'late', value: 'heron' })).rejects.toThrow()
+      await expect(survivor.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+      await expect(replacement.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+    })
+
+    it('found no cluster in an emptied database after a replica has seen that, or with a clusterId', async () => {
+      const { open, log, database } = await replicasOn(postgres)
+      await expect(open({ log: log({ clusterId: 'a'.repeat(25) }) })).rejects.toThrowCode('LOG_MISSING')
+      const manager = await open()
+      await expect(open({ log: log({ clusterId: 'a'.repeat(25) }) })).rejects.toThrowCode('CLUSTER_EXISTS')
+      await (await open({ log: log({ clusterId: manager.clusterId }) })).close()
+      const drop = 'DROP TABLE leastwise_counter, leastwise_keys, leastwise_leases CASCADE'
+      await until('dropped tables', () => database.query(drop).catch(() => null))
+      await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+      await expect(open()).rejects.toThrowCode('LOG_ROLLED_BACK')
+    })
+
+    it('refuse a changed bit in the head, the roster, the snapshot and the row of the unlock key', async () => {
+      const { open, database } = await replicasOn(postgres)
+      await (await open()).close()
+      const codes: unknown[] = []
+      for (const part of ['/head', '/roster', '/snapshots/', '/claim/keys/']) {
+        const flip = `UPDATE leastwise_keys SET value = set_byte(value, length(value) - 1,
+          get_byte(value, length(value) - 1) # 1) WHERE key LIKE '%${part}%'`
+        await database.query(flip)
+        codes.push(await refusalOf(open()))
+        await database.query(flip)
+      }
+      const [record, roster] = [{ code: 'RECORD_NOT_AUTHENTIC' }, { code: 'ROSTER_NOT_AUTHENTIC' }]
+      expect(codes).toMatchObject([record, roster, record, record])
+    })
+  })
+
+  describe('and backups', () => {
+    it('restore a backup of several megabytes into an empty database, and into a directory', async () => {
+      const [source, target] = [await replicasOn(postgres), await replicasOn(postgres)]
+      const { unlockKey } = source
+      const manager = await source.open()
+      const names = ['a', 'b', 'c', 'd', 'e']
+      for (const name of names) await manager.secrets.create({ name, value: name.repeat(400_000) })
+      const { file, digest } = await manager.backup(join(source.directory, 'backup'))
+      const backup = { file, digest, unlockKey }
+      await expect(restoreManager({ ...backup, log: source.log() })).rejects.toThrowCode('CLUSTER_EXISTS')
+      expect(await restoreManager({ ...backup, log: target.log() })).toMatchObject({ nodeId: manager.id })
+      expect(secretNames(await target.open({ unlockKey }))).toEqual(names)
+      const directory = join(source.directory, 'restored')
+      await restoreManager({ ...backup, directory })
+      await using restored = await openManager({ directory, unlockKey, listen: '127.0.0.1:0' })
+      expect(secretNames(restored)).toEqual(names)
+    })
+
+    it('take over a stopped directory with its node, and that directory starts no more', async () => {
+      const { open, log, joinWorker, unlockKey, directory: parent } = await replicasOn(postgres)
+      const directory = join(parent, 'manager')
+      await using before = await openManager({ directory, listen: '127.0.0.1:0' })
+      await before.secrets.create({ name: 'db', value: 'heron' })
+      const node = await joinWorker(before)
+      const move = async () => await restoreManager({ directory, unlockKey, log: log() })
+      await expect(move()).rejects.toThrowCode('LOG_BUSY')
+      await before.close()
+      await move()
+      await expect(move()).rejects.toThrowCode('CLUSTER_EXISTS')
+      await expect(openManager({ directory, listen: '127.0.0.1:0' })).rejects.toThrowCode('ENGINE_DIFFERS')
+      const after = await open({ listen: before.address })
+      await untilReady(after, node)
+      expect([after.id, secretNames(after)]).toEqual([before.id, ['db']])
+    })
+
+    it('open the database that release 0.3 has stored', async () => {
+      const { open, database } = await replicasOn(postgres)
+      const sql = readFileSync(join(import.meta.dirname, '../vectors/cluster/postgres-v1.sql'), 'utf8')
+      await database.query(sql)
+      const manager = await open({ unlockKey: `SWMKEY-1-${'A'.repeat(43)}` })
+      expect(secretNames(manager)).toEqual(['db'])
+    })
+  })
+})
