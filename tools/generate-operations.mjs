@@ -50,10 +50,10 @@ function sectionOf({ path, form, method, fields, filters, inQuery, isLocalOnly }
     form === 'stream' && 'The answer has one JSON object on each line.',
     isLocalOnly && 'Operators on other machines are refused.',
   ]
-  const rows = entries.map(([name, { kind, optional, wire = name, flag, argument }]) => [
+  const rows = entries.map(([name, { kind, optional, wire = name, flag, argument, isSetByMethod }]) => [
     kind === 'bytes' ? 'the body' : code(wire),
     `${KINDS[kind].wanted}${optional ? '' : ', required'}`,
-    code(name),
+    isSetByMethod ? '' : code(name),
     (flag ?? argument) === undefined ? '' : code(flag ?? argument),
   ])
   const headings = ['in a request', 'type', 'in a program', 'on the command line']
@@ -66,6 +66,6 @@ const INTRO = `<!-- npm run generate makes this page from packages/cluster/src/c
 
 # Operations
 
-A manager has these operations. A program calls the [method](../api/leastwise.md#managercalls) of each. \`callManager\` sends the path and the fields of a request by themselves, without the defaults of the method, and \`listFromManager\` reads a list. Every way refuses a field that the operation does not have.`
+A manager has these operations. A program calls the [method](../api/leastwise.md#managermethods) of each. \`callManager\` sends the path and the fields of a request by themselves, without the defaults of the method, and \`listFromManager\` reads a list. Every way refuses a field that the operation does not have.`
 
 writePage('docs/reference/operations.md', `${[INTRO, ...operations.map(sectionOf)].join('\n\n')}\n`)

@@ -122,6 +122,8 @@ export const CLUSTER_ERROR_CODES = [
   'TOO_MANY_INTERMEDIATES',
   // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.
   'TOO_MANY_MANAGERS',
+  // A client has too many waits open. Cause: It connects by address, and waits for many tasks one by one. Remedy: Read `task-ended` from `events()`.
+  'TOO_MANY_WAITS',
   // The cluster has another SPIFFE trust domain than the one that was given. Cause: A typing error. The name is set once. Remedy: Leave the option out, or give that name.
   'TRUST_DOMAIN_DIFFERS',
   // The command line is wrong. Cause: An option is missing or unknown. Remedy: Run `leastwise help COMMAND`.

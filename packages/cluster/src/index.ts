@@ -11,31 +11,31 @@ export type { ManagerEvent, NodeEvent } from './contract/events.ts'
 export type { Grantee } from './contract/grantee.ts'
 export type { IssueFrom } from './contract/issue-from.ts'
 export type { NewTask, PinnedSecret, SecretFile } from './contract/new-task.ts'
-export type { CaCalls } from './contract/operations/ca.ts'
-export type { HealthCalls } from './contract/operations/health.ts'
-export type { KeyCalls } from './contract/operations/keys.ts'
-export type { NodeCalls, NodeFilter } from './contract/operations/nodes.ts'
-export type { NewOperator, OperatorCalls } from './contract/operations/operators.ts'
-export type { RootCalls, RootRotation } from './contract/operations/root.ts'
+export type { CaMethods } from './contract/operations/ca.ts'
+export type { HealthMethods } from './contract/operations/health.ts'
+export type { KeyMethods } from './contract/operations/keys.ts'
+export type { NodeFilter, NodeMethods } from './contract/operations/nodes.ts'
+export type { NewOperator, OperatorMethods } from './contract/operations/operators.ts'
+export type { RootMethods, RootRotation } from './contract/operations/root.ts'
 export type {
   ImportedSecrets,
   NewSecret,
-  SecretCalls,
   SecretDetails,
   SecretFilter,
   SecretImport,
+  SecretMethods,
   SecretUpdate,
 } from './contract/operations/secrets.ts'
-export type { SettingsCalls, SettingsUpdate } from './contract/operations/settings.ts'
-export type { TaskCalls, TaskFilter } from './contract/operations/tasks.ts'
-export type { NewToken, TokenCalls, TokenRotation } from './contract/operations/tokens.ts'
+export type { SettingsMethods, SettingsUpdate } from './contract/operations/settings.ts'
+export type { TaskFilter, TaskMethods } from './contract/operations/tasks.ts'
+export type { NewToken, TokenMethods, TokenRotation } from './contract/operations/tokens.ts'
 export type { Receipt, ReceiptsCheck } from './contract/receipt.ts'
 export type { RotateSecret, RotationEnd } from './contract/rotation-stage.ts'
 export { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from './errors.ts'
 export type { ManagerHttp } from './manager/server/manager-http.ts'
 export type { ManagerOptions } from './manager/startup/manager-options.ts'
 export type { Restored, RestoreOptions } from './manager/startup/restore.ts'
-export type { ManagerCalls } from './operator/manager-calls.ts'
+export type { ManagerCalls, ManagerMethods, SecretCalls } from './operator/manager-calls.ts'
 export type { Peer } from './services/service-connections.ts'
 export type { Admission, Callee, DispatcherOptions, Refusal, ServiceTls } from './services/service-types.ts'
 export type { AnyDecider } from './storage/own-state/any-decider.ts'

@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { appendFileSync, existsSync, mkdirSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import {
@@ -11,7 +13,7 @@ import {
 } from '../../../packages/cluster/src/index.ts'
 import { resolveManagerOptions } from '../../../packages/cluster/src/manager/startup/manager-settings.ts'
 import { startManager } from '../../../packages/cluster/src/manager/startup/start-manager.ts'
-import { connectManager, createIdentityFile } from '../../../packages/cluster/src/operator/index.ts'
+import { callManager, connectManager, createIdentityFile } from '../../../packages/cluster/src/operator/index.ts'
 import { VERSION } from '../../../packages/cluster/src/system/version.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
@@ -167,10 +169,11 @@ it('root.rotated waits for every node, and rejects if the rotation is aborted', 
 
   const aborted = expect(manager.root.rotated()).rejects.toThrowCode('ROTATION_STOPPED')
   await client.root.abort()
-  await manager.nodes.evict(node.id)
   await aborted
+  await manager.nodes.evict(node.id)
   expect(manager.ca.info().fingerprint).toBe(fingerprint)
 
+  await expect.poll(() => manager.root.status().phase, { timeout: 30_000 }).toMatch(/idle|finishing/)
   await manager.root.rotate()
   expect((await client.root.rotated()).phase).toBe('finishing')
   expect(manager.ca.info().fingerprint).not.toBe(fingerprint)
@@ -192,4 +195,55 @@ it('a program changes roles, rotates tokens, and gives a secret file an owner an
   const next = await manager.tokens.rotate({ role: 'worker', uses: 3 })
   const usable = manager.tokens.list().filter(({ state }) => state === 'live')
   expect([usable.map(({ id }) => id), next.maxUses, old.maxUses]).toEqual([[next.id], 3, 1])
+})
+
+it('a remote operator hears of the end of a root rotation, which also ends the identity', async () => {
+  const { manager, connect, joinWorker } = await openCluster()
+  const [client, node] = [await connect('identity'), await joinWorker()]
+  await node.close()
+  await client.root.rotate()
+  const rotated = client.root.rotated()
+  for await (const event of manager.events()) if (event.event === 'operator-call' && event.path === 'root/wait') break
+  await manager.nodes.evict(node.id)
+  expect((await rotated).phase).toBe('finishing')
+  await expect(client.secrets.list()).rejects.toThrow()
+})
+
+it('a remote client refuses the 49th wait, and its waits end when the operator is removed', async () => {
+  const { manager, connect, joinWorker } = await openCluster()
+  const [client] = [await connect('identity'), await joinWorker()]
+  const { id } = await client.tasks.create({ spec: 1, service: 'shop' }, { readyWithinMs: 20_000 })
+  const waits = Array.from({ length: 48 }, async () => await client.tasks.ended(id).catch((error: unknown) => error))
+  await expect(client.tasks.ended(id)).rejects.toThrowCode('TOO_MANY_WAITS')
+  const lists = await Promise.all(Array.from({ length: 30 }, async () => await client.tasks.list({ service: 'shop' })))
+  expect(lists.flat()).toHaveLength(30)
+  await manager.operators.remove('alice')
+  for (const error of await Promise.all(waits)) expect(error).toMatchObject({ code: 'PEER_EVICTED' })
+})
+
+it('a manager answers more calls at once than its socket queues, and a large one is refused before it is sent', async () => {
+  const { directory, manager, connect } = await openCluster()
+  const answers = await Promise.all(
+    Array.from({ length: 600 }, async () => await callManager(directory, { path: 'status' })),
+  )
+  expect(answers).toHaveLength(600)
+  const client = await connect()
+  await expect(client.secrets.create({ name: 'big', value: Buffer.alloc(2e6) })).rejects.toThrowCode('INPUT_TOO_LARGE')
+  await manager.close()
+})
+
+it('a call to a manager that does not answer ends after timeoutMs', async () => {
+  const directory = tempDir()
+  const silent = createServer().listen(join(directory, 'operator.sock'))
+  onTestFinished(() => void silent.close())
+  await once(silent, 'listening')
+  await expect(connectManager({ directory, timeoutMs: 50 })).rejects.toThrowCode('ANSWER_LOST')
+})
+
+it('a list without filters refuses one, and does not ignore it', async () => {
+  const { manager } = await openCluster()
+  for (const list of [manager.tokens.list, manager.operators.list, manager.secrets.receipts, manager.nodes.waiting])
+    expect(() => (list as (filter: object) => unknown)({ role: 'manager' })).toThrow(
+      'has no option "role"; it has none',
+    )
 })

@@ -98,7 +98,9 @@ export function filtersOf<Filter>(
   filter: object,
 ): Required<Pick<ListInput, 'filters'>> {
   const method = nameOf(operation)
-  const wanted = Object.fromEntries(operation.filters.map((name) => [name, 'one value or more?' as const]))
+  const wanted = Object.fromEntries(
+    operation.filters.map((name) => [name, 'one or more strings that are not empty?' as const]),
+  )
   noneUndefined(method, knownOptions(method, filter, wanted))
   const entries = Object.entries(filter as Readonly<Record<string, string | readonly string[]>>)
   return { filters: entries.flatMap(([name, values]) => [values].flat().map((value) => `${name}=${value}`)) }

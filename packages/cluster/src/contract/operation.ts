@@ -10,6 +10,8 @@ export interface Field {
   readonly preset?: unknown
   /** A method takes `Infinity`, and a flag `unlimited`. The request then lacks the field, which means no limit. */
   readonly unlimited?: true
+  /** The method sets this field by itself, so the reference does not offer it to programs. */
+  readonly isSetByMethod?: true
   /** The placeholder of a positional argument of the command, such as `NAME|ID`. */
   readonly argument?: string
   /** The flag of the command with its placeholder, such as `--ttl 1h`. */

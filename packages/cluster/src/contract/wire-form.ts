@@ -3,6 +3,9 @@ import { isWanted } from '../system/options.ts'
 import { KINDS, type KindRules } from './field-kinds.ts'
 import { type AnyOperation, fieldsOf, type Operation, type Received } from './operation.ts'
 
+// Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
+export const MAX_BODY_BYTES: number = 1024 * 1024
+
 /** One command to a manager. */
 export interface OperatorCall {
   /** For instance `secret/create`. */

@@ -2,7 +2,7 @@ import { type IncomingMessage, request } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ListPage } from '../contract/answers.ts'
-import type { OperatorCall } from '../contract/wire-form.ts'
+import { MAX_BODY_BYTES, type OperatorCall } from '../contract/wire-form.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
 import { isUrl, parseAddress } from '../system/address.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
@@ -123,11 +123,32 @@ interface Answering {
   readonly failure: Route['failure']
 }
 
-/** Sends `call`, and resolves when the response begins. */
+/** The request reports an error of its socket. After the response, a write that was still under way can fail, too. */
+const ignoreError = (): void => undefined
+
+/** Sends `call`, and resolves when the response begins. It waits while the manager's socket takes no more connections. */
 async function begin(target: string | RemoteManager, call: OperatorCall, signal?: AbortSignal): Promise<Answering> {
+  const until = Date.now() + CONNECT_MS
+  for (;;) {
+    try {
+      return await sendOnce(target, call, signal)
+    } catch (error) {
+      if (codeOf(error) !== 'EAGAIN' || typeof target !== 'string') throw error
+      if (Date.now() > until)
+        throw new ClusterError('MANAGER_NOT_RUNNING', `the manager in ${target} takes no connections; it may be frozen`)
+    }
+    await pause(AGAIN_MS)
+  }
+}
+
+async function sendOnce(target: string | RemoteManager, call: OperatorCall, signal?: AbortSignal): Promise<Answering> {
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
   const body = raw ? Buffer.from(call.body) : Buffer.from(JSON.stringify(call.body ?? {}))
+  if (body.length > MAX_BODY_BYTES) {
+    body.fill(0)
+    throw new RefusedError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`)
+  }
   const { send, where, failure } = await routeTo(target)
   return await new Promise((resolve, reject) => {
     const sent = send(
@@ -148,6 +169,7 @@ async function begin(target: string | RemoteManager, call: OperatorCall, signal?
     sent.on('error', (error) => {
       reject(asError(signal?.aborted === true ? signal.reason : failure(error)))
     })
+    sent.on('socket', (socket) => socket.off('error', ignoreError).on('error', ignoreError))
     // This copy of the body may hold a secret.
     sent.once('close', () => body.fill(0))
     if (typeof target === 'string') sent.end(body)

@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import type { Caller, Place } from '../contract/caller.ts'
 import type { NewTask, SecretFile } from '../contract/new-task.ts'
-import { runTask, type TaskCalls, type TaskRequest } from '../contract/operations/tasks.ts'
+import { runTask, type TaskMethods, type TaskRequest } from '../contract/operations/tasks.ts'
 import { codeOf } from '../errors.ts'
 import { deadlineOf } from '../system/deadline.ts'
 import { checkArgument, isWanted, knownOptions } from '../system/options.ts'
@@ -38,7 +38,7 @@ export const createTask =
   (
     { call }: Pick<Caller<Place>, 'call'>,
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
-  ): TaskCalls['create'] =>
+  ): TaskMethods['create'] =>
   async (task, options = {}) => {
     const { readyWithinMs = 0, signal } = knownOptions('tasks.create', options, {
       readyWithinMs: 'a number?',

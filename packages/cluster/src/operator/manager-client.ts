@@ -11,7 +11,7 @@ import { checkArgument, knownOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
 import type { NodeTrust } from '../trust/node-trust.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
-import { type ManagerCalls, managerCalls } from './manager-calls.ts'
+import { type ManagerMethods, managerCalls } from './manager-calls.ts'
 import { remoteCaller } from './remote-caller.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
@@ -28,15 +28,21 @@ export interface ConnectOptions {
    * identity file. Once it was given, that file works only with it.
    */
   readonly trust?: NodeTrust
+  /**
+   * How long a call waits for its answer, before it rejects with `ANSWER_LOST`. Two minutes unless given. Calls that
+   * take a `signal` have no limit.
+   */
+  readonly timeoutMs?: number
   /** Stops the connecting, and later closes the client. */
   readonly signal?: AbortSignal
 }
 
 /**
  * A manager in another process. Each call opens its own connection, so the client outlasts a restart of the manager. A
- * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process.
+ * refusal by the manager is a `RefusedError`, with the same `code` as in the manager's process. By address, a client can
+ * have 48 waits and streams open, such as `tasks.ended`; a further one rejects with `TOO_MANY_WAITS`.
  */
-export interface ManagerClient extends ManagerCalls<'remote'>, AsyncDisposable {
+export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable {
   /** Yields the recent events, and then each new one. It throws `MANAGER_NOT_RUNNING` when the manager stops. */
   readonly events: (options?: Abortable) => AsyncGenerator<ManagerEvent, void, void>
   /** Unlocks a manager that the command has started, and that waits for its key. */
@@ -70,11 +76,12 @@ async function targetOf(
 
 /** Loaded and called by the function of the same name in `connect.ts`, which says more. */
 export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
-  const { signal } = knownOptions('connectManager', options, {
+  const { signal, timeoutMs = 120_000 } = knownOptions('connectManager', options, {
     address: 'anything?',
     directory: 'the path of a directory?',
     identity: 'anything?',
     signal: 'an AbortSignal?',
+    timeoutMs: 'a whole number from 1 up?',
     trust: 'an object?',
   })
   signal?.throwIfAborted()
@@ -93,7 +100,7 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     await Promise.resolve()
   }
   try {
-    const caller = remoteCaller(await targetOf(options, closed.signal), closed.signal)
+    const caller = remoteCaller(await targetOf(options, closed.signal), closed.signal, timeoutMs)
     await caller.call(readStatus, {})
     return {
       ...managerCalls(caller, { clock: systemClock, closed: closed.signal }),

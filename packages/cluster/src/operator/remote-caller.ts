@@ -1,21 +1,68 @@
 import { type Caller, filtersOf, inputOf, wipe } from '../contract/caller.ts'
 import type { Operation, Received } from '../contract/operation.ts'
 import { encodeRequest } from '../contract/wire-form.ts'
+import { ClusterError } from '../errors.ts'
+import { deadlineOf } from '../system/deadline.ts'
 import { followManager, onceStarted, readPages, sendCall } from './client.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
+// A manager closes the oldest connection of an operator who has more than 64. These two limits stay below that.
+// Limit (Connections to a manager): calls that a client sends at once | $ | the others wait for their turn
+const MAX_CALLS = 12
+// Limit (Connections to a manager): waits and streams of a client that connects by address | $ | `TOO_MANY_WAITS`
+const MAX_WAITS = 48
+
+/** Returns a function that runs at most `limit` jobs at once, in the order of their arrival. */
+function limitJobs(limit: number): <Result>(job: () => Promise<Result>) => Promise<Result> {
+  const waiting = new Set<() => void>()
+  let running = 0
+  return async (job) => {
+    if (running < limit) running += 1
+    else await new Promise<void>((resolve) => waiting.add(resolve))
+    try {
+      return await job()
+    } finally {
+      const [next] = waiting
+      if (next === undefined) running -= 1
+      else {
+        waiting.delete(next)
+        next()
+      }
+    }
+  }
+}
+
 /**
- * Carries operations to a manager in another process. Each call opens its own connection.
+ * Carries operations to a manager in another process. Each call has a connection to itself.
  *
  * @param target - The data directory of a manager on this machine, or a manager elsewhere.
- * @param closed - Ends the calls that are under way, and refuses new ones.
+ * @param closed - Aborting it rejects pending and new calls.
+ * @param timeoutMs - The longest wait for the answer to a call, from when it is sent. Streams have no limit.
  */
-export function remoteCaller(target: string | RemoteManager, closed: AbortSignal): Caller<'remote'> {
+export function remoteCaller(
+  target: string | RemoteManager,
+  closed: AbortSignal,
+  timeoutMs = Infinity,
+): Caller<'remote'> {
+  const inTurn = limitJobs(MAX_CALLS)
+  let waits = 0
+  const send = async <Answer>(request: (signal: AbortSignal) => Promise<Answer>): Promise<Answer> =>
+    await inTurn(async () => {
+      closed.throwIfAborted()
+      using deadline = timeoutMs === Infinity ? null : deadlineOf(closed, timeoutMs)
+      const signal = deadline?.signal ?? closed
+      return await onceStarted(async () => await request(signal)).catch((error: unknown) => {
+        if (closed.aborted || !signal.aborted) throw error
+        throw new ClusterError(
+          'ANSWER_LOST',
+          `the manager has not answered within ${timeoutMs} ms; it may have done what it was asked, so look before you ask again`,
+        )
+      })
+    })
   const ask = async <Input, Answer>(operation: Operation<Input, Answer>, input: Received<Input>): Promise<Answer> => {
     try {
-      closed.throwIfAborted()
       const request = encodeRequest(operation, input)
-      return await onceStarted(async () => await sendCall<Answer>(target, request, closed))
+      return await send(async (signal) => await sendCall<Answer>(target, request, signal))
     } finally {
       wipe(operation, input)
     }
@@ -26,14 +73,23 @@ export function remoteCaller(target: string | RemoteManager, closed: AbortSignal
       pick(await ask(operation, inputOf(operation, [input as object]))),
     list: async (operation, filter = {} as never) => {
       const call = { list: operation.path, ...filtersOf(operation, filter as object) }
-      closed.throwIfAborted()
-      return await onceStarted(async () => await readPages(target, call, closed))
+      return await send(async (signal) => await readPages(target, call, signal))
     },
     follow: async function* (operation, args, options = {} as never) {
       const request = encodeRequest(operation, inputOf(operation, [args, options], { signal: 'an AbortSignal?' }))
       const until = options.signal === undefined ? closed : AbortSignal.any([closed, options.signal])
       until.throwIfAborted()
-      yield* followManager(target, request, until)
+      if (typeof target !== 'string' && waits >= MAX_WAITS)
+        throw new ClusterError(
+          'TOO_MANY_WAITS',
+          `this client has ${MAX_WAITS} waits and streams open; to wait for more tasks, read task-ended from events()`,
+        )
+      waits += 1
+      try {
+        yield* followManager(target, request, until)
+      } finally {
+        waits -= 1
+      }
     },
   }
 }

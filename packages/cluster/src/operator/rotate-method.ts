@@ -2,7 +2,7 @@ import type { Clock } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { Caller, Place } from '../contract/caller.ts'
-import { inspectSecret, type SecretCalls } from '../contract/operations/secrets.ts'
+import { inspectSecret, type SecretMethods } from '../contract/operations/secrets.ts'
 import type { RotateSecret } from '../contract/rotation-stage.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { rotateSecret, rotationCalls } from './rotate-secret.ts'
@@ -12,7 +12,7 @@ export const rotateMethod =
   (
     caller: Pick<Caller<Place>, 'call' | 'follow'>,
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
-  ): SecretCalls['rotate'] =>
+  ): SecretMethods['rotate'] =>
   async <Value extends string | Uint8Array>(secret: string, options: RotateSecret<Value>) => {
     checkArgument('secrets.rotate', 'secret', secret, 'a name or id')
     const {

@@ -64,7 +64,7 @@ const WANTED = {
   'a string or bytes': isBytes,
   bytes: isUint8Array,
   JSON: isJson,
-  'one value or more': (value) =>
+  'one or more strings that are not empty': (value) =>
     isFilled(value) || (Array.isArray(value) && value.length > 0 && value.every(isFilled)),
   'a whole number': isWholeNumber,
   'a whole number from 1 up': (value) => Number.isSafeInteger(value) && Number(value) >= 1,
@@ -91,9 +91,10 @@ export const isWanted = (value: unknown, wanted: Wanted): boolean => WANTED[want
 
 /** Describes the type of a value. The value itself is left out, since it may be a secret. */
 function kindOf(value: unknown): string {
-  if (value === undefined || value === null || Number.isNaN(value)) return String(value)
+  if (value === undefined || value === null || (typeof value === 'number' && !Number.isFinite(value)))
+    return String(value)
   if (isUint8Array(value)) return 'bytes'
-  if (Array.isArray(value)) return 'a list'
+  if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : 'a list'
   if (isString(value)) return value === '' ? 'an empty string' : 'a string'
   if (typeof value === 'number')
     return value === 0 ? 'zero' : value < 0 ? 'a negative number' : Number.isInteger(value) ? 'a number' : 'a fraction'
@@ -129,7 +130,7 @@ export function knownOptions<Options extends object>(
   if (!isObject(options)) throw new TypeError(`${call} wants an object with ${names.join(', ')}`)
   const unknown = Object.keys(options).find((name) => !names.includes(name))
   if (unknown !== undefined)
-    throw new TypeError(`${call} has no option ${JSON.stringify(unknown)}; it has ${names.join(', ')}`)
+    throw new TypeError(`${call} has no option ${JSON.stringify(unknown)}; it has ${names.join(', ') || 'none'}`)
   for (const [name, kind] of Object.entries<string>(wanted as Readonly<Record<string, string>>)) {
     const value = (options as Readonly<Record<string, unknown>>)[name]
     if (value !== undefined || !kind.endsWith('?')) checkArgument(call, name, value, kind.replace(/\?$/, '') as Wanted)

@@ -24,7 +24,7 @@ export const signCrl: Call<{ readonly lifetimeMs?: number }, CrlAnswer> = {
 }
 
 /** The calls for the cluster's CA. */
-export interface CaCalls<Where extends Place = 'here'> {
+export interface CaMethods<Where extends Place = 'here'> {
   /** Describes the root certificate, and how certificates are issued. */
   readonly info: () => Reading<Where, CaAnswer>
   /** Lists the managers that issue from an intermediate of their own. */
@@ -39,9 +39,9 @@ export interface CaCalls<Where extends Place = 'here'> {
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<CrlAnswer>
 }
 
-export const caCalls = <Where extends Place>({ call, read, list }: Caller<Where>): CaCalls<Where> => ({
+export const caCalls = <Where extends Place>({ call, read, list }: Caller<Where>): CaMethods<Where> => ({
   info: () => read(readCa, {}),
-  issuers: () => list(listIssuers),
+  issuers: (...filter) => list(listIssuers, ...filter),
   bundle: () => read(readBundle, {}),
   crl: async (options = {}) => await call(signCrl, {}, options),
 })

@@ -7,7 +7,7 @@ export const readStatus: Call<{ readonly cluster?: boolean }, ManagerStatus> = {
   path: 'status',
   form: 'call',
   method: 'status',
-  fields: { cluster: { kind: 'boolean', optional: true } },
+  fields: { cluster: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
 
 export const readOverview: Call<None, OverviewAnswer> = {
@@ -24,11 +24,19 @@ export const followEvents: Stream<{ readonly follow?: boolean }, ManagerEvent> =
   form: 'stream',
   method: 'events',
   inQuery: true,
-  fields: { follow: { kind: 'presence', optional: true, flag: '--follow', help: 'go on with each new event' } },
+  fields: {
+    follow: {
+      kind: 'presence',
+      optional: true,
+      isSetByMethod: true,
+      flag: '--follow',
+      help: 'go on with each new event',
+    },
+  },
 }
 
 /** The calls that report how a manager and its cluster are. */
-export interface HealthCalls<Where extends Place = 'here'> {
+export interface HealthMethods<Where extends Place = 'here'> {
   /**
    * Reports the state of this manager, and what needs an operator. It also answers while the log is unreachable.
    *
@@ -43,7 +51,7 @@ export interface HealthCalls<Where extends Place = 'here'> {
   readonly metrics: () => Reading<Where, string>
 }
 
-export const healthCalls = <Where extends Place>({ call, read }: Caller<Where>): HealthCalls<Where> => ({
-  status: async () => await call(readStatus, { cluster: true }),
+export const healthCalls = <Where extends Place>({ call, read }: Caller<Where>): HealthMethods<Where> => ({
+  status: async (...options) => await call(readStatus, { cluster: true }, ...options),
   metrics: () => read(readMetrics, {}, ({ text }) => text),
 })

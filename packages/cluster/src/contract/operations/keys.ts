@@ -52,7 +52,7 @@ export const writeBackup: Call<{ readonly file: string }, BackupAnswer> = {
 }
 
 /** The calls for the keys of one manager. */
-export interface KeyCalls {
+export interface KeyMethods {
   readonly autolock: {
     /**
      * Encrypts the manager's keys under this unlock key, which replaces an earlier one. Store the key first: nothing
@@ -79,7 +79,7 @@ export interface KeyCalls {
 export const unlockKeyIn = (method: string, options: { readonly unlockKey: string }): string =>
   typedCredential('unlock key', knownOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
 
-export const keyCalls = ({ call }: Pick<Caller<Place>, 'call'>): KeyCalls => ({
+export const keyCalls = ({ call }: Pick<Caller<Place>, 'call'>): KeyMethods => ({
   autolock: {
     on: async (options) => {
       const unlockKey = unlockKeyIn('autolock.on', options)

@@ -75,7 +75,7 @@ export const findBlastRadius: Call<OneNode & { readonly change?: boolean }, Blas
 }
 
 /** The calls for nodes. Each takes the id of a node, or a beginning of it that only one node has. */
-export interface NodeCalls<Where extends Place = 'here'> {
+export interface NodeMethods<Where extends Place = 'here'> {
   /**
    * Lists the members of the cluster.
    *
@@ -113,7 +113,7 @@ export interface NodeCalls<Where extends Place = 'here'> {
   readonly approve: (id: string) => Promise<ApprovedAnswer>
 }
 
-export const nodeCalls = <Where extends Place>({ call, read, list }: Caller<Where>): NodeCalls<Where> => ({
+export const nodeCalls = <Where extends Place>({ call, read, list }: Caller<Where>): NodeMethods<Where> => ({
   list: (filter) => list(listNodes, filter),
   evict: async (id) => {
     await call(evictNode, { id })
@@ -123,6 +123,6 @@ export const nodeCalls = <Where extends Place>({ call, read, list }: Caller<Wher
   promote: async (id) => await call(promoteNode, { id }),
   demote: async (id) => await call(demoteNode, { id }),
   renew: async (id) => await call(renewNode, { id }),
-  waiting: () => list(listWaitingNodes),
+  waiting: (...filter) => list(listWaitingNodes, ...filter),
   approve: async (id) => await call(approveNode, { id }),
 })

@@ -41,7 +41,7 @@ export const issuedPem = ({ certificate, trustBundle, evictions = '' }: Operator
   certificate + trustBundle + evictions
 
 /** The calls for operators on other machines. */
-export interface OperatorCalls<Where extends Place = 'here'> {
+export interface OperatorMethods<Where extends Place = 'here'> {
   /** Signs an operator's request. The operator appends `pem` to the identity file. All of the answer is public. */
   readonly issue: (operator: NewOperator) => Promise<OperatorIdentityAnswer & { readonly pem: string }>
   readonly list: () => Reading<Where, readonly OperatorAnswer[]>
@@ -49,12 +49,12 @@ export interface OperatorCalls<Where extends Place = 'here'> {
   readonly remove: (operator: string) => Promise<void>
 }
 
-export const operatorCalls = <Where extends Place>({ call, list }: Caller<Where>): OperatorCalls<Where> => ({
+export const operatorCalls = <Where extends Place>({ call, list }: Caller<Where>): OperatorMethods<Where> => ({
   issue: async (operator) => {
     const issued = await call(issueOperator, {}, operator)
     return { ...issued, pem: issuedPem(issued) }
   },
-  list: () => list(listOperators),
+  list: (...filter) => list(listOperators, ...filter),
   remove: async (operator) => {
     await call(removeOperator, { operator })
   },

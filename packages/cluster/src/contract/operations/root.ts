@@ -63,7 +63,7 @@ export const awaitRootRotation: Stream<None, RootAnswer> = {
 }
 
 /** The calls that replace the root of the cluster. */
-export interface RootCalls<Where extends Place = 'here'> {
+export interface RootMethods<Where extends Place = 'here'> {
   /**
    * Begins to replace the root. Nodes renew by themselves.
    *
@@ -78,9 +78,9 @@ export interface RootCalls<Where extends Place = 'here'> {
   readonly rotate: (options?: RootRotation) => Promise<RootAnswer>
   /**
    * Resolves at the phase `finishing`: all nodes have certificates of the new root, and the old root is not trusted any
-   * more. It resolves at once if no rotation is under way.
+   * more. It resolves at once if no rotation is under way. Operators need new identities afterwards.
    *
-   * @throws ClusterError `ROTATION_STOPPED` if the rotation is aborted meanwhile.
+   * @throws ClusterError `ROTATION_STOPPED` if the rotation is aborted.
    */
   readonly rotated: (options?: Abortable) => Promise<RootAnswer>
   /** Reports how far the rotation is, and what holds it up. */
@@ -97,7 +97,7 @@ async function withDerKey(options: RootRotation): Promise<Parameters<NonNullable
   return { ...options, privateKey: privateKeyIn(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
 }
 
-export const rootCalls = <Where extends Place>({ call, read, follow }: Caller<Where>): RootCalls<Where> => ({
+export const rootCalls = <Where extends Place>({ call, read, follow }: Caller<Where>): RootMethods<Where> => ({
   rotate: async (options = {}) => await call(rotateRoot, {}, await withDerKey(options)),
   rotated: async (options) => await firstPart(follow(awaitRootRotation, {}, options)),
   status: () => read(readRoot, {}),

@@ -112,7 +112,7 @@ export const createSecret: Call<
       help: 'follow the value in a --secret-source of the manager',
     },
     value: { kind: 'bytes', optional: true },
-    keepsSame: { kind: 'boolean', optional: true },
+    keepsSame: { kind: 'boolean', optional: true, isSetByMethod: true },
   },
   validate: ({ value, from }) => {
     if (from === undefined) checkArgument('secrets.create', 'value', value, 'a string or bytes')
@@ -199,7 +199,7 @@ export const inspectSecret: Read<OneSecret & { readonly versions?: boolean }, Se
   path: 'secret/inspect',
   form: 'read',
   method: 'secrets.inspect',
-  fields: { secret, versions: { kind: 'boolean', optional: true } },
+  fields: { secret, versions: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
 
 export const explainSecret: Read<OneSecret, SecretExplained> = {
@@ -236,7 +236,7 @@ export const signReceipts: Stream<None, Receipt | ReceiptsHead | ReceiptsSeal> =
  * - **Failures.** A command whose erasure fails ends with `ERASING_DELAYED`. The manager tries again, also after a
  *   crash.
  */
-export interface SecretCalls<Where extends Place = 'here'> {
+export interface SecretMethods<Where extends Place = 'here'> {
   /**
    * Makes a secret. If the same one exists with the same value, nothing changes. So a program can call this at each
    * start.
@@ -345,7 +345,7 @@ export const secretCalls = <Where extends Place>({
   read,
   list,
   follow,
-}: Caller<Where>): Omit<SecretCalls<Where>, 'rotate'> => ({
+}: Caller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => await call(createSecret, { keepsSame: true }, secret),
   update: async (secret, value, options = {}) => await call(updateSecret, { secret, value }, options),
   import: async (content, options = {}) => await call(importSecrets, { content }, options),
@@ -357,7 +357,7 @@ export const secretCalls = <Where extends Place>({
   list: (filter) => list(listSecrets, filter),
   inspect: (secret) =>
     read(inspectSecret, { secret, versions: true }, (answer) => ({ ...answer, versions: answer.versions ?? [] })),
-  receipts: () => list(listReceipts),
+  receipts: (...filter) => list(listReceipts, ...filter),
   signedReceipts: async () => {
     const lines: string[] = []
     for await (const line of follow(signReceipts, {})) lines.push(`${JSON.stringify(line)}\n`)

@@ -43,7 +43,7 @@ export const updateSettings: Call<SettingsUpdate, ClusterSettingsAnswer> = {
 }
 
 /** The calls for the settings of the cluster. */
-export interface SettingsCalls<Where extends Place = 'here'> {
+export interface SettingsMethods<Where extends Place = 'here'> {
   readonly get: () => Reading<Where, ClusterSettingsAnswer>
   /**
    * Changes settings, and gives all of them.
@@ -57,7 +57,7 @@ export interface SettingsCalls<Where extends Place = 'here'> {
   readonly update: (settings: SettingsUpdate) => Promise<ClusterSettingsAnswer>
 }
 
-export const settingsCalls = <Where extends Place>({ call, read }: Caller<Where>): SettingsCalls<Where> => ({
+export const settingsCalls = <Where extends Place>({ call, read }: Caller<Where>): SettingsMethods<Where> => ({
   get: () => read(readSettings, {}),
   update: async (settings) => await call(updateSettings, {}, settings),
 })

@@ -19,6 +19,7 @@ export interface TaskFilter {
   readonly node?: string | readonly string[]
   /** The name or id of one of its secrets. */
   readonly secret?: string | readonly string[]
+  readonly service?: string | readonly string[]
   readonly state?: TaskAnswer['state'] | readonly TaskAnswer['state'][]
 }
 
@@ -92,7 +93,7 @@ export const runTaskToItsEnd: Stream<TaskRequest, TaskLine | TaskProgress> = {
 export const listTasks: List<TaskFilter, ListedTask> = list({
   path: 'task/ls',
   method: 'tasks.list',
-  filters: ['id', 'node', 'secret', 'state'],
+  filters: ['id', 'node', 'secret', 'service', 'state'],
 })
 
 export const inspectTask: Read<OneTask, TaskDetails> = {
@@ -124,7 +125,7 @@ export const removeTask: Call<OneTask, Removed> = {
 }
 
 /** The calls for tasks. */
-export interface TaskCalls<Where extends Place = 'here'> {
+export interface TaskMethods<Where extends Place = 'here'> {
   /**
    * Starts a task. If no worker is ready, it waits for one, at most `readyWithinMs`.
    *
@@ -172,7 +173,7 @@ export const taskCalls = <Where extends Place>({
   read,
   list,
   follow,
-}: Caller<Where>): Omit<TaskCalls<Where>, 'create'> => ({
+}: Caller<Where>): Omit<TaskMethods<Where>, 'create'> => ({
   list: (filter) => list(listTasks, filter),
   inspect: (id) => read(inspectTask, { id }),
   ended: async (id, options) => await firstPart(follow(awaitTask, { id }, options)),

@@ -87,7 +87,7 @@ export const revokeToken: Call<{ readonly id: string }, Removed> = {
 }
 
 /** The calls for join tokens. */
-export interface TokenCalls<Where extends Place = 'here'> {
+export interface TokenMethods<Where extends Place = 'here'> {
   /**
    * Makes a join token. Only this answer shows the token.
    *
@@ -107,10 +107,10 @@ export interface TokenCalls<Where extends Place = 'here'> {
   readonly revoke: (id: string) => Promise<void>
 }
 
-export const tokenCalls = <Where extends Place>({ call, list }: Caller<Where>): TokenCalls<Where> => ({
+export const tokenCalls = <Where extends Place>({ call, list }: Caller<Where>): TokenMethods<Where> => ({
   create: async (token) => await call(createToken, {}, token),
   rotate: async (token) => await call(rotateToken, {}, token),
-  list: () => list(listTokens),
+  list: (...filter) => list(listTokens, ...filter),
   revoke: async (id) => {
     await call(revokeToken, { id })
   },

@@ -78,7 +78,7 @@ export function caOperations(context: OperationContext): readonly Handler[] {
     }),
     handle(signCrl, async ({ lifetimeMs: lifeMs = CRL_LIFE_MS }) => {
       if (lifeMs === 0 || lifeMs > MAX_CRL_LIFE_MS)
-        throw new ClusterError('USAGE', 'a list is good for a second to ten years')
+        throw new ClusterError('USAGE', 'a CRL has to be valid for more than 0 s and at most ten years')
       const state = store.state()
       const authority = await issuerInForce(
         foundedCluster(state),

@@ -50,7 +50,7 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
       return async function* (until) {
         for await (const state of store.watch({ signal: until })) {
           const { rotation, roots } = foundedCluster(state)
-          if (rotation !== null && rotation.phase !== 'finishing') continue
+          if (rotation !== null && rotation.phase !== 'finishing' && rotation.phase !== 'reverting') continue
           if (roots[0].certificate === oldRoot)
             throw new ClusterError('ROTATION_STOPPED', 'the root rotation was aborted, and the old root stays')
           yield status()

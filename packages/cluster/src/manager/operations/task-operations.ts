@@ -146,6 +146,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
           id: ({ id }, value) => id.startsWith(value),
           node: ({ nodeId }, value) => nodeId.startsWith(value),
           secret: ({ secrets }, value) => secrets.some(({ secretId, name }) => secretId === value || name === value),
+          service: ({ service }, value) => service === value,
           state: { values: TASK_STATES, of: ({ state }) => state },
         },
       }),

@@ -1,13 +1,11 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { isInParts, type Parts, type Responder } from '../../contract/wire-form.ts'
+import { isInParts, MAX_BODY_BYTES, type Parts, type Responder } from '../../contract/wire-form.ts'
 import { ClusterError, toPublicError } from '../../errors.ts'
 import { listenAlone } from '../../system/listen-alone.ts'
 import { traceOf } from '../../system/print.ts'
 import { operatorSocket } from '../../system/socket-paths.ts'
 
-// Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
-const MAX_BODY_BYTES = 1024 * 1024
 /**
  * The labels of a secret are in the request's URL, where a quote takes six characters. This size fits the largest set
  * of labels that a secret may have.

@@ -2,6 +2,7 @@ import { type Server, TLSSocket } from 'node:tls'
 import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise/identity'
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
+import { awaitRootRotation } from '../../contract/operations/root.ts'
 import { isInParts, type Responder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -49,7 +50,7 @@ export function createOperatorEndpoint(
   }
   /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
-    (socket: unknown, respond: Responder): Responder =>
+    (socket: unknown, path: string, respond: Responder): Responder =>
     async (request) => {
       const operator = operatorBehind(socket)
       const answer = await askedBy(
@@ -60,9 +61,28 @@ export function createOperatorEndpoint(
       )
       if (!isInParts(answer)) return answer
       return async function* (signal: AbortSignal) {
-        for await (const part of answer(signal)) {
-          operatorBehind(socket)
-          yield part
+        const over = new AbortController()
+        const until = AbortSignal.any([signal, over.signal])
+        // A silent wait also ends when its operator is removed.
+        const endIfRefused = async (): Promise<void> => {
+          for await (const state of store.watch({ signal: until })) judge(operator, state)
+        }
+        endIfRefused().catch((error: unknown) => {
+          over.abort(error)
+        })
+        try {
+          for await (const part of answer(until)) {
+            // The end of a root rotation is also the end of the operator's own root.
+            if (path === awaitRootRotation.path) judge(operator, store.state())
+            else operatorBehind(socket)
+            yield part
+          }
+          over.signal.throwIfAborted()
+        } catch (error) {
+          over.signal.throwIfAborted()
+          throw error
+        } finally {
+          over.abort()
         }
       }
     }
@@ -76,7 +96,7 @@ export function createOperatorEndpoint(
       announce({ event: 'operator-call', operator, path: path.slice(1) })
       const findJudged = (asked: string): Responder | undefined => {
         const respond = find(asked)
-        return respond === undefined ? undefined : judgedAgain(request.socket, respond)
+        return respond === undefined ? undefined : judgedAgain(request.socket, asked, respond)
       }
       void answerOperator(request, response, findJudged, { isLocal: false })
     },
