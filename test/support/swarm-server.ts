@@ -15,6 +15,7 @@ import {
   type NodeCredentials,
   type SecretReportsPort,
   type SessionRegistry,
+  type SwarmManager,
 } from '@leastwise/swarm'
 import { createSwarmServer, type RefusedConnection, type ServerLimits, type SwarmServer } from '@leastwise/swarm/node'
 import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
@@ -51,6 +52,8 @@ export interface StartOptions {
   readonly metadata?: MetadataPort
   /** Takes what nodes say of their secrets; nodes are told that it does not know the call without it. */
   readonly secretReports?: SecretReportsPort
+  /** Lets nodes leave; nodes are told that it does not know the call without it. */
+  readonly departure?: SwarmManager['departure']
   /** Reads what tasks print; nodes are asked for nothing without it. */
   readonly logs?: LogBroker
   /** More methods, which any caller may call. */
@@ -95,6 +98,7 @@ export async function startManager(options: StartOptions = {}): Promise<RunningM
   const refused: RefusedConnection[] = []
   const more = {
     ...(options.evictions === undefined ? {} : { evictions: options.evictions }),
+    ...(options.departure === undefined ? {} : { departure: options.departure }),
     ...(options.metadata === undefined ? {} : { metadata: options.metadata }),
     ...(options.secretReports === undefined ? {} : { secretReports: options.secretReports }),
   }

@@ -40,11 +40,27 @@ export interface Node extends AsyncDisposable {
   /** Events for operators: the recent ones, and then each new one until the node is closed. */
   readonly events: EventStream<NodeAnnouncement>['read']
   /**
-   * Resolves when the program has closed the node, or an operator has removed it. Rejects if an error ended the node.
+   * Resolves when the program has closed the node, or with `evicted` when the node was removed or has left. Rejects if
+   * an error ended the node. After `evicted` the directory has no identity, so the next `openNode` joins as a new node.
    */
   readonly closed: Promise<'closed' | 'evicted'>
   /** Stops its tasks, each within its grace period, and then wipes their secrets. */
   readonly close: () => Promise<void>
+  /**
+   * Closes the node, removes it from the cluster, and deletes its identity from the directory. Its tasks get their grace
+   * periods first. A second call has the result of the first. The call also resolves if the node was removed before.
+   *
+   * If it rejects, the node is closed and keeps its identity: open it again and repeat the call, or evict it.
+   *
+   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`.
+   *
+   * @example
+   * ```ts
+   * await node.leave()
+   * assert.deepEqual(manager.nodes.list({ role: 'worker' }), [])
+   * ```
+   */
+  readonly leave: () => Promise<void>
 }
 
 /** How long a new node waits for its first list of evictions. Without a list its services admit no peer. */
@@ -95,16 +111,26 @@ export async function openNodeWith(
   })
   const events = createEventStream<NodeAnnouncement>('node', onEvent, ports.clock?.now)
   const networkKeys = createNetworkKeyBoard()
-  const closed = runNode({
+  let leaves = false
+  const ended = runNode({
     ...resolveNodeOptions(options),
     handler,
     announce: events.announce,
     joined,
     onNetworkKeys: networkKeys.take,
+    leaves: () => leaves,
     signal: stop.signal,
     ...ports,
   })
-    .then((end) => (end === 'evicted' ? 'evicted' : 'closed'))
+  const closed = ended
+    .then(
+      (end) => (end === 'evicted' ? 'evicted' : 'closed'),
+      (error: unknown) => {
+        // `leave` reports its own failure.
+        if (!leaves) throw error
+        return 'closed' as const
+      },
+    )
     .finally(() => {
       signal?.removeEventListener('abort', close)
       events.close()
@@ -145,6 +171,12 @@ export async function openNodeWith(
     events: events.read,
     closed,
     close: end,
+    leave: async () => {
+      leaves ||= !stop.signal.aborted
+      await end()
+      if ((await ended) === 'evicted') return
+      throw new ClusterError('NODE_CLOSED', 'the node was closed and is still a member; open it again to leave')
+    },
     [Symbol.asyncDispose]: end,
   }
 }

@@ -56,6 +56,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly joined?: (node: JoinedNode) => void
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
+  /** Is asked when `signal` has fired. If it returns true, the node leaves the cluster after its tasks have ended. */
+  readonly leaves?: () => boolean
   /** Fires with `signal` or after it, and ends the grace periods of the tasks. */
   readonly kill?: AbortSignal
   /** The default is {@link openNodeDirectory}. */

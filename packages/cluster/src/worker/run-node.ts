@@ -11,6 +11,7 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 import { beginTrust } from '../trust/node-trust.ts'
 import { linksToManagers } from '../trust/signed-managers.ts'
 import { announcementOf } from './agent-announcement.ts'
+import { createDeparture } from './departure.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
@@ -74,6 +75,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     })
     const reading = createSecretReading(executor.worker, { clock, announce })
     let evicted = false
+    const departure = createDeparture(credentials, clock.now)
     // The session outlives the tasks, so that the manager hears how they ended, and the node hears of an eviction.
     const session = new AbortController()
     const leave = (): void => {
@@ -84,7 +86,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         .then(executor.told)
       void Promise.all([told, reading.close(closedError())])
         .catch(() => undefined)
-        .then(() => {
+        .then(async () => {
+          if (!evicted) await departure.announce(settings.leaves?.() === true)
           session.abort(signal.reason)
         })
     }
@@ -124,6 +127,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         saveManagers: home.saveManagers,
         ...(settings.onNetworkKeys === undefined ? {} : { onNetworkKeys: settings.onNetworkKeys }),
         onFormerRoots: own.onFormerRoots,
+        onDeparture: departure.onDeparture,
         ...linksToManagers(policy, openLink),
         clock,
         random: systemRandom,
@@ -134,12 +138,16 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         const announcement = announcementOf(event)
         if (announcement !== null) announce(announcement)
         if (event.type === 'disconnected' && event.code === 'MANAGER_UNTRUSTED') reportToken?.()
-        evicted ||= event.type === 'evicted'
+        evicted = departure.showsRemoval(event)
+        if (!evicted) continue
+        if (event.type !== 'evicted') announce({ event: 'evicted' })
+        break
       }
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
       signal.removeEventListener('abort', leave)
+      evicted ||= await departure.hasLeft().catch(() => false)
       const reason = evicted ? evictedError() : closedError()
       own.end(reason)
       void reading.close(reason)
@@ -149,8 +157,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       await home.leave(evicted ? 'evicted' : 'stopped')
       announce({ event: 'wiped', ...left })
     }
-    if (!evicted) refused.signal.throwIfAborted()
-    return evicted ? 'evicted' : 'stopped'
+    if (evicted) return 'evicted'
+    refused.signal.throwIfAborted()
+    await departure.hasLeft()
+    return 'stopped'
   } catch (error) {
     if (settings.signal.aborted && error === settings.signal.reason) return 'stopped'
     throw describeSystemError(error, directory)

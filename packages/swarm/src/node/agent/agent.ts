@@ -11,6 +11,7 @@ import { randomUpTo } from '../../agent/spread.ts'
 import { runConsecutiveSessions, type Successor } from '../../agent/succession.ts'
 import { tlsReportOf } from '../../agent/tls-report.ts'
 import { codeOf, eventCodeOf } from '../../wire/status.ts'
+import { offerDeparture } from './agent-departure.ts'
 import { watchStaleness } from './agent-evictions.ts'
 import { type AgentIdentity, type AgentRenewal, createRenewal, holdIdentity, isEviction } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
@@ -181,6 +182,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     random,
   })
   const sessions = createSessions(options, { pool, identity, renewal, notices, emit })
+  offerDeparture(options, { identity, pool, address: sessions.address })
 
   const watchEvictions = async (signal: AbortSignal): Promise<void> => {
     if (evictions === null) await onAbort(signal).aborted

@@ -30,6 +30,7 @@ import { SwarmError } from '../../errors.ts'
 import { Dispatcher } from '../../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { CA, NodeCA } from '../../gen/docker/swarmkit/v1/identity_pb.ts'
 import { LogBroker } from '../../gen/docker/swarmkit/v1/log_broker_pb.ts'
+import { Departure } from '../../gen/leastwise/v1/departure_pb.ts'
 import { Evictions } from '../../gen/leastwise/v1/evictions_pb.ts'
 import { Logs } from '../../gen/leastwise/v1/logs_pb.ts'
 import { Metadata } from '../../gen/leastwise/v1/metadata_pb.ts'
@@ -99,6 +100,7 @@ export interface ManagerLink extends Disposable {
   readonly nodeCa: Client<typeof NodeCA>
   readonly dispatcher: Client<typeof Dispatcher>
   readonly recovery: Client<typeof Recovery>
+  readonly departure?: Client<typeof Departure>
   readonly evictions: Client<typeof Evictions>
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
@@ -160,6 +162,7 @@ export const clientsOf = (
   nodeCa: createClient(NodeCA, transport),
   dispatcher: createClient(Dispatcher, transport),
   recovery: createClient(Recovery, transport),
+  departure: createClient(Departure, transport),
   evictions: createClient(Evictions, transport),
   logBroker: createClient(LogBroker, transport),
   logs: createClient(Logs, transport),

@@ -27,6 +27,14 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    * this clock was set. Null means that the manager does not tell its time.
    */
   readonly onManagerTime?: (skew: ClockSkew | null) => void
+  /**
+   * Called once, at the start, with the calls by which the node says that it goes away. `leave` removes the node from
+   * the cluster, and also resolves if it was removed before. `stop` says that the node stops on purpose. Both reject
+   * with `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not know the call.
+   */
+  readonly onDeparture?: (
+    calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,
+  ) => void
   readonly clock: Clock
   readonly random: RandomSource
 }

@@ -1,0 +1,52 @@
+import { type AgentEvent, type NodeCredentials, SwarmError } from '@leastwise/swarm'
+import type { RunAgentOptions } from '@leastwise/swarm/node'
+import { TEMPORARY_LIFETIME_MS } from '../contract/temporary-nodes.ts'
+
+/** How long a node that stops waits for its manager to take note. */
+const STOP_NOTICE_MS = 1000
+/** A certificate begins up to an hour before it was issued. */
+const BACKDATE_MS = 3_600_000
+
+/** A node is not told that it is temporary. But the certificate of a temporary node is always short. */
+const mayBeTemporary = ({ notBefore, notAfter }: NodeCredentials): boolean =>
+  notAfter - notBefore <= TEMPORARY_LIFETIME_MS + BACKDATE_MS
+
+/** Tells the managers that a node goes away. */
+export interface Departure extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
+  /** Call it once, after the node's tasks have ended. It does not reject. */
+  readonly announce: (leaves: boolean) => Promise<void>
+  /** Follows the agent's events. Returns true if the event shows that the node was removed. */
+  readonly showsRemoval: (event: AgentEvent) => boolean
+  /** Resolves to true if the node has left. Rejects if it tried and failed. */
+  readonly hasLeft: () => Promise<boolean>
+}
+
+export function createDeparture(first: NodeCredentials, now: () => number): Departure {
+  let credentials = first
+  let calls: Parameters<Departure['onDeparture']>[0] | null = null
+  let leaving = Promise.resolve(false)
+  const leave = async (): Promise<boolean> => {
+    if (calls === null) throw new SwarmError('MANAGER_UNREACHABLE', 'the node stopped before it could leave; try again')
+    await calls.leave({ signal: new AbortController().signal })
+    return true
+  }
+  return {
+    onDeparture: (given) => {
+      calls = given
+    },
+    announce: async (leaves) => {
+      if (leaves) {
+        leaving = leave()
+        await leaving.catch(() => undefined)
+      } else if (mayBeTemporary(credentials))
+        await calls?.stop({ signal: AbortSignal.timeout(STOP_NOTICE_MS) }).catch(() => undefined)
+    },
+    showsRemoval: (event) => {
+      if (event.type === 'renewed') ({ credentials } = event)
+      // The managers forget a temporary node soon after its last certificate has expired.
+      const isForgotten = event.type === 'renewal-failed' && event.code === 'NODE_UNKNOWN'
+      return event.type === 'evicted' || (isForgotten && mayBeTemporary(credentials) && now() > credentials.notAfter)
+    },
+    hasLeft: async () => await leaving,
+  }
+}

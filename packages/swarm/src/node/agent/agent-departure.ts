@@ -1,0 +1,54 @@
+import { randomFraction } from '../../agent/backoff.ts'
+import type { ManagerPool } from '../../agent/manager-pool.ts'
+import { SwarmError } from '../../errors.ts'
+import { isUnimplemented } from '../../wire/answer.ts'
+import { type AgentIdentity, isEviction } from './agent-identity.ts'
+import { call } from './manager-link.ts'
+import type { RunAgentOptions } from './run-agent-options.ts'
+
+/** The first answer may be lost with the connection, and one manager may be down. */
+const LEAVE_ATTEMPTS = 4
+
+interface DepartureParts {
+  readonly identity: AgentIdentity
+  readonly pool: ManagerPool
+  /** Returns the address of the current manager. */
+  readonly address: () => string
+}
+
+const unsupportedError = (cause?: unknown): SwarmError =>
+  new SwarmError(
+    'MANAGER_REFUSED',
+    'the manager runs a release in which a node cannot leave; update it, or remove the node with node rm',
+    { cause },
+  )
+
+/** Gives the host the calls by which its node says that it goes away. Each call opens its own connection. */
+export function offerDeparture({ onDeparture, random }: RunAgentOptions, parts: DepartureParts): void {
+  const { identity, pool, address } = parts
+  const send = async (method: 'leave' | 'stop', to: string, signal: AbortSignal): Promise<void> => {
+    using link = identity.linkTo(to, identity.current())
+    const { departure } = link
+    if (departure === undefined) throw unsupportedError()
+    try {
+      await call<unknown>(signal, async (within) => await departure[method]({}, within))
+    } catch (error) {
+      if (!isEviction(error)) throw isUnimplemented(error) ? unsupportedError(error) : error
+    }
+  }
+  onDeparture?.({
+    stop: async ({ signal }) => {
+      await send('stop', address(), signal)
+    },
+    leave: async ({ signal }) => {
+      for (let attempt = 1, to = address(); ; attempt += 1, to = pool.pick(randomFraction(random)))
+        try {
+          await send('leave', to, signal)
+          return
+        } catch (error) {
+          if (attempt === LEAVE_ATTEMPTS || signal.aborted) throw error
+          pool.observe(to, 'bad')
+        }
+    },
+  })
+}

@@ -1,0 +1,98 @@
+import { once } from 'node:events'
+import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
+import { describe, expect, it } from 'vitest'
+
+const MINUTE_MS = 60_000
+const DAY_MS = 86_400_000
+const MANAGER = { directory: 'manager', listen: '127.0.0.1:4242' }
+
+async function cluster(bed: Testbed, more: { readonly removeAfterMs?: number } = {}) {
+  const manager = await bed.openManager(MANAGER)
+  const { token } = await manager.tokens.create({ role: 'worker', uses: Infinity, lifetimeMs: Infinity, ...more })
+  const open = async (directory: string) => await bed.openNode({ directory, managers: [MANAGER.listen], token })
+  const workers = (): readonly string[] => manager.nodes.list({ role: 'worker' }).map(({ id }) => id)
+  return { manager, open, workers }
+}
+
+describe('node.leave', () => {
+  it('stops the tasks, removes only the calling node, and can be called twice', async () => {
+    await using bed = createTestbed()
+    const { manager, open, workers } = await cluster(bed)
+    const [node, other] = [await open('a'), await open('b')]
+    const begun = new EventTarget()
+    node.run(async (_task, { signal }) => {
+      begun.dispatchEvent(new Event('begun'))
+      await once(signal, 'abort')
+    })
+    await Promise.all([once(begun, 'begun'), manager.tasks.create({ nodeId: node.id, spec: {} })])
+    await Promise.all([node.leave(), node.leave()])
+    await node.leave()
+    expect(await node.closed).toBe('evicted')
+    expect(workers()).toEqual([other.id])
+    expect(manager.nodes.evictions().nodes).toMatchObject([{ id: node.id, reason: 'left the cluster' }])
+    expect(manager.tasks.list()[0]).toMatchObject({
+      state: 'failed',
+      message: expect.stringContaining('worker was stopped') as string,
+    })
+    expect((await open('a')).id).not.toBe(node.id)
+  })
+
+  it('rejects while the manager is away, and the closed node keeps its identity for another try', async () => {
+    await using bed = createTestbed()
+    const { open, workers } = await cluster(bed)
+    const node = await open('a')
+    const connect = bed.disconnect(node)
+    await expect(node.leave()).rejects.toThrowCode('MANAGER_UNREACHABLE')
+    await expect(node.leave()).rejects.toThrowCode('MANAGER_UNREACHABLE')
+    expect(await node.closed).toBe('closed')
+    connect()
+    const again = await open('a')
+    expect(again.id).toBe(node.id)
+    await again.leave()
+    expect(workers()).toEqual([])
+  })
+
+  it('rejects after close, and resolves for a node that was removed meanwhile', async () => {
+    await using bed = createTestbed()
+    const { manager, open, workers } = await cluster(bed)
+    const node = await open('a')
+    await node.close()
+    await expect(node.leave()).rejects.toThrowCode('NODE_CLOSED')
+    expect(workers()).toEqual([node.id])
+    await manager.nodes.evict(node.id)
+    const again = await open('a')
+    await again.leave()
+    expect(await again.closed).toBe('evicted')
+  })
+
+  it('is refused for a node with the role of a manager', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await cluster(bed)
+    const node = await open('a')
+    await manager.nodes.promote(node.id)
+    await expect.poll(() => manager.nodes.list({ id: node.id })[0]?.certificate).toBe('issued')
+    await expect(node.leave()).rejects.toThrow()
+    expect(manager.nodes.list({ role: 'manager' })).toHaveLength(2)
+  })
+})
+
+describe('temporary nodes that are all closed at once', () => {
+  it('are removed and forgotten, and one that returns after that ends as evicted and joins again', async () => {
+    await using bed = createTestbed()
+    const { manager, open, workers } = await cluster(bed, { removeAfterMs: MINUTE_MS })
+    const nodes = await Promise.all(['a', 'b', 'c'].map(open))
+    await Promise.all(
+      nodes.map(async (node) => {
+        await node.close()
+      }),
+    )
+    await bed.advance(MINUTE_MS + 15_000)
+    expect(workers()).toEqual([])
+    expect(manager.nodes.evictions().nodes).toHaveLength(3)
+    await bed.advance(3 * DAY_MS)
+    expect(manager.nodes.evictions()).toEqual({ nodes: [], certificates: [] })
+
+    expect(await (await open('a')).closed).toBe('evicted')
+    expect([(await open('a')).id]).toEqual(workers())
+  })
+})
