@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { describe, it } from 'vitest'
 import { clusterCommands } from './commands/cluster.ts'
 import { type Command, command } from './commands/command.ts'
+import { grantCommands } from './commands/grants.ts'
 import { ownStateCommands } from './commands/own-state.ts'
 import { secretCommands } from './commands/secrets.ts'
 import { taskCommands } from './commands/tasks.ts'
@@ -22,7 +23,7 @@ describe('the host API under random calls, restarts, lost connections and clock 
   it(
     'loses and doubles nothing, runs a task at most once, delivers the present values and shows none',
     async () => {
-      const all = [...ownStateCommands, ...secretCommands, ...taskCommands, ...clusterCommands]
+      const all = [...ownStateCommands, ...secretCommands, ...grantCommands, ...taskCommands, ...clusterCommands]
       const steps = all.map((arbitrary) => arbitrary.map(withLaws))
       await fc.assert(
         fc.asyncProperty(fc.commands(steps, { maxCommands: 60, size: 'max' }), async (commands) => {

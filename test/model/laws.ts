@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { MACHINES, MARK, type Model, type ModelTask, type TaskEnd } from './model.ts'
+import { granteesOf, MACHINES, MARK, type Model, type ModelTask, type TaskEnd } from './model.ts'
 import type { System } from './system.ts'
 import { ENDINGS, readable } from './work.ts'
 
@@ -23,6 +23,11 @@ export function checkAlways(model: Model, system: System): void {
   expect(manager.state('ledger').texts, 'own state').toEqual(model.entries)
   const secrets = manager.secrets.list().map(({ name }) => name)
   expect(secrets.sort(), 'secrets').toEqual([...model.secrets.keys()].sort())
+  for (const { name, grants = [] } of manager.secrets.list())
+    expect(
+      grants.map(({ nodeId }) => nodeId),
+      'grants',
+    ).toEqual(granteesOf(model, name))
   const tokens = new Map(manager.tokens.list().map(({ id, state }) => [id, state === 'revoked']))
   for (const [id, isRevoked] of model.tokens) expect(tokens.get(id) ?? isRevoked, 'a revoked token').toBe(isRevoked)
   const nodes = manager.nodes.list().flatMap(({ id, role }) => (role === 'worker' ? [id] : []))
@@ -47,6 +52,9 @@ export function checkAlways(model: Model, system: System): void {
 
 /** The laws that hold some time after the last fault, while all nodes are open and connected. */
 export function checkQuiet(model: Model, system: System): void {
+  for (const { name, node, isRevoked, watched } of model.grants)
+    if (MACHINES.some((machine) => system.machines[machine].node === node))
+      expect(watched, 'the watch of a node').toBe(isRevoked ? 'SECRET_NOT_GRANTED' : model.secrets.get(name)?.current)
   for (const task of model.tasks) {
     const [run] = runsOf(system, task)
     if (task.isRemoved || task.fate === 'evicted') {

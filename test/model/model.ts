@@ -1,3 +1,5 @@
+import type { Node } from '@leastwise/cluster'
+
 /** Every value of a secret contains this string, so one search finds any of them. */
 export const MARK = 's3cr3t'
 
@@ -14,6 +16,16 @@ export interface ModelSecret {
   former: string | null
   /** An unfinished rotation, with the value from before it. */
   rotation: { readonly from: string; isBack: boolean } | null
+}
+
+export interface ModelGrant {
+  readonly name: SecretName
+  readonly nodeId: string
+  /** The opened node that watches the secret; null if the node was closed. */
+  readonly node: Node | null
+  isRevoked: boolean
+  /** The last value of the watch, or the code of its error. */
+  watched: string | null
 }
 
 export interface TaskEnd {
@@ -39,6 +51,7 @@ export interface ModelTask {
 export interface Model {
   readonly entries: string[]
   readonly secrets: Map<SecretName, ModelSecret>
+  grants: readonly ModelGrant[]
   readonly tasks: ModelTask[]
   /** By id, whether the token is revoked. */
   readonly tokens: Map<string, boolean>
@@ -50,6 +63,7 @@ export interface Model {
 export const emptyModel = (): Model => ({
   entries: [],
   secrets: new Map(),
+  grants: [],
   tasks: [],
   tokens: new Map(),
   evicted: [],
@@ -60,3 +74,9 @@ export function newValue(model: Model): string {
   model.counter += 1
   return `${model.counter}/${MARK}=`
 }
+
+/** The ids of the nodes to which a secret is granted. */
+export const granteesOf = ({ grants, evicted }: Model, name: string): readonly string[] =>
+  grants
+    .flatMap((one) => (one.name === name && !one.isRevoked && !evicted.includes(one.nodeId) ? one.nodeId : []))
+    .sort()

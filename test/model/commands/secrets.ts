@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { MACHINES, type Model, newValue, SECRETS, type SecretName } from '../model.ts'
+import { granteesOf, MACHINES, type Model, newValue, SECRETS, type SecretName } from '../model.ts'
 import type { System } from '../system.ts'
 import { type Command, command } from './command.ts'
 
@@ -46,7 +46,7 @@ const remove = (name: SecretName): Command =>
       (task) => task.secrets.includes(name) && !task.isRemoved && task.fate !== 'evicted',
     )
     const isInUse = users.some((task) => system.runs.find((run) => run.task.id === task.id)?.state === 'running')
-    if (isInUse) expect(refusal).toBe('SECRET_IN_USE')
+    if (isInUse || granteesOf(model, name).length > 0) expect(refusal).toBe('SECRET_IN_USE')
     else expect(refusal).toBeOneOf(users.every(({ end }) => end !== null) ? [null] : [null, 'SECRET_IN_USE'])
     if (refusal === null) model.secrets.delete(name)
   })

@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Node, NodeEvent } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { storingSource } from '../../support/source-bench.ts'
 
 const LISTEN = '127.0.0.1:4242'
 const soon = async (check: () => unknown): Promise<unknown> => await vi.waitFor(check, { timeout: 20_000, interval: 2 })
@@ -11,7 +12,9 @@ async function cluster() {
   const testbed = createTestbed()
   onTestFinished(testbed.close)
   const events: NodeEvent[] = []
-  const openManager = async () => await testbed.openManager({ directory: 'manager', listen: LISTEN })
+  const source = storingSource({ mail: 'first' })
+  const sources = { store: { read: source.read } }
+  const openManager = async () => await testbed.openManager({ directory: 'manager', listen: LISTEN, sources })
   const manager = await openManager()
   await manager.secrets.create({ name: 'smtp', value: 'value one' })
   await manager.secrets.grant('smtp', { zone: 'agents' })
@@ -32,7 +35,7 @@ async function cluster() {
   }
   const receiptsOf = ({ id }: Node): readonly string[] =>
     manager.secrets.receipts().flatMap(({ nodeId, state, version }) => (nodeId === id ? `${state} ${version}` : []))
-  return { testbed, manager, events, openManager, reopen, join, drive, receiptsOf }
+  return { testbed, manager, source, events, openManager, reopen, join, drive, receiptsOf }
 }
 
 const accept = async (): Promise<void> => {
@@ -167,6 +170,17 @@ describe('a node that reads a granted secret', () => {
     await manager.secrets.grant('smtp', { zone: 'agents' })
     expect(await read(node)).toBe('value one')
     expect(JSON.stringify([events, manager.secrets.receipts()])).not.toMatch(/value (one|two)/)
+  })
+
+  it('follows the source of the secret, which an import cannot overwrite', async () => {
+    const { manager, source, join, drive } = await cluster()
+    await manager.secrets.create({ name: 'MAIL', from: 'store:mail' })
+    await manager.secrets.grant('MAIL', { zone: 'agents' })
+    const values = (await join('a')).secrets.watch('MAIL')
+    expect(String((await values.next()).value)).toBe('first')
+    source.values['mail'] = 'second'
+    expect(String((await drive(values.next())).value)).toBe('second')
+    await expect(manager.secrets.import('MAIL=third')).rejects.toThrow('MAIL: the value of this secret comes from')
   })
 
   it('keeps the secret while one of two grants is left', async () => {

@@ -61,6 +61,11 @@ describe.skipIf(missing !== null)(
       return `${state}: ${message}`
     }
 
+    it('the program of the node reads a granted secret without a signature', async () => {
+      await manager.secrets.grant('tls-key', { nodeId: node.id })
+      expect(String(await node.secrets.get('tls-key'))).toBe('value of tls-key')
+    })
+
     it('a node refuses all unsigned work from a manager before any secret is written to a file', async () => {
       const script = ['/bin/sh', '-c', 'cat "$LEASTWISE_SECRETS_DIR/db-password"']
       await publisher.sign({

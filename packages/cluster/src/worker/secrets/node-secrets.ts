@@ -139,7 +139,8 @@ export function createSecretReading(
     return copyOf(found.value)
   }
 
-  async function* watch(name: string, signal: AbortSignal): AsyncGenerator<Buffer, void, void> {
+  async function* watch(name: string, options: Abortable): AsyncGenerator<Buffer, void, void> {
+    const signal = untilClosed(options)
     let last: GrantedValue | null = null
     let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
     try {
@@ -164,7 +165,7 @@ export function createSecretReading(
   return {
     secrets: {
       get,
-      watch: (name, options = {}) => watch(keyOf('node.secrets.watch', name, options), untilClosed(options)),
+      watch: (name, options = {}) => watch(keyOf('node.secrets.watch', name, options), options),
     },
     labels: { [READER_LABEL]: readerId },
     worker: {

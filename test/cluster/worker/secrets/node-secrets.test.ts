@@ -1,0 +1,65 @@
+import type { AssignmentChange, AssignmentSet, Worker } from '@leastwise/swarm'
+import { describe, expect, it } from 'vitest'
+import { READER_LABEL, READER_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
+import { createGrantedValues } from '../../../../packages/cluster/src/worker/secrets/granted-values.ts'
+import { createSecretReading } from '../../../../packages/cluster/src/worker/secrets/node-secrets.ts'
+import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+
+const READER = `${READER_PREFIX}one`
+
+const put = (id: string, version: number, value = Uint8Array.of(version)): AssignmentChange => ({
+  action: 'update',
+  item: { kind: 'secret', secret: { id, name: 'db', labels: { 'leastwise.version': String(version) }, value } },
+})
+const setOf = (kind: AssignmentSet['kind'], ...changes: AssignmentChange[]): AssignmentSet => ({
+  kind,
+  appliesTo: '',
+  resultsIn: '1',
+  changes,
+})
+
+function holding() {
+  const events: unknown[] = []
+  const reporter = createSecretReporter(() => 0)
+  const values = createGrantedValues({ readerId: READER, reporter, announce: (event) => events.push(event) })
+  values.apply(setOf('complete', put(`${READER}.s1`, 2)))
+  return { values, events, held: values.find('db')?.value }
+}
+
+describe('the values that a node reads without a task', () => {
+  it.each([
+    ['an update', setOf('incremental', put(`${READER}.s1`, 3))],
+    ['a removal', setOf('incremental', { action: 'remove', item: { kind: 'secret', id: `${READER}.s1` } })],
+    ['a complete set without them', setOf('complete')],
+    ['closing', null],
+  ])('are wiped by %s', (_title, set) => {
+    const { values, held } = holding()
+    expect(held?.wiped).toBe(false)
+    if (set === null) values.close()
+    else values.apply(set)
+    expect(held?.wiped).toBe(true)
+  })
+
+  it('are not replaced by an older version or by a value for another reader, and reach no task', () => {
+    const { values, events, held } = holding()
+    const [older, foreign, ofTask] = [Uint8Array.of(7), Uint8Array.of(8), put('s1', 2)]
+    const set = setOf('incremental', put(`${READER}.s1`, 1, older), put(`${READER_PREFIX}two.s1`, 3, foreign), ofTask)
+    expect(values.apply(set).changes).toEqual([ofTask])
+    expect(values.find('db')?.value).toBe(held)
+    expect([...older, ...foreign]).toEqual([0, 0])
+    expect(events).toEqual([{ event: 'secret-refused', secretId: 's1', valueVersion: 1, reason: 'older' }])
+  })
+
+  it('are refused by name if the manager does not know such requests', async () => {
+    const reading = createSecretReading({} as Worker, { clock: manualClock(), announce: () => undefined })
+    const readers: string[] = []
+    const waiting = reading.secrets.get('db')
+    reading.worker.onSession?.(async ({ readerId }) => {
+      readers.push(readerId)
+      return await Promise.resolve(null)
+    })
+    await expect(waiting).rejects.toMatchObject({ code: 'MANAGER_TOO_OLD' })
+    expect(readers).toEqual([reading.labels[READER_LABEL]])
+  })
+})
