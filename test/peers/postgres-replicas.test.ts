@@ -6,7 +6,8 @@ import { connect } from 'node:tls'
 import { createUnlockKey, type Manager, openManager, openNode, restoreManager } from '@leastwise/cluster'
 import { postgresLog } from '@leastwise/cluster/postgres'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { operate } from '../cluster/support/operator-command.ts'
 import { type EngineUnderTest, hostApiContract, severalManagersContract } from '../contract/host-api.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
@@ -149,6 +150,30 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     expect(await serialAt(second)).not.toBe(before)
     await expect(open()).rejects.toThrowCode('KEYS_WRONG')
     for (const unlockKey of [next, [next, old]]) expect(secretNames(await open({ unlockKey }))).toEqual(['db', 'mail'])
+  })
+
+  it('are operated by a command that runs as a short-lived replica, and founds no cluster', async () => {
+    const { open, joinWorker, database, unlockKey, directory } = await replicasOn(postgres)
+    const target = await replicasOn(postgres)
+    onTestFinished(() => {
+      vi.unstubAllEnvs()
+    })
+    const leastwise = async (...args: string[]) => await operate([...args, '--postgres', '--json'], '', 'leastwise')
+    vi.stubEnv('LEASTWISE_POSTGRES_URL', database.pooledUrl)
+    expect((await leastwise('node', 'ls')).stderr).toContain('LEASTWISE_UNLOCK_KEY_FILE')
+    vi.stubEnv('LEASTWISE_UNLOCK_KEY', unlockKey)
+    expect((await leastwise('node', 'ls')).stderr).toContain('LOG_MISSING')
+    const manager = await open()
+    const node = await joinWorker(manager)
+    await untilReady(await open(), node)
+    const listed = await leastwise('node', 'ls', '--filter', 'state=ready')
+    expect([listed.stderr, listed.stdout.includes(node.id)]).toEqual(['', true])
+    expect(await leastwise('node', 'rm', node.id)).toMatchObject({ code: 0 })
+    const file = join(directory, 'backup')
+    expect(await leastwise('backup', file)).toMatchObject({ code: 0 })
+    vi.stubEnv('LEASTWISE_POSTGRES_URL', target.database.url)
+    expect(await leastwise('restore', file)).toMatchObject({ code: 0 })
+    expect((await target.open({ unlockKey })).nodes.list()).toMatchObject([{ id: manager.id }])
   })
 
   describe('and a database that changes behind their back', () => {

@@ -23,6 +23,8 @@ export interface StandardStreams {
 
 type Options = NonNullable<ParseArgsConfig['options']>
 
+const FLAG = { type: 'boolean' } as const
+
 /** @param name - The name of the command that the options belong to, as help lists it. */
 function readOptions(
   profile: Profile,
@@ -96,7 +98,7 @@ async function runOperator(
   args: readonly string[],
   streams: StandardStreams,
 ): Promise<number> {
-  const options = { ...command.options, ...targetOptions, json: { type: 'boolean' } } as const
+  const options = { ...command.options, ...targetOptions, json: FLAG, postgres: FLAG } as const
   const given = withWarnings(
     readOptions(profile, command.name, args, options, command.takesRest),
     profile,
@@ -108,7 +110,9 @@ async function runOperator(
     const wrong = isBare ? 'put the command after --; ' : misfit(given, [], command.positionals)
     throw new ClusterError('USAGE', `${wrong}usage: ${profile.command} ${command.usage}`)
   }
-  const meant = async (): Promise<string | RemoteManager> => await targetOf(given)
+  await using visitor =
+    given.options['postgres'] === true ? await (await import('./visit-database.ts')).visitDatabase(given) : null
+  const meant = async (): Promise<string | RemoteManager> => visitor?.directory ?? (await targetOf(given))
   const target = command.isLocal === true ? '' : await meant()
   const call = await command.ask(given, async (maxBytes) => await readStandardInput(maxBytes, streams.stdin), profile)
   const isFiltered = 'list' in call && call.filters.length > 0

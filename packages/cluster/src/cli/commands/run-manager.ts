@@ -16,6 +16,7 @@ import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
 import { hsmSettings } from '../flags/hsm-flags.ts'
 import { issueFromIn, trustDomainIn } from '../flags/issuing-flags.ts'
 import { ownCaOf } from '../flags/own-ca-flags.ts'
+import { postgresOptions } from '../flags/postgres-flags.ts'
 import { managerFlags } from '../flags/process-flags.ts'
 import { sourcesIn } from '../flags/source-flags.ts'
 import { tokenFrom } from '../flags/token-flags.ts'
@@ -53,7 +54,8 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
   // A wrong address is reported before any file is read.
   for (const address of [listen, ...listOf(given, 'operator-listen')]) parseHostAndPort(address)
   const etcd = etcdSettings(given, command)
-  const anchoring = anchorSettings(given)
+  const replica = given.options['postgres'] === true ? postgresOptions(given) : null
+  const anchoring = replica === null ? anchorSettings(given) : null
   const issueFrom = issueFromIn(given)
   const trustDomain = trustDomainIn(given)
   const root = rootPlaceIn(given)
@@ -89,6 +91,7 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
     issueFrom,
     sources,
     ...(log === null ? {} : { log }),
+    ...replica,
     ...(root === null ? {} : { root }),
     ...(trustDomain === null ? {} : { trustDomain }),
     ...(first === undefined ? {} : { managers: [first, ...others] }),
@@ -110,7 +113,7 @@ export async function runManager(given: Given, profile: Profile): Promise<number
   }
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
-  const isNew = !isFounded(directory)
+  const isNew = settings.replicas === null && !isFounded(directory)
   const manager = await startManager({
     ...settings,
     tokensFor: profile.foundingTokens,

@@ -26,6 +26,10 @@ export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
   ['--ca-cert FILE', 'found the cluster on a root of your own, or on an intermediate followed by its root'],
   ['--ca-key FILE', 'the key of that CA'],
   ...etcd,
+  [
+    '--postgres',
+    'be a replica in the database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY; --data holds only a socket',
+  ],
   ['--join HOST:PORT,...', 'join the managers that share a log in etcd'],
   ['--token-file FILE', 'the join token for that'],
   ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
@@ -108,5 +112,9 @@ export const restoreFlags: readonly Flag[] = [
   ['--data DIR', 'where the manager is to be; the directory is made when it is missing'],
   ['--digest HEX', 'what backup printed; another backup is refused, also an older one'],
   ...etcd,
+  [
+    '--postgres',
+    'fill the empty database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY, from FILE or from the stopped manager in --data',
+  ],
   json,
 ]

@@ -28,6 +28,7 @@ const ABOUT_MANAGERS = [
   ['--data DIR', 'the manager of this machine with that directory; $LEASTWISE_DATA unless given'],
   ['--manager HOST:PORT', 'a manager elsewhere'],
   ['--identity FILE', 'your identity there: a file of operator request and operator issue'],
+  ['--postgres', 'the replicas in the database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY'],
   ['--trust-root FILE', 'ask only managers for whom the operators with this root have signed'],
   ['--trust-source PLACE', 'the directory, or the URL, that has their signatures; needed with --trust-root'],
   ['--json', 'print exact values, for programs'],

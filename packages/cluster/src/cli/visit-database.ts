@@ -1,0 +1,36 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { ClusterError } from '../errors.ts'
+import { resolveManagerOptions } from '../manager/startup/manager-settings.ts'
+import { startManager } from '../manager/startup/start-manager.ts'
+import type { Given } from './flags/command.ts'
+import { postgresOptions } from './flags/postgres-flags.ts'
+
+/** A replica that runs for one command. */
+export interface Visitor extends AsyncDisposable {
+  /** A temporary directory that holds only the operator's socket. */
+  readonly directory: string
+}
+
+/** Starts a replica that neither listens for nodes nor leads. */
+export async function visitDatabase(given: Given): Promise<Visitor> {
+  if (given.options['data'] !== undefined)
+    throw new ClusterError('USAGE', 'a manager is named by --data or by --postgres, not by both')
+  const settings = resolveManagerOptions(postgresOptions(given))
+  const directory = mkdtempSync(join(tmpdir(), 'leastwise-'))
+  const remove = (): void => {
+    rmSync(directory, { recursive: true, force: true })
+  }
+  const replicas = settings.replicas && { ...settings.replicas, isVisitor: true }
+  const manager = await startManager({ ...settings, directory, replicas }).catch((error: unknown) => {
+    remove()
+    throw error
+  })
+  return {
+    directory,
+    [Symbol.asyncDispose]: async () => {
+      await manager.close().finally(remove)
+    },
+  }
+}
