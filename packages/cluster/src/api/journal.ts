@@ -32,7 +32,7 @@ export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, 
    * must depend only on its arguments.
    */
   readonly evolve: (state: State, event: Event) => State
-  /** Needed once the journal is locked. */
+  /** The unlock key. It is required after the journal has been locked. */
   readonly unlockKey?: string
 }
 
@@ -41,7 +41,7 @@ export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, 
  * integers, and arrays, objects, maps and sets of them.
  */
 export interface Journal<State, Event> extends AsyncDisposable {
-  /** The state after all durable events. Only read it: a change to it is never stored. */
+  /** The state after all durable events. Treat it as read-only: a change to this object is never stored. */
   readonly state: State
   /**
    * Resolves when the event is durable and part of the state. Events that are appended together share a write. If
@@ -81,7 +81,10 @@ function wrapperFor(unlockKey: string) {
 
 const codeIs = (error: unknown, code: RaftLogErrorCode): boolean => error instanceof RaftLogError && error.code === code
 
-/** Reports a key for an unlocked journal as `NOT_LOCKED`. The log would report a wrong key. */
+/**
+ * Throws `NOT_LOCKED` if an unlock key was given for a journal that is not locked. The log itself would report a wrong
+ * key.
+ */
 async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
   if (log === null) return
@@ -124,7 +127,10 @@ async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): 
   }
 }
 
-/** The store of a journal. Its state is the history, and `own` computes the host's state from that. */
+/**
+ * Opens the store of a journal. The store holds the history of events, and `own` computes the application's state from
+ * that history.
+ */
 async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): Promise<LogStore<History, OwnRecord>> {
   const first = {
     type: 'host-kept',
@@ -146,7 +152,7 @@ async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): P
         data: encodeSnapshot(history === History.EMPTY ? history.after(first) : history),
       })
     },
-    // The size of the last snapshot decides when the next one is due.
+    // The size is not tracked here: the size of the last snapshot decides when the next snapshot is due.
     sizeOf: () => 0,
   })
 }

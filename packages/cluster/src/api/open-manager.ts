@@ -19,29 +19,34 @@ type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends AnyDecider> = Parameters<Decider['decide']>[1]
 
 /** A manager in this process. */
-// oxlint-disable-next-line typescript/no-generated-empty-object-type -- a name of a state would exclude managers that have not got it
+// oxlint-disable-next-line typescript/no-generated-empty-object-type -- a default with a state name would exclude
+// managers without that state
 export interface Manager<States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<never, AnyDecider>>>
   extends ManagerCalls,
     AsyncDisposable {
   readonly id: string
   readonly clusterId: string
-  /** Where nodes reach it: `HOST:PORT`, or the URL if the manager has no `listen`. */
+  /** The address at which nodes reach this manager: `HOST:PORT`, or the URL if the option `listen` is not set. */
   readonly address: string
   /** PEM of the cluster's roots, for clients that have no identity here. */
   readonly trustBundle: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
-  /** The manager on the application's own HTTP server. It needs the option `url`. */
+  /** Lets nodes reach the manager through the application's own HTTP server. It needs the option `url`. */
   readonly http: ManagerHttp
   /** Events for operators: the recent ones, and then each new one until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
-   * The state of one of your deciders, as far as this manager has read the log. Only read it: a change to it is never stored.
+   * Returns the state of one of your deciders (state machines), as far as this manager has read the log. Treat the
+   * result as read-only: a change to it is never stored.
    *
    * @throws ClusterError `STATE_TOO_NEW` if a higher version of the decider has written, `STATE_UNREADABLE` if `evolve` fails on a stored event.
    */
   readonly state: <Name extends keyof States & string>(name: Name) => StateOf<States[Name]>
-  /** Passes a command to one of your deciders. It resolves with the state right after its events, when they are durable. If `decide` or `evolve` throws, this rejects with the same error, and nothing has changed. */
+  /**
+   * Passes a command to one of your deciders (state machines). Resolves with the new state when the command's events
+   * are durable. If `decide` or `evolve` throws, the call rejects with the same error, and nothing has changed.
+   */
   readonly commit: <Name extends keyof States & string>(
     name: Name,
     command: CommandOf<States[Name]>,
@@ -49,14 +54,17 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   /** Resolves when `state` and all lists show everything that any manager had acknowledged before the call. It rejects if the log cannot be reached. */
   readonly sync: () => Promise<void>
   /**
-   * Resolves when the manager was closed. It rejects with the error if the manager stopped by itself: after it was
-   * removed or demoted, for instance.
+   * Resolves when the manager was closed. Rejects with the error if the manager stopped by itself, for example after it
+   * was removed or demoted.
    */
   readonly closed: Promise<void>
   readonly close: () => Promise<void>
 }
 
-/** The same words as a journal's, whatever the key opens. */
+/**
+ * Converts a wrong-key error of the key file to `KEYS_WRONG`, so that managers and journals report a wrong unlock key
+ * in the same way.
+ */
 export function asKeysError(error: unknown): unknown {
   return codeOf(error) === 'KEY_FILE_WRONG_KEY'
     ? new RaftLogError('KEYS_WRONG', 'this is not the unlock key of the manager; give the one that was set last', {
@@ -65,7 +73,7 @@ export function asKeysError(error: unknown): unknown {
     : error
 }
 
-/** Loaded and called by the function of the same name in `opening.ts`, which says more. */
+/** See `openManager` in `opening.ts`, which loads and calls this function. */
 export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
@@ -80,7 +88,7 @@ export async function openManager<
   return managerOf(serving, { ...running, deciders })
 }
 
-/** A manager as a host has it, on one that serves. The signal ends what waits. */
+/** Builds the public `Manager` object for a running manager. Aborting the signal rejects pending and new calls. */
 export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
   { store, operations, clock, services, http, events, address, clusterId, nodeId }: Serving,
   { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: Deciders },
@@ -93,7 +101,7 @@ export function managerOf<const States extends Readonly<Record<string, AnyDecide
   const end = ended.then((failure) => {
     if (failure !== null) throw failure
   })
-  // A program need not wait for it.
+  // Prevents an unhandled rejection if the program never awaits this promise.
   end.catch(() => undefined)
   return {
     ...managerCalls(operations.caller(closed.signal), { clock, closed: closed.signal }),

@@ -44,7 +44,7 @@ export interface Node extends AsyncDisposable {
    * an error ended the node. After `evicted` the directory has no identity, so the next `openNode` joins as a new node.
    */
   readonly closed: Promise<'closed' | 'evicted'>
-  /** Stops its tasks, each within its grace period, and then wipes their secrets. */
+  /** Closes the node. Each task is stopped within its grace period, and then its secrets are wiped. */
   readonly close: () => Promise<void>
   /**
    * Closes the node, removes it from the cluster, and deletes its identity from the directory. Its tasks get their grace
@@ -63,14 +63,17 @@ export interface Node extends AsyncDisposable {
   readonly leave: () => Promise<void>
 }
 
-/** How long a new node waits for its first list of evictions. Without a list its services admit no peer. */
+/**
+ * How long a new node waits for its first list of evicted nodes. Without that list, the node's services refuse every
+ * peer.
+ */
 const FIRST_LIST_MS = 10_000
 
 /** Resolves when the node has a list of evictions, from a manager or from its disk. */
 async function firstList(evictions: HeldEvictions): Promise<void> {
   if (evictions.view.validUntil > 0) return
   await new Promise<void>((resolve) => {
-    // A node that is closed meanwhile keeps no process alive.
+    // The timer must not keep the process alive if the node is closed during the wait.
     const timer = setTimeout(resolve, FIRST_LIST_MS).unref()
     const leave = evictions.follow({
       recheck: () => {

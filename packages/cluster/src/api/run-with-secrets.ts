@@ -61,7 +61,7 @@ export async function runWithSecrets(
     stopGraceMs = DEFAULT_STOP_GRACE_MS,
     signal = new AbortController().signal,
   } = knownOptions('runWithSecrets', options, OPTIONS)
-  // A JavaScript caller may pass one string, as for a shell.
+  // A JavaScript caller may pass the command as one string by mistake, as for a shell.
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
     throw new TypeError("runWithSecrets: command has to be a list, such as ['psql', '-l']")

@@ -10,7 +10,7 @@ import { isPromise, type Rules, rulesOf } from '../storage/own-state/rules.ts'
 import { decodeState, textOrNull } from '../storage/own-state/state-text.ts'
 import { checkArgument } from '../system/options.ts'
 
-/** A host's decider, validated. */
+/** A decider (state machine) of the application, after validation. */
 interface Decider {
   readonly rules: Rules
   readonly decide: (state: unknown, command: unknown) => unknown
@@ -31,7 +31,7 @@ export function decidersOf(given: Readonly<Record<string, unknown>> = {}): Decid
   return new Map(Object.entries(given).map(([name, decider]) => [name, deciderOf(name, decider)]))
 }
 
-/** The methods by which a host uses its own states. */
+/** The methods with which the application reads and changes its own states. */
 export interface StateCalls {
   readonly state: (name: string) => unknown
   readonly commit: (name: string, command: unknown) => Promise<unknown>
@@ -43,13 +43,13 @@ interface StateParts extends Pick<Serving, 'events' | 'store'> {
 
 type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
 
-/** Captures the command as it is now, since the caller may change it before it is decided. */
+/** Copies the command now, because the caller may change the object before the command is decided. */
 function captureCommand(command: unknown): () => unknown {
   const text = typeof command === 'object' ? textOrNull(command) : null
   return () => (text === null || textOrNull(command) === text ? command : decodeState(text))
 }
 
-/** Returns how many bytes this state may use beside the other states. */
+/** Returns how many bytes this state may use: the total limit minus the size of the other states. */
 const roomFor = (name: string, states: HostStates): number =>
   [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
 
@@ -86,7 +86,10 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
   const inTurn = createSerialQueue()
   const copyTop = createTopCopier()
   let isInUse = false
-  /** A large state is shared by all commits. Each caller reads it before the events of the next one are applied. */
+  /**
+   * A large state is not copied for each commit. So each caller reads it before the events of the next commit are
+   * applied.
+   */
   const resultAt = async (after: History): Promise<unknown> =>
     await inTurn(async () => {
       if (isInUse) await turn()

@@ -25,7 +25,7 @@ type Options = NonNullable<ParseArgsConfig['options']>
 
 const FLAG = { type: 'boolean' } as const
 
-/** @param name - The name of the command that the options belong to, as help lists it. */
+/** @param name - The name of the command that the options belong to, as shown in the help. */
 function readOptions(
   profile: Profile,
   name: string,
@@ -48,7 +48,10 @@ function readOptions(
   return { options: values as Given['options'], positionals, rest: end < 0 ? [] : args.slice(end + 1) }
 }
 
-/** The first release accepted key files of any mode, so its command only warns about a world-readable one. */
+/**
+ * Adds a warning for key files that every user can read. `leastwise-orchestrator` does not refuse them, because the
+ * first release accepted any file mode.
+ */
 function withWarnings(given: Given, profile: Profile, stderr: Writable): Given {
   if (profile.refusesOpenKeyFiles) return given
   const warnOfOpenFile = (message: string): void => {
@@ -77,7 +80,7 @@ function parse(profile: Profile, name: string, args: readonly string[], options:
   }
 }
 
-/** Returns the arguments before `--`. The others belong to the task. */
+/** Returns the arguments before `--`. The arguments after it are the task's command. */
 const ownWords = (args: readonly string[]): readonly string[] => {
   const end = args.indexOf('--')
   return end < 0 ? args : args.slice(0, end)
@@ -143,8 +146,8 @@ async function runOperator(
     const unsure = 'list' in call || 'parts' in call ? null : (command.showUnsure?.(call, code, hasBegun) ?? null)
     if (unsure !== null) streams.stderr.write(`${unsure}\n`)
   }
-  // A stopped command first prints what would otherwise be lost, such as an unlock key that the manager may have
-  // stored.
+  // If a signal stops the command, it first prints data that would otherwise be lost, such as a new unlock key that the
+  // manager may have stored.
   using _stopped = whenStopped(() => {
     sayUnsure(null)
   })

@@ -5,9 +5,12 @@ export type CommandName = 'leastwise' | 'leastwise-orchestrator'
 
 /** The defaults and the output that differ between the command's names. */
 export interface Profile {
-  /** The name that messages tell the user to run. */
+  /** The command name that messages use in their instructions. */
   readonly command: CommandName
-  /** A flag that is not given has its preset, such as one hour for a token. Otherwise the manager's default applies. */
+  /**
+   * If true, a missing flag gets its preset value, such as one hour for a token. Otherwise the manager's default
+   * applies.
+   */
   readonly hasPresets: boolean
   /** A new cluster prints a join token that never expires for each of these roles. */
   readonly foundingTokens: readonly Role[]
@@ -15,9 +18,9 @@ export interface Profile {
   readonly refusesOpenKeyFiles: boolean
   /** A directory or key file that is too open is refused. Otherwise it is tightened, or causes a warning. */
   readonly hasStrictFileRules: boolean
-  /** A command asks again while the manager is starting. */
+  /** If true, a command retries while the manager is starting. */
   readonly waitsForStart: boolean
-  /** Options may come before the command's words. */
+  /** If true, options may come before the command's name. */
   readonly takesOptionsFirst: boolean
   /** The output keeps the columns, raw numbers and events of the first release, because scripts read them. */
   readonly isForScripts: boolean

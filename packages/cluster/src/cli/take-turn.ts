@@ -15,7 +15,8 @@ const LOOK_MS = 50
  */
 export async function takeTurn(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
-  // The path of the held directory is short enough for a socket, however long the real path is.
+  // `held.path` is a short path to the open directory. So it fits the length limit of a socket, however long the real
+  // path is.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
   for (let waited = 0; waited < PATIENCE_MS; waited += LOOK_MS) {

@@ -4,10 +4,16 @@ import type { TaskState } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
 import type { Grantee } from './grantee.ts'
 
-/** What a manager answers to its operator. Instants are epoch milliseconds; no secret value is ever among them. */
+/**
+ * The short status of a manager. In all answers of this file, timestamps are epoch milliseconds. No answer holds the
+ * value of a secret.
+ */
 
 export interface StatusAnswer {
-  /** `read-only` after a write that failed: it answers, and takes nothing more until it is started anew. */
+  /**
+   * The state is `read-only` after a failed write. The manager then still answers, but refuses changes until it is
+   * restarted.
+   */
   readonly state: 'locked' | 'read-only' | 'ready' | 'starting'
   readonly clusterId: string
   readonly nodeId: string
@@ -17,21 +23,21 @@ export interface StatusAnswer {
 
 /** The state of a manager and of its cluster. A locked manager knows only its own state. */
 export interface ManagerStatus extends StatusAnswer {
-  /** The release of this manager. A manager before release 0.3 leaves it out. */
+  /** The version of this manager. Managers before release 0.3 omit this field. */
   readonly version?: string
-  /** True while there is a condition. */
+  /** True if `conditions` is not empty. */
   readonly degraded?: boolean
-  /** What does not work at present. */
+  /** The current problems, such as an unreachable log or a stale secret. */
   readonly conditions?: readonly Condition[]
   readonly cluster?: OverviewAnswer
 }
 
-/** Names what was removed. */
+/** The id of the item that was removed. */
 export interface Removed {
   readonly id: string
 }
 
-/** Something that an operator should look at. */
+/** A problem that needs an operator's attention. */
 export interface Warning {
   readonly kind:
     | 'certificates-ending'
@@ -42,29 +48,35 @@ export interface Warning {
     | 'secrets-rotating'
     | 'secrets-unused'
     | 'signing-delayed'
-  /** How many nodes, secrets or requests there are of this kind. */
+  /** The number of affected nodes, secrets or requests. */
   readonly count: number
-  /** Some of them: ids of nodes, names of secrets; for `log-unreachable` and `signing-delayed` the code that says why. */
+  /**
+   * Examples of the affected items: node ids or secret names. For `log-unreachable` and `signing-delayed` it holds the
+   * error code.
+   */
   readonly some: readonly string[]
-  /** When the first certificate ends. */
+  /** The time at which the first of the affected certificates expires. */
   readonly at?: number
 }
 
-/** The whole cluster at one look. */
+/** An overview of the whole cluster. */
 export interface OverviewAnswer {
-  /** The clock of the manager. */
+  /** The current time on the manager's clock. */
   readonly at: number
   readonly warnings: readonly Warning[]
-  /** Null while the root stays. */
+  /** The progress of the root rotation; null if the root is not being rotated. */
   readonly rotation: RootAnswer | null
   readonly managers: readonly (NodeAnswer & {
     readonly address: string | null
-    /** Absent for a manager that does not run, and for releases before 0.3. */
+    /** The manager's version. Absent if the manager is not running, or is older than release 0.3. */
     readonly version?: string
   })[]
-  /** How many tasks are in each state that occurs, remembered ended tasks included. Absent before release 0.3. */
+  /**
+   * The number of tasks in each state that occurs, including the ended tasks in the history. Managers before release
+   * 0.3 omit this field.
+   */
   readonly tasks?: readonly { readonly state: TaskState; readonly count: number }[]
-  /** How many workers there are of each zone and state; null for those of no zone. */
+  /** The number of workers for each zone and state. `zone` is null for workers without a zone. */
   readonly workers: readonly {
     readonly zone: string | null
     readonly state: NodeAnswer['state']
@@ -81,39 +93,39 @@ export interface CaAnswer {
   readonly notAfter: number
   readonly nodeCertificateLifetimeMs: number
   readonly autolock: boolean
-  /** Who has the key of the root, as far as this manager knows: elsewhere is with another manager. */
+  /** The location of the root key, as far as this manager knows. `elsewhere` means that another manager has the key. */
   readonly rootKey: 'elsewhere' | 'external-ca' | 'file' | 'hsm' | 'log'
-  /** What this manager signs for workers with. */
+  /** The CA certificate with which this manager signs the certificates of workers. */
   readonly issueFrom: 'intermediate' | 'root'
-  /** Null unless an external CA has it. */
+  /** The external CA; null unless an external CA has the root key. */
   readonly externalCa: {
     readonly addresses: readonly string[]
-    /** Requests that this manager could not get signed yet, and the code of the last refusal. */
+    /** The number of certificate requests that are not signed yet, and the error code of the last attempt. */
     readonly putOff: { readonly requests: number; readonly code: string | null }
   } | null
   readonly certificate: string
 }
 
 export interface MetricsAnswer {
-  /** In the text format of Prometheus. */
+  /** The metrics, in the text format of Prometheus. */
   readonly text: string
 }
 
 export interface BundleAnswer {
   readonly trustDomain: string
-  /** Grows whenever the roots change. */
+  /** A number that increases whenever the root certificates change. */
   readonly sequence: number
-  /** SPIFFE JSON. */
+  /** The trust bundle, in the JSON format of SPIFFE. */
   readonly bundle: string
 }
 
-/** A manager that issues from an intermediate of its own. */
+/** A manager that issues certificates from its own intermediate CA. */
 export interface IssuerAnswer {
   readonly manager: string
-  /** Of the newest one; null while the first is being signed. */
+  /** The serial number of the manager's newest intermediate; null while the first one is being signed. */
   readonly serial: string | null
   readonly notAfter: number | null
-  /** Since when it waits for the next one. */
+  /** The time at which the manager requested its next intermediate; null if no request is pending. */
   readonly askedAt: number | null
 }
 
@@ -122,10 +134,10 @@ export type RootAnswer = Pick<
   'abort' | 'affected' | 'blockers' | 'converged' | 'etaMs' | 'pacePerSecond' | 'phase' | 'remaining' | 'stragglers'
 >
 
-/** A part of a list. */
+/** One page of a list. */
 export interface ListPage<Item> {
   readonly items: readonly Item[]
-  /** What to ask for the next part with; null after the last. */
+  /** The key with which to request the next page; null on the last page. */
   readonly next: string | null
 }
 
@@ -135,7 +147,7 @@ export interface SecretAnswer extends Reach {
   readonly labels: Readonly<Record<string, string>>
   readonly createdAt: number
   readonly updatedAt: number
-  /** Which version of the value tasks get: 1 at first, and higher after each change of it. */
+  /** The version of the value that tasks get. It starts at 1, and increases with each change of the value. */
   readonly valueVersion: number
   readonly sizeBytes: number
   readonly users: readonly string[]
@@ -143,7 +155,7 @@ export interface SecretAnswer extends Reach {
   readonly grants?: readonly Grantee[]
 }
 
-/** Who can read a secret, and why. */
+/** A party that can read a secret, with the reason. */
 export type SecretReader = { readonly why: string } & (
   | { readonly kind: 'manager' | 'node' | 'operator'; readonly id: string }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
@@ -156,19 +168,19 @@ export interface SecretExplained {
   readonly readers: readonly SecretReader[]
 }
 
-/** Something that the thief of a node could use until you change it. */
+/** A credential that a thief could use after stealing a node, until you replace it. */
 export interface RadiusStep {
   readonly kind: 'identity' | 'lock' | 'root' | 'secret' | 'token'
   readonly id: string
   readonly why: string
-  /** The words of the command that changes it. */
+  /** The command that replaces the credential, as a list of arguments. */
   readonly command: readonly string[]
   readonly done?: true
 }
 
 export interface BlastRadiusAnswer {
   readonly id: string
-  /** The most urgent first. */
+  /** The steps to take, the most urgent first. */
   readonly steps: readonly RadiusStep[]
 }
 
@@ -177,48 +189,54 @@ export interface TaskAnswer {
   readonly nodeId: string
   readonly command: readonly string[]
   readonly secrets: readonly { readonly name: string; readonly target: string }[]
-  /** It has ended when this is `complete`, `failed`, `rejected`, `remove`, `shutdown` or `orphaned`. */
+  /** The task has ended if its state is `complete`, `failed`, `rejected`, `remove`, `shutdown` or `orphaned`. */
   readonly state: TaskState
   readonly exitCode: number | null
   readonly message: string
   readonly createdAt: number
-  /** What the node's handler is to do; left out for a command. */
+  /** The input for the node's task handler. Absent if the task runs a command. */
   readonly spec?: unknown
-  /** Which the task belongs to. */
+  /** The service that the task belongs to. */
   readonly service?: string
-  /** Tells its program about new secrets; left out when there is none. */
+  /** The signal that notifies the task's program of new secret values. Absent if the task has none. */
   readonly secretSignal?: string
-  /** Its grace period when it is stopped; left out for the default of ten seconds. */
+  /** The time that the task gets to stop before it is killed. Absent for the default of ten seconds. */
   readonly stopGraceMs?: number
-  /** The names of the files that templates make; left out when there are none. */
+  /** The names of the files that are rendered from templates. Absent if there are none. */
   readonly templates?: readonly string[]
-  /** The names of the variables that it was given; left out when there are none. */
+  /** The names of the task's environment variables. Absent if there are none. */
   readonly env?: readonly string[]
 }
 
-/** A task with its node. */
+/** A task, with the state of its node. */
 export interface AwaitedTask extends TaskAnswer {
-  /** Of its node, for which the task waits; left out while that is ready, and once the task has ended. */
+  /** The state of the node for which the task waits. Absent while the node is ready, and after the task has ended. */
   readonly nodeState?: Exclude<NodeAnswer['state'], 'ready'>
 }
 
 /** A task in a list. */
 export interface ListedTask extends AwaitedTask {
-  /** The host name that its node reports. Absent if the manager does not know it, as after the node was removed. */
+  /**
+   * The host name that the task's node reports. Absent if the manager does not know it, for example after the node was
+   * removed.
+   */
   readonly host?: string
 }
 
-/** What comes between the lines of a task whose end is waited for, and after the last. */
+/**
+ * A status update for a caller that waits for a task. Updates come between the task's output lines, and after the last
+ * line.
+ */
 export interface TaskProgress {
   readonly task: AwaitedTask
   readonly hasEnded: boolean
-  /** Its node was away, and is not any more. */
+  /** True if the task's node was disconnected and has reconnected. */
   readonly isBack?: boolean
 }
 
-/** Everything about one task. */
+/** The details of one task. */
 export interface TaskDetails extends ListedTask {
-  /** Of its node; left out for none. */
+  /** The zone of the task's node. Absent if the node has no zone. */
   readonly zone?: string
   readonly startedAt: number | null
   readonly endedAt: number | null
@@ -227,25 +245,29 @@ export interface TaskDetails extends ListedTask {
 export interface NodeAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
-  /** `duplicated`: two machines use its identity, and it waits for an operator. */
+  /** `duplicated` means that two machines use this node's identity. The node then waits for an operator's decision. */
   readonly state: 'disconnected' | 'down' | 'duplicated' | 'ready' | 'unknown'
   readonly certificate: string
   readonly serial: string
   readonly notAfter: number | null
   readonly admittedAt: number
   readonly thisManager: boolean
-  /** Left out for a node of no zone. */
+  /** Absent for a node without a zone. */
   readonly zone?: string
-  /** The id of the token that it joined with. Left out for the first manager, and for a join before release 0.3. */
+  /**
+   * The id of the token with which the node joined. Absent for the first manager, and for a node that joined before
+   * release 0.3.
+   */
   readonly tokenId?: string
-  /** Present for a temporary node, which is removed after this time away. */
+  /** Present only for a temporary node. The node is removed after it has been disconnected for this long. */
   readonly removeAfterMs?: number
-  /** The name of its machine, as the node says; null until this manager has heard it. */
+  /** The host name that the node reports; null until this manager has received it. */
   readonly host: string | null
   /**
-   * When the node was last heard; null while it is connected, and if this manager never saw it connected. The manager
-   * keeps this time and `host` over a restart. After a crash, the time of a node that was connected can be a minute too
-   * early, and the changes of the last second can be lost. With over 1,000 nodes that is a second for each 1,000.
+   * The time of the last contact with the node; null while the node is connected, and if this manager never saw it
+   * connected. This time and `host` survive a restart of the manager. After a crash, the time can be a minute too early
+   * for a node that was connected, and the changes of the last second can be lost. With over 1,000 nodes, one second is
+   * lost for each 1,000 nodes.
    */
   readonly heardAt: number | null
 }
@@ -255,16 +277,16 @@ export const NODE_STATES: readonly NodeAnswer['state'][] = ['ready', 'disconnect
 export interface ClusterSettingsAnswer {
   readonly nodeCertificateLifetimeMs: number
   readonly recoveryGraceMs: number
-  /** So many ended tasks are remembered; earlier managers do not say. */
+  /** The number of ended tasks that are kept. Managers of earlier releases omit this field. */
   readonly taskHistory?: number
-  /** Nodes with a certificate that ends later than a new one would. */
+  /** The number of nodes whose certificate expires later than a newly issued certificate would. */
   readonly overlong: number
 }
 
 export interface WaitingNodeAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
-  /** When its last certificate ended. */
+  /** The time at which the node's last certificate expired. */
   readonly notAfter: number | null
   readonly askedAt: number
   readonly approvedUntil: number | null
@@ -284,47 +306,50 @@ export interface TokenAnswer {
   readonly uses: number
   readonly maxUses: number | null
   readonly zone?: string
-  /** Present if its nodes are temporary. */
+  /** Present if the nodes that join with this token are temporary. */
   readonly removeAfterMs?: number
 }
 
-/** The only two answers that carry a credential: each is given once, when it is made. */
+/**
+ * A new join token. Only this answer and the autolock answer hold a credential. Each credential is returned once, when
+ * it is created.
+ */
 export interface NewTokenAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
   readonly token: string
-  /** Where a node can join with it; earlier managers do not say. */
+  /** The addresses of the managers at which a node can join. Managers of earlier releases omit this field. */
   readonly managers?: readonly string[]
   readonly expiresAt: number | null
   readonly maxUses: number | null
   readonly zone?: string
-  /** Present if its nodes are temporary. */
+  /** Present if the nodes that join with this token are temporary. */
   readonly removeAfterMs?: number
 }
 
 export interface BackupAnswer {
   readonly file: string
-  /** Index of the last entry in it. */
+  /** The index of the last log entry in the backup. */
   readonly entries: number
-  /** In hex. */
+  /** The digest of the backup, in hexadecimal. */
   readonly digest: string
 }
 
-/** What may give a manager another key than the one that was pinned. */
+/** The answer of an operation that may replace a manager's pinned key. */
 export interface UnpinningAnswer {
-  /** Present when it did. */
+  /** Present if the operation has replaced the pinned key. */
   readonly unpinned?: true
 }
 
 export interface AutolockAnswer extends UnpinningAnswer {
   readonly autolock: boolean
-  /** Present when a key was made. */
+  /** Present if the operation has created an unlock key. */
   readonly unlockKey?: string
-  /** Why the former keys could not be replaced completely yet, as a code. The manager tries again. */
+  /** The code of the error that prevented the complete replacement of the former keys. The manager tries again. */
   readonly oldKeyStays?: string
 }
 
-/** What a node is from now on. */
+/** The new role of a node. */
 export interface RoleAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
@@ -337,15 +362,15 @@ interface EvictionAnswer {
   readonly until: number
 }
 export interface EvictionsAnswer {
-  /** Removed nodes, with the operator's words. */
+  /** The removed nodes, each with the reason for its removal. */
   readonly nodes: readonly ({ readonly id: string } & EvictionAnswer)[]
-  /** Certificates by serial number, lower-case hexadecimal, with the reason in the words of RFC 5280. */
+  /** The revoked certificates. Serial numbers are lower-case hexadecimal, and reasons have the names of RFC 5280. */
   readonly certificates: readonly ({ readonly serial: string } & EvictionAnswer)[]
 }
 
 export interface CrlAnswer {
   readonly pem: string
-  /** The CRL number: it grows with the evictions. */
+  /** The CRL number. It increases with the evictions. */
   readonly number: number
   readonly entries: number
   readonly nextUpdate: number
@@ -356,27 +381,31 @@ export interface OperatorAnswer {
   readonly name: string
   readonly admittedAt: number
   readonly state: 'active' | 'expired' | 'removed'
-  /** End of the last certificate. */
+  /** The time at which the operator's last certificate expires. */
   readonly notAfter: number | null
 }
 
-/** What an operator needs beside the key, which never left their machine. All of it is public. */
+/** The public part of an operator's identity. The private key never leaves the operator's machine. */
 export interface OperatorIdentityAnswer {
   readonly id: string
   readonly name: string
   readonly notAfter: number
-  /** PEM. */
+  /** The operator's certificate, in PEM. */
   readonly certificate: string
-  /** PEM of the roots by which the managers are known. */
+  /** The root certificates with which the operator verifies managers, in PEM. */
   readonly trustBundle: string
-  /** A block in the form of PEM: who is evicted, so that the operator believes no manager that was removed. Earlier managers give none. */
+  /**
+   * The list of evicted nodes, as a PEM block. With it, the operator's client refuses a manager that was removed.
+   * Managers of earlier releases omit this field.
+   */
   readonly evictions?: string
 }
 
 /**
  * A version of a secret, with the tasks that use the secret now.
  *
- * The moment at which a task has taken up a version depends on how it reads the secret:
+ * A task has "taken up" a version when the task is known to use it. That moment depends on how the task reads the
+ * secret:
  *
  * - a file or a template, in a command: when the program has got its signal.
  * - a variable: never.
@@ -384,27 +413,27 @@ export interface OperatorIdentityAnswer {
  * - `task.secret`: when the function has read each file with that secret again that it had read before.
  * - `task.spawn`: when a program was started with it, and each older one has ended or has got the signal.
  *
- * Every way that a task uses has to have the version. A function that watches a secret answers for its own earlier
- * reads, and for programs without a signal.
+ * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, the watch
+ * counts in place of the function's earlier reads, and in place of programs without a signal.
  *
  * After a rollback, the former version is `retired`, and a newer version has its value.
  */
 export interface VersionHolders extends SecretVersion {
   /** Ids of the tasks that are to have it, and of the nodes that read it by a grant. */
   readonly granted: readonly string[]
-  /** Of those that have it, as their nodes say. */
+  /** The ids in `granted` that have the version, according to the reports of nodes. */
   readonly held: readonly string[]
-  /** Of those that have it and whose program was told. */
+  /** The ids in `held` whose program was notified of the version. */
   readonly taken: readonly string[]
 }
 
 /** A line that a task has printed. */
 export interface TaskLine {
   readonly stream: 'stderr' | 'stdout'
-  /** Epoch milliseconds. */
+  /** The time of the output, in epoch milliseconds. */
   readonly at: number
   /** The line with its line feed. A line of more than 16 KiB comes in parts. */
   readonly text: string
-  /** Output before this line is no longer stored. */
+  /** Present if some output before this line is no longer stored. */
   readonly missed?: true
 }

@@ -1,5 +1,6 @@
 /**
- * Something that is stale or out of reach while the manager works. `status`, events and metrics show the same list.
+ * A current problem of a running manager, such as stale data or an unreachable target. `status`, events and metrics
+ * show the same list.
  *
  * - `log-unreachable` begins when this manager gets an error from etcd, or no answer for 5 seconds (2 seconds if a
  *   command asks). It ends when etcd answers.
@@ -19,7 +20,7 @@ export interface Condition {
    * has expired. `task-held-back`: the node of the task cannot give it `version` of the secret.
    */
   readonly kind: 'log-unreachable' | 'secret-expired' | 'secret-stale' | 'task-held-back' | 'zone-not-ready'
-  /** Epoch milliseconds. */
+  /** The time at which the condition began, in epoch milliseconds. */
   readonly since: number
   readonly secretId?: string
   /** The name of the secret. */
@@ -28,7 +29,7 @@ export interface Condition {
   readonly taskId?: string
   readonly nodeId?: string
   readonly zone?: string
-  /** The code of the error behind it. */
+  /** The code of the error that caused the condition. */
   readonly code?: string
   readonly reason?: string
 }
@@ -41,7 +42,10 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
   'task-held-back',
 ]
 
-/** What a condition is about. A condition with the same subject is the same one, whatever its reason is now. */
+/**
+ * Returns the fields that identify a condition. Two conditions with equal fields are the same condition, even if their
+ * causes differ.
+ */
 export function subjectOf({
   kind,
   secretId,

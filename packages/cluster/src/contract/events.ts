@@ -2,8 +2,8 @@ import type { AgentEvent, TaskState } from '@leastwise/swarm'
 import type { Condition } from './condition.ts'
 
 /**
- * The events that managers and nodes announce. `docs/reference/events.md` is generated from this file and from the
- * events of agents. A host receives each event with its time.
+ * The events that managers and nodes emit. `docs/reference/events.md` is generated from this file and from the events
+ * of agents. The application receives each event with a timestamp.
  */
 type SharedAnnouncement =
   /**
@@ -28,7 +28,9 @@ type SharedAnnouncement =
 
 export type ManagerAnnouncement =
   | SharedAnnouncement
-  /** The manager serves its cluster. `repaired` counts the bytes of an unfinished write dropped from its log. */
+  /**
+   * The manager serves its cluster. `repaired` counts the bytes of an unfinished write that were dropped from its log.
+   */
   | {
       readonly event: 'ready'
       readonly clusterId: string
@@ -44,7 +46,7 @@ export type ManagerAnnouncement =
   | { readonly event: 'failed'; readonly code: string }
   /** A write failed. The manager still answers, and refuses changes until it is started again. */
   | { readonly event: 'log-failed'; readonly code: string }
-  /** Work in the background failed. It is tried again. */
+  /** A background job failed. The job is tried again. */
   | { readonly event: 'background-failed'; readonly code: string }
   /** A connection to this manager was refused. `nodeId` is set if the node was authenticated. */
   | { readonly event: 'connection-refused'; readonly from: string; readonly nodeId?: string; readonly code: string }
@@ -84,16 +86,16 @@ export type ManagerAnnouncement =
   | { readonly event: 'root-rotation'; readonly phase: string }
   /** The root rotation cannot continue now. It is tried again. */
   | { readonly event: 'root-rotation-delayed'; readonly code: string }
-  /** This manager has a new intermediate certificate, from which it issues. */
+  /** This manager has a new intermediate certificate, from which it issues the certificates of workers. */
   | { readonly event: 'intermediate'; readonly serial: string; readonly notAfter: number }
-  /** This manager has signed the intermediate certificate of another one. */
+  /** This manager has signed the intermediate certificate of another manager. */
   | {
       readonly event: 'intermediate-signed'
       readonly nodeId: string
       readonly serial: string
       readonly notAfter: number
     }
-  /** Another manager asked for an intermediate certificate that it may not have. */
+  /** Another manager asked for an intermediate certificate, and the request was refused. */
   | { readonly event: 'intermediate-refused'; readonly nodeId: string }
   /** An intermediate certificate waits to be signed. */
   | { readonly event: 'intermediate-delayed'; readonly nodeId?: string; readonly code: string }
@@ -106,7 +108,7 @@ export type ManagerAnnouncement =
       readonly code: string
       readonly retryable: boolean
     }
-  /** A shorter lifetime was set, and nodes could not be asked yet to renew their certificates. */
+  /** A shorter certificate lifetime was set, but the manager could not yet ask nodes to renew their certificates. */
   | { readonly event: 'lifetime-delayed'; readonly code: string }
   /** Expired evictions could not be removed from the log yet. */
   | { readonly event: 'forgetting-delayed'; readonly code: string }
@@ -116,8 +118,8 @@ export type ManagerAnnouncement =
    */
   | { readonly event: 'source-failed'; readonly secretId: string; readonly code: string }
   /**
-   * A condition has begun, such as stale data or an unreachable target. `kind` names it. `status` shows it until it
-   * ends.
+   * A problem has begun, such as stale data or an unreachable target. `kind` names the problem. `status` shows it until
+   * it ends.
    */
   | {
       readonly event: 'condition-began'
@@ -147,9 +149,9 @@ export type ManagerAnnouncement =
   | { readonly event: 'clock-doubted'; readonly clock: string; readonly memberSince: string }
   /** The manager uses the clock of this machine again. */
   | { readonly event: 'clock-believed'; readonly clock: string; readonly memberSince: string }
-  /** This manager is now the leader. It does the work that only one manager does for the cluster. */
+  /** This manager is now the leader. The leader runs the jobs that only one manager of the cluster may run. */
   | { readonly event: 'leading'; readonly nodeId: string }
-  /** This manager does not lead any more. */
+  /** This manager is no longer the leader. */
   | { readonly event: 'leading-ended'; readonly nodeId: string }
   /** Another manager can now read the shared log. */
   | { readonly event: 'manager-admitted'; readonly memberId: string }
@@ -180,14 +182,17 @@ export type NodeAnnouncement =
   | Told<Exclude<AgentEvent, { readonly type: 'managers' | 'renewal-scheduled' | 'renewed' | 'trust-bundle' }>>
   /** The node will renew its certificate at this time. */
   | { readonly event: 'renewal-scheduled'; readonly when: number }
-  /** The node has a new certificate: it was `due`, a manager `asked` for it, or it had expired and is `recovered`. */
+  /**
+   * The node has a new certificate. The reason is `due` for a scheduled renewal, `asked` if a manager requested it, and
+   * `recovered` if the old certificate had expired.
+   */
   | {
       readonly event: 'renewed'
       readonly serial: string
       readonly notAfter: number
       readonly reason: 'asked' | 'due' | 'recovered'
     }
-  /** The node now trusts other roots. */
+  /** The node has a new set of trusted root certificates. */
   | { readonly event: 'trust-bundle'; readonly serial: string; readonly notAfter: number }
   /** The list of evicted nodes on disk could not be read. The node starts without one. */
   | { readonly event: 'evictions-lost'; readonly code: string }
@@ -202,7 +207,7 @@ export type NodeAnnouncement =
       readonly swappable: boolean
       readonly isolation: string
     }
-  /** The worker answers other nodes at this address. */
+  /** The worker accepts requests from other nodes at this address. */
   | { readonly event: 'serving'; readonly address: string }
   /** The node has received its tasks and secrets. `secrets` and `tasks` say how many it has now. */
   | {
@@ -241,13 +246,13 @@ export type NodeAnnouncement =
    */
   | { readonly event: 'secrets-delayed'; readonly taskId: string; readonly code: string; readonly message: string }
   /**
-   * A program of a task does not handle the signal for new secrets, or a shell defers its trap. The program gets the
-   * signal once it handles it.
+   * A program of a task does not handle the signal for new secrets, or a shell delays its signal handler. The program
+   * gets the signal as soon as it handles it.
    */
   | { readonly event: 'signal-unhandled'; readonly taskId: string }
   /**
-   * The node has refused a secret from a manager: the version is `older` than the one that it has, or the secret is
-   * `not-granted` to any of its tasks.
+   * The node has refused a secret from a manager. `older` means that the node has a newer version. `not-granted` means
+   * that none of the node's tasks may have the secret.
    */
   | {
       readonly event: 'secret-refused'
@@ -261,7 +266,7 @@ export type NodeAnnouncement =
    * Deleted secret files of a running task could not be restored yet, or its program cannot see them and is stopped.
    */
   | { readonly event: 'files-missing'; readonly taskId?: string; readonly code: string; readonly message: string }
-  /** Secrets could not be removed from memory. It is tried again. */
+  /** Secrets could not be removed from memory. The removal is tried again. */
   | {
       readonly event: 'wipe-failed'
       readonly taskId?: string

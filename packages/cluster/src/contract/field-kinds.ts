@@ -1,16 +1,16 @@
 import type { Wanted } from '../system/options.ts'
 
-/** A template as a request carries it. Without `format`, the name of the file decides. */
+/** A template in a request. Without `format`, the file name decides the format. */
 export type TemplateSource = string | { readonly text: string; readonly format?: string }
 
-/** The kinds of fields, with the type that a program gives for each. */
+/** The kinds of fields, each with the type of its value in a program. */
 export interface FieldTypes {
   readonly boolean: boolean
   /** A secret's value. It is the whole body of its request, and the other fields go into the query. */
   readonly bytes: string | Uint8Array
-  /** A whole number that a flag takes from 1 up. */
+  /** A whole number. A flag accepts only numbers from 1 up. */
   readonly count: number
-  /** Milliseconds. A flag takes a number with a unit. */
+  /** A duration in milliseconds. A flag takes a number with a unit. */
   readonly duration: number
   readonly id: string
   readonly integer: number
@@ -24,28 +24,33 @@ export interface FieldTypes {
   readonly names: string | readonly string[]
   readonly number: number
   readonly pem: string
-  /** True if the query has the field at all. */
+  /** True if the field occurs in the query, with any value. */
   readonly presence: boolean
   readonly role: 'manager' | 'worker'
   readonly string: string
   readonly strings: readonly string[]
   readonly templates: Readonly<Record<string, TemplateSource>>
-  /** The program's own variables, by name. */
+  /** The environment variables of a task's program, by name. */
   readonly variables: Readonly<Record<string, string>>
 }
 
 export type FieldKind = keyof FieldTypes
 
-/** The rules for the values of one kind. Each function gets a value that `wanted` accepts, except for `decode`. */
+/**
+ * The rules for the values of one kind of field. Each function except `decode` gets a value that has the type `wanted`.
+ */
 export interface KindRules<Value> {
   readonly wanted: Wanted
-  /** Released commands send null for a missing value of most kinds. A null of these kinds is refused. */
+  /**
+   * True if null is refused for this kind. For most kinds null is accepted, because commands of earlier releases send
+   * it for a missing value.
+   */
   readonly refusesNull?: true
   /** Copies a value, so that a later change by the program has no effect on the request. */
   readonly copy?: (value: Value) => Value
   /** Returns the wire form of a value; undefined to leave the field out. */
   readonly encode?: (value: Value) => unknown
-  /** Reads the wire form. An invalid one is returned as it is, and then fails the validation. */
+  /** Decodes the wire form. An invalid value is returned unchanged, and then fails the validation. */
   readonly decode?: (sent: unknown, isInQuery: boolean) => unknown
 }
 
@@ -65,7 +70,7 @@ const WHOLE_NUMBER: KindRules<number> = {
 export const KINDS: { readonly [Kind in FieldKind]: KindRules<FieldTypes[Kind]> } = {
   boolean: {
     wanted: 'true or false',
-    // Left out when false: a manager of an earlier release may not know the field.
+    // A false value is not sent, because a manager of an earlier release may not know the field.
     encode: (value) => (value ? true : undefined),
     decode: (sent, isInQuery) => (isInQuery ? decodeJson(sent) : sent),
   },

@@ -1,2 +1,2 @@
-/** What this manager signs the certificates of workers with. */
+/** The CA certificate with which a manager signs the certificates of workers. */
 export type IssueFrom = 'intermediate' | 'root'

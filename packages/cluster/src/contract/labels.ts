@@ -1,20 +1,26 @@
-/** The label with the version of a secret's value; managers that know one version alone do not send it. */
+/** The label that holds the version of a secret's value. Managers that do not support versions omit it. */
 export const VERSION_LABEL = 'leastwise.version'
 
-/** The label that says which zones and services alone may get a secret of the task, as a JSON list with an entry for each such secret. */
+/**
+ * The label that lists the zones and services to which the task's secrets are restricted. It is a JSON list with one
+ * entry for each restricted secret.
+ */
 export const REACH_LABEL = 'leastwise.reach'
 
-/** The label in which a task's specification travels; engines of others leave it alone. */
+/** The label that holds a task's `spec`. Docker engines ignore it. */
 export const SPEC_LABEL = 'leastwise.spec'
 
-/** The label in which the templates of a task travel, as JSON by the names of their files. */
+/** The label that holds the templates of a task, as a JSON object by file name. */
 export const TEMPLATES_LABEL = 'leastwise.templates'
 
-/** The label for variables in which secrets stand, as JSON by their names. */
+/** The label that holds the environment variables with placeholders for secrets, as a JSON object by variable name. */
 export const ENV_LABEL = 'leastwise.env'
 
-/** The label with the signal that tells the program of a task about new secrets. */
+/** The label that names the signal which notifies a task's program of new secret values. */
 export const SIGNAL_LABEL = 'leastwise.signal'
 
-/** In a report `wiped`, in the place of an id: every version of every secret. Managers before 0.3 pass over it. */
+/**
+ * A special secret id for a `wiped` report. It means every version of every secret. Managers before release 0.3 ignore
+ * it.
+ */
 export const ALL_SECRETS = 'all'

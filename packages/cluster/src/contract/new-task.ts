@@ -1,4 +1,4 @@
-/** One version of a secret's value, which stays when the secret is updated. */
+/** A fixed version of a secret. The task keeps this version when the secret is updated. */
 export interface PinnedSecret {
   readonly name: string
   readonly version: number
@@ -7,15 +7,15 @@ export interface PinnedSecret {
 /** A secret's file with a version, an owner or a mode. Give the name alone as a string if you need none of them. */
 export interface SecretFile extends Partial<PinnedSecret> {
   readonly name: string
-  /** The owner of the file. The user of the task unless given. */
+  /** The owner of the file. The default is the user of the task. */
   readonly uid?: number
   readonly gid?: number
-  /** `0o400` unless given. */
+  /** The permissions of the file. The default is `0o400`. */
   readonly mode?: number
 }
 
 /**
- * A new task for one node, or for the ready worker with the fewest tasks, of a zone or of all.
+ * A new task. It runs on the named node, or else on the ready worker with the fewest tasks, in one zone or in any zone.
  *
  * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
  * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.
@@ -35,20 +35,20 @@ export interface SecretFile extends Partial<PinnedSecret> {
  * format `configparser`. It writes `%` as `%%`, as `ConfigParser` expects and `RawConfigParser` does not. A worker of
  * release 0.2 does not know that format.
  *
- * The `secretSignal` goes to the uppermost programs of the task that handle it, also to those that a function has
- * started. Each answers for the processes below it. Launchers such as `npm`, `node --run`, `timeout`, `sudo` and `tini`
- * are passed over. So is a shell, unless it has a `trap` for that signal: then it gets the signal, and has to pass it
- * on. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, or if it has `exit`
- * and the shell runs a program.
+ * The `secretSignal` goes to the topmost processes of the task that handle it, including programs that a function has
+ * started. Each of these programs is responsible for its child processes. Launchers such as `npm`, `node --run`,
+ * `timeout`, `sudo` and `tini` are skipped. A shell is skipped too, unless it has a `trap` for that signal. Such a
+ * shell gets the signal, and must forward it. A trap does not count if it also serves `TERM`, `INT` or `EXIT`, or if it
+ * has `exit` and the shell runs a program.
  *
- * After two seconds, `leastwise status` names the task as held back in these cases, until they are over:
+ * After two seconds, `leastwise status` reports the task as held back, for as long as one of these cases lasts:
  *
- * - **A program does not handle the signal,** also if another one beside it does. It gets the signal once it handles
- *   it. Tools such as `sleep`, `tee` and `cat` hold nothing back.
- * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`. For bash,
- *   the worker mostly reads from the script which command that is, and holds the task back in doubt.
+ * - **A program does not handle the signal,** even if another program of the task does. The program gets the signal as
+ *   soon as it handles it. Tools such as `sleep`, `tee` and `cat` hold nothing back.
+ * - **A shell defers its trap** until a command in the foreground ends. Write `COMMAND & wait`. For bash, the worker
+ *   can usually find that command in the script. If the worker is not sure, it reports the task as held back.
  *
- * The worker sees that a process catches a signal, and not what it does then. These limits remain:
+ * The worker can see that a process catches a signal, but not how the process reacts. These limits remain:
  *
  * - A program in Go or Java, or a launcher that the worker does not know, may catch the signal only to end.
  * - A program that does not handle the signal counts as a launcher if a program below it does.
@@ -59,19 +59,25 @@ export interface SecretFile extends Partial<PinnedSecret> {
 export interface NewTask {
   readonly nodeId?: string
   readonly zone?: string
-  /** The service of the task. A secret can be for certain services alone. */
+  /** The service that the task belongs to. A secret can be restricted to certain services. */
   readonly service?: string
-  /** Input for the function of the node: any JSON. */
+  /** The input for the node's task handler. It can be any JSON value. */
   readonly spec?: unknown
-  /** A command that the node starts by itself. */
+  /** A command that the node runs without a task handler. */
   readonly command?: readonly string[]
-  /** Names of secrets by the names of the files in which the task finds them; `SOURCE:PATH` stands for a value that this task alone gets from a source. */
+  /**
+   * Maps each file name to the secret that the task finds in that file. `SOURCE:PATH` in place of a secret's name reads
+   * a value from a source, only for this task.
+   */
   readonly secrets?: Readonly<Record<string, SecretFile | string>>
-  /** Sent to the program when its secrets have new values, such as `SIGHUP`, and only if the program handles that signal. */
+  /**
+   * A signal, such as `SIGHUP`, that the program gets when its secrets have new values. It is sent only if the program
+   * handles that signal.
+   */
   readonly secretSignal?: string
   /**
-   * When the task is stopped, it has so long after SIGTERM or the abort of its signal. Ten seconds unless given, at
-   * most one hour; 0 kills at once.
+   * The time that the task gets to stop, after SIGTERM or after its abort signal fires. The default is ten seconds, and
+   * the maximum is one hour. With 0 the task is killed at once.
    *
    * A shell or `npm start` around the program is paused until the program has ended, so it starts no further command.
    * The task has the program's exit code; a worker that is root needs `CAP_SYS_PTRACE` to read it there. Signed work
@@ -79,13 +85,15 @@ export interface NewTask {
    */
   readonly stopGraceMs?: number
   /**
-   * Configuration files by their names, in which the secrets stand as `{{ FILE }}`. Each value is escaped for the format, which the end of the name tells, or `format`:
-   * `json`, `yaml`, `env`, `shell`, `ini`, `cnf`, `configparser`, `url`, or `none`.
+   * Configuration files by file name. `{{ FILE }}` in a template is replaced with the secret of that file name. Each
+   * value is escaped for the file's format. The file extension or `format` selects the format: `json`, `yaml`, `env`,
+   * `shell`, `ini`, `cnf`, `configparser`, `url`, or `none`.
    */
   readonly templates?: Readonly<Record<string, string | { readonly text: string; readonly format: string }>>
   /**
-   * Variables of the command. `{{ FILE }}` stands for the secret itself: every process that the command starts then has it, and crash reports often list it.
-   * `/run/secrets/FILE` tells the program where the file is.
+   * The environment variables of the command. `{{ FILE }}` is replaced with the secret's value. Every process that the
+   * command starts then has that value, and crash reports often include it. `/run/secrets/FILE` gives the program only
+   * the path of the secret's file.
    */
   readonly env?: Readonly<Record<string, string>>
 }

@@ -4,11 +4,17 @@ import type { FieldKind, FieldTypes } from './field-kinds.ts'
 export interface Field {
   readonly kind: FieldKind
   readonly optional?: true
-  /** The name in a request, if it differs from the name in a program. Released commands send it: never change it. */
+  /**
+   * The field's name in a request, if it differs from the name in a program. Never change it, because commands of
+   * earlier releases send it.
+   */
   readonly wire?: string
   /** The value that a method and `leastwise` send if none is given. A request without the field has no default. */
   readonly preset?: unknown
-  /** A method takes `Infinity`, and a flag `unlimited`. The request then lacks the field, which means no limit. */
+  /**
+   * If set, a method accepts `Infinity`, and a flag accepts `unlimited`. The request then omits the field, which means
+   * no limit.
+   */
   readonly unlimited?: true
   /** The method sets this field by itself, so the reference does not offer it to programs. */
   readonly isSetByMethod?: true
@@ -18,7 +24,7 @@ export interface Field {
   readonly flag?: string
   /** The explanation of the flag. */
   readonly help?: string
-  /** The spellings that the flag accepts for a duration of zero. Without it, zero is refused. */
+  /** The strings that the flag accepts for a duration of zero. If absent, the flag refuses zero. */
   readonly zero?: RegExp
 }
 
@@ -35,7 +41,7 @@ export type Fields<Input> = {
 
 /** An operation with any input and answer. */
 export interface AnyOperation {
-  /** The path of its request. */
+  /** The URL path of the operation's request. */
   readonly path: string
   /**
    * - `call` gives one answer, after the manager has caught up with the log.
@@ -49,18 +55,25 @@ export interface AnyOperation {
   readonly fields: object
   /** Operators on other machines are refused, because the operation names a file of the manager's machine. */
   readonly isLocalOnly?: true
-  /** The fields are sent in the query. That is also so for every operation with a field of the kind `bytes`. */
+  /**
+   * If set, the fields are sent in the query string. Every operation with a field of the kind `bytes` also does this.
+   */
   readonly inQuery?: true
-  /** The method refuses an option that is `undefined`. A variable that is not set must not lift a limit. */
+  /**
+   * If set, the method refuses an option that is `undefined`. Otherwise an unset variable could remove a limit by
+   * mistake.
+   */
   readonly refusesUndefined?: true
 }
 
-/** The definition of an operation. It gives the validation, the wire form, the flags and the reference entry. */
+/**
+ * The definition of an operation. The validation, the wire form, the flags and the reference page are derived from it.
+ */
 export interface Operation<Input, Answer> extends AnyOperation {
   readonly fields: Fields<Input>
   /** Checks the fields of a method against each other. It throws a `TypeError`. */
   readonly validate?: (input: Input) => void
-  /** Never set. It carries the type of the answer, or of each part. */
+  /** This field is never set. It only declares the type of the answer, or of each part of a streamed answer. */
   readonly answer?: Answer
 }
 
@@ -78,7 +91,7 @@ export interface Stream<Input, Part> extends Operation<Input, Part> {
 
 /** The request for a list. */
 export interface ListInput {
-  /** Each as `NAME=VALUE`. */
+  /** The filters, each as `NAME=VALUE`. */
   readonly filters?: readonly string[]
   /** Asks for the page after this key, which is empty for the first page. Without it, the answer is the whole list. */
   readonly after?: string
@@ -92,7 +105,9 @@ export interface List<Filter, Item> extends Operation<ListInput, readonly Item[]
 /** The input of an operation without fields, and the filter of a list without filters. */
 export type None = object
 
-/** The input as a handler gets it. A secret's value is a copy in bytes, which the caller of the handler wipes. */
+/**
+ * The input in the form that a handler receives. A secret's value is a copy in bytes, which the handler's caller wipes.
+ */
 export type Received<Input> = {
   readonly [Name in keyof Input]: unknown extends Input[Name]
     ? unknown
@@ -101,7 +116,7 @@ export type Received<Input> = {
       : Input[Name]
 }
 
-/** Defines a list. Released commands send `after` and `filters` for every list. */
+/** Defines an operation that returns a list. Commands of earlier releases send `after` and `filters` for every list. */
 export const list = <Filter, Item>(
   definition: Pick<List<Filter, Item>, 'filters' | 'method' | 'path'>,
 ): List<Filter, Item> => ({

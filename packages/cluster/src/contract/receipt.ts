@@ -3,9 +3,9 @@ import type { SecretReportState } from '@leastwise/swarm'
 
 /** Says that a task or a node got, took up or wiped a version of a secret. It holds nothing of the value. */
 export interface Receipt {
-  /** 1, 2, 3 and so on. */
+  /** The sequence number of the receipt, from 1. */
   readonly number: number
-  /** When the manager noted it, epoch milliseconds. */
+  /** The time at which the manager recorded the receipt, in epoch milliseconds. */
   readonly at: number
   /**
    * `granted`: the manager gives it to the task, node or zone that the receipt names, or else to all readers of the
@@ -15,25 +15,28 @@ export interface Receipt {
   readonly secretId: string
   /** The name of the secret. */
   readonly secret: string
-  /** Of the value. */
+  /** The version of the secret's value. */
   readonly version: number
-  /** The task has asked for this version alone. */
+  /** Present if the task is pinned to this version. */
   readonly pinned?: true
   /** Absent if the node reads the secret without a task. */
   readonly taskId?: string
   readonly nodeId?: string
   /** The zone of a `secrets.grant`. */
   readonly zone?: string
-  /** By the clock of the node. */
+  /** The time of the event on the node's clock. */
   readonly nodeAt?: number
-  /** Why it was refused. */
+  /** The reason why the node refused the version. */
   readonly reason?: string
 }
 
-/** The chain before the first receipt. */
+/** The value of the hash chain before the first receipt. */
 export const NO_CHAIN: string = '0'.repeat(64)
 
-/** The hash over everything up to a receipt, in hexadecimal, made from the one before it and the receipt as a line of JSON. */
+/**
+ * Returns the next value of the hash chain, in hexadecimal. It is computed from the previous value and the receipt's
+ * JSON line.
+ */
 export const chainedHash = (before: string, line: string): string =>
   Buffer.from(systemDigest.sha256(Buffer.from(`${before}\n${line}`))).toString('hex')
 
@@ -42,7 +45,7 @@ export interface ReceiptsHead {
   readonly clusterId: string
   /** The number of the first receipt. */
   readonly first: number
-  /** The hash of the chain before it, in hexadecimal. */
+  /** The value of the hash chain before the first receipt, in hexadecimal. */
   readonly before: string
 }
 
@@ -51,11 +54,11 @@ export interface ReceiptsSeal {
   readonly signedAt: number
   /** The number of the last receipt. */
   readonly last: number
-  /** The hash of the chain up to it, in hexadecimal. */
+  /** The value of the hash chain after the last receipt, in hexadecimal. */
   readonly hash: string
   /** The signature by the manager's node key, in Base64. */
   readonly signature: string
-  /** The manager's certificates, PEM. */
+  /** The manager's certificate chain, in PEM. */
   readonly certificates: string
 }
 

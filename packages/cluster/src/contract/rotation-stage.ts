@@ -1,25 +1,27 @@
 import type { SecretVersion } from '@leastwise/secrets'
 
-/** How far the rotation of a secret has come. */
+/** The progress of a secret's rotation. */
 export interface RotationStage {
-  /** `offered`: tasks are to have `version` beside the one that they use. `switched`: they are to use it. */
+  /** `offered`: tasks get `version` in addition to the version that they use. `switched`: tasks must use `version`. */
   readonly step: 'offered' | 'switched'
-  /** The version that is to stay, and the one that is to go. */
+  /** `version` remains after the rotation, and `former` is erased. */
   readonly version: number
   readonly former: number
-  /** The rotation goes back: `version` has the value from before the rotation. */
+  /** True if the rotation is being undone. `version` then has the value from before the rotation. */
   readonly isBack: boolean
 }
 
-/** The version whose value came to `version` by rollbacks; `version` itself if there was no rollback. */
+/**
+ * Follows rollbacks back to the version that first had this value. Returns `version` itself if there was no rollback.
+ */
 export function originOf(versions: readonly SecretVersion[], version: number): number {
   const from = versions.find(({ valueVersion }) => valueVersion === version)?.from
   return from === undefined ? version : originOf(versions, from)
 }
 
 /**
- * The stage of a rotation; null if the secret is not being rotated. The stored versions hold the direction too: a
- * rotation goes back by a version that names an older one as its origin.
+ * Returns the stage of a rotation; null if the secret is not being rotated. The direction is derived from the stored
+ * versions: a rotation is being undone if its version was copied from an older version.
  */
 export function stageOf(versions: readonly SecretVersion[]): RotationStage | null {
   const numberOf = (wanted: SecretVersion['state']): number | null =>
@@ -31,7 +33,10 @@ export function stageOf(versions: readonly SecretVersion[]): RotationStage | nul
   return { step: 'switched', version: current, former: previous, isBack }
 }
 
-/** The erased version, if the last change of a secret was undone; else null. @param versions - The newest first. */
+/**
+ * Returns the erased version if the last change of a secret was undone; otherwise null. @param versions - Sorted with
+ * the newest first.
+ */
 export function undoneVersion([newest, before]: readonly SecretVersion[]): number | null {
   if (newest?.state === 'retired') return newest.valueVersion
   const isUndone = newest?.from !== undefined && before?.state === 'retired' && newest.from !== before.valueVersion
@@ -44,41 +49,46 @@ export interface AwaitedReader {
   readonly nodeId: string
   /** The node reads the secret without a task. `taskId` is then the id of the node. */
   readonly isNode?: true
-  /** The task has the value and may be using it, but has not said so. */
+  /** True if the task has the value and may be using it, but has not confirmed that. */
   readonly hasIt: boolean
   /** The task has the other value in a variable, which cannot change while it runs. */
   readonly inVariable?: true
-  /** Why the node holds the value back from the task. */
+  /** The reason why the node does not deliver the value to the task. */
   readonly refused?: string
 }
 
-/** A secret with two valid values. */
+/** A rotation in progress. The secret has two valid values until the rotation ends. */
 export interface SecretRotation extends RotationStage {
   readonly waitsFor: readonly AwaitedReader[]
 }
 
 /** How a rotation has ended. */
 export interface RotationEnd {
-  /** The value that tasks have now. The other one is erased. */
+  /** The value that tasks have now. The other value is erased. */
   readonly value: 'former' | 'new'
   /** Ids of the tasks and nodes that have the value and did not say that they use it. Only `continue` ends with any. */
   readonly unconfirmed: readonly string[]
 }
 
 /**
- * How a secret is rotated.
+ * Options for the rotation of a secret.
  *
- * A rotation that goes back keeps that direction: another `back` waits again, and `continue` ends it with the old
- * value. The manager's log holds step and direction, so you can repeat a command that was killed, also at another
- * manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command prints it in its
- * last line. If its standard input stays open, the command says after two seconds that it waits.
+ * A rotation that is being undone keeps that direction: another `back` waits again, and `continue` ends the rotation
+ * with the old value. The manager's log stores the step and the direction, so you can repeat a command that was killed,
+ * also at another manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command
+ * prints it in its last line. If its standard input stays open, the command says after two seconds that it waits.
  */
 export interface RotateSecret<Value extends string | Uint8Array = string> {
-  /** Makes the new value valid at its source, beside the former one. Needed until the rotation has switched; called again if it continues before that. */
+  /**
+   * Makes the new value valid at its source, in addition to the former value. It is required until tasks have switched
+   * to the new value. It is called again if the rotation is continued before that switch.
+   */
   readonly change?: (news: { readonly next: Value; readonly signal: AbortSignal }) => Promise<void>
-  /** 25 letters and digits are drawn unless given. */
+  /** The new value. The default is a random string of 25 letters and digits. */
   readonly value?: Value
-  /** What to do with a rotation that has stopped. `continue` keeps its direction, also after `back`. */
+  /**
+   * Selects how to finish a rotation that has stopped. `continue` keeps the rotation's direction, even after `back`.
+   */
   readonly unfinished?: 'back' | 'continue'
   readonly signal?: AbortSignal
 }

@@ -1,13 +1,13 @@
 import { constants } from 'node:os'
 import { ClusterError } from '../errors.ts'
 
-/** No program can handle these. */
+/** The signals that no program can catch. */
 const DEAF: ReadonlySet<string> = new Set(['SIGKILL', 'SIGSTOP'])
 
 /**
- * Reads the name of a signal, with `SIG` in front or not.
+ * Parses the name of a signal, with or without the prefix `SIG`.
  *
- * @throws ClusterError `TASK_INVALID` for what is none, and for one that no program can handle.
+ * @throws ClusterError `TASK_INVALID` for an unknown signal, and for a signal that no program can catch.
  */
 export function parseSignal(text: string): NodeJS.Signals {
   const name = text.startsWith('SIG') ? text : `SIG${text}`

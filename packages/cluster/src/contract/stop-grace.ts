@@ -1,9 +1,9 @@
 import type { Clock } from '@leastwise/identity'
 
-/** The time between SIGTERM and SIGKILL, unless the task has its own. */
+/** The time between SIGTERM and SIGKILL, unless the task sets its own grace period. */
 export const DEFAULT_STOP_GRACE_MS = 10_000
 
-/** A worker enforces this too, so that no manager can keep it from stopping. */
+/** The longest grace period. Workers enforce it too, so that a manager cannot prevent a worker from stopping. */
 // Limit (Secrets and tasks): grace period of a task that is stopped | 10 seconds, or `task run --stop-grace` up to 1 hour | `TASK_INVALID`
 export const MAX_STOP_GRACE_MS = 3_600_000
 

@@ -1,12 +1,12 @@
-/** The message with which a worker that is stopped reports its tasks: it takes no others. */
+/** The status message of a task whose worker is stopping. That worker accepts no new tasks. */
 export const WORKER_STOPS = 'the worker stops'
 
 /** Part of the error of a task that failed because its worker was stopped. */
 export const WHEN_STOPPED = 'when its worker was stopped'
 
-/** A worker and a manager keep so many characters of a task's message. */
+/** Workers and managers keep at most this many characters of a task's message. */
 export const MAX_MESSAGE_CHARS = 512
 
-/** The part of a message that is kept. No character is cut in two. */
+/** Truncates a task's message to the limit, without splitting a character. */
 export const cutMessage = (message: string): string =>
   message.slice(0, MAX_MESSAGE_CHARS).replace(/[\uD800-\uDBFF]$/, '')

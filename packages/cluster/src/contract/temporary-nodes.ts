@@ -1,13 +1,19 @@
 const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 
-/** A node that has lost its connection needs up to half a minute to notice that and to connect again. */
+/**
+ * The shortest `removeAfterMs`. A node that has lost its connection needs up to half a minute to notice that and to
+ * reconnect.
+ */
 // Limit (Members): shortest time away after which a temporary node is removed | $ | `USAGE`
 export const MIN_REMOVE_AFTER_MS: number = MINUTE_MS
 
 // Limit (Members): longest time away after which a temporary node is removed | $ | `USAGE`
 export const MAX_REMOVE_AFTER_MS: number = 366 * DAY_MS
 
-/** An eviction is remembered until the node's last certificate has expired, so a short one keeps the lists short. */
+/**
+ * The longest certificate lifetime of a temporary node. An eviction is stored until the node's last certificate
+ * expires, so a short lifetime keeps the list of evictions short.
+ */
 // Limit (Certificates): lifetime of a temporary node's certificate | $, or the cluster's lifetime if that is shorter | the node renews it
 export const TEMPORARY_LIFETIME_MS: number = DAY_MS

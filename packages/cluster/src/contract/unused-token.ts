@@ -10,7 +10,7 @@ import {
 import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens'
 import { ClusterError, codeOf } from '../errors.ts'
 
-/** A node or manager that has an identity, and was started with a join token. */
+/** Options for checking the join token of a node or manager that already has an identity. */
 export interface UnusedToken extends LinkOptions {
   /** Throws if there is no token. */
   readonly token: () => string
@@ -27,11 +27,11 @@ export interface UnusedToken extends LinkOptions {
 
 /** The start waits this long for the managers. The check then continues in the background. */
 const START_WAIT_MS = 2000
-/** The pause while no manager answers doubles between these two. */
+/** The pause between attempts while no manager answers. It doubles from this value up to the next constant. */
 const FIRST_PAUSE_MS = 1000
 const LAST_PAUSE_MS = 60_000
 
-/** A token that is missing or cannot be read stops nothing, because none is needed. */
+/** Returns null for a missing or invalid token. That is not an error, because the node needs no token. */
 function readToken({ token }: UnusedToken): ParsedJoinToken | null {
   try {
     return parseJoinToken(token())
@@ -45,7 +45,7 @@ function namesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: Unuse
   return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
 }
 
-/** Whether the server at an address proves to be a manager under this trust; null if it does not answer. */
+/** Whether the server at an address authenticates as a manager under `trust`; null if the server does not answer. */
 async function isProven(address: string, trust: LinkTrust, given: UnusedToken): Promise<boolean | null> {
   const done = new AbortController()
   try {
@@ -59,7 +59,10 @@ async function isProven(address: string, trust: LinkTrust, given: UnusedToken): 
   }
 }
 
-/** The cluster of the manager at an address: that of this node, or that of the token; null if it proves neither. */
+/**
+ * Finds out whether the manager at an address belongs to this node's cluster or to the token's cluster. Returns null if
+ * neither can be verified.
+ */
 async function clusterAt(address: string, token: string, given: UnusedToken): Promise<'own' | 'token' | null> {
   const { clusterId, trustBundle, clock, signal, openLink = openManagerLink } = given
   const isOwn = async (): Promise<boolean | null> =>
@@ -67,14 +70,14 @@ async function clusterAt(address: string, token: string, given: UnusedToken): Pr
   const before = await isOwn()
   if (before !== false) return before === null ? null : 'own'
   const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink }).catch(() => null)
-  // Any server can show a bundle. Only a manager of the token's cluster has a certificate under it.
+  // Any server can send the trust bundle. Only a manager of the token's cluster has a certificate that chains to it.
   if (bundle === null || (await isProven(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true)
     return null
   // A manager of this cluster may have replaced an expired certificate meanwhile.
   return (await isOwn()) === false ? 'token' : null
 }
 
-/** False while no manager has shown whether the token is of this cluster. */
+/** Asks the managers which cluster they belong to. Returns false if no manager has given a verified answer. */
 async function askManagers(token: string, given: UnusedToken): Promise<boolean> {
   const found = await Promise.all(given.addresses.map(async (address) => await clusterAt(address, token, given)))
   if (found.includes('own') || given.signal.aborted) return true
@@ -89,10 +92,11 @@ async function askManagers(token: string, given: UnusedToken): Promise<boolean> 
 }
 
 /**
- * Reports a join token that names another root than the identity in the data directory. The token may be from before
- * or after a rotation of the root, so only a manager that proves to be of another cluster causes a refusal.
+ * Reports a join token whose root certificate differs from the root in the data directory. The token may be from before
+ * or after a root rotation. So the start is refused only if a manager is verified to belong to another cluster.
  *
- * @returns A function that reports a token which was not reported yet. Two clusters on one CA have the same root.
+ * @returns A function that reports the token if it was not reported yet. That is needed because two clusters on one CA
+ * have the same root.
  */
 export async function checkUnusedToken(given: UnusedToken): Promise<() => void> {
   const { clusterId, announce, clock, signal } = given
@@ -113,7 +117,7 @@ export async function checkUnusedToken(given: UnusedToken): Promise<() => void> 
       pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)
     }
   }
-  // Only the signal makes it reject.
+  // This promise rejects only when the signal aborts.
   keepAsking().catch(() => undefined)
   const done = new AbortController()
   const late = clock.sleep(START_WAIT_MS, { signal: AbortSignal.any([signal, done.signal]) })

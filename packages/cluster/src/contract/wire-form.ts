@@ -6,9 +6,9 @@ import { type AnyOperation, fieldsOf, type Operation, type Received } from './op
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 export const MAX_BODY_BYTES: number = 1024 * 1024
 
-/** One command to a manager. */
+/** One request to a manager. */
 export interface OperatorCall {
-  /** For instance `secret/create`. */
+  /** The path of the operation, such as `secret/create`. */
   readonly path: string
   readonly query?: Readonly<Record<string, string>>
   /** JSON, or bytes that are sent unchanged. */
@@ -19,14 +19,16 @@ export interface OperatorCall {
 export interface OperatorRequest {
   readonly query: URLSearchParams
   readonly bytes: Uint8Array
-  /** True if it came through the socket in the data directory. */
+  /** True if the request came through the socket in the data directory. */
   readonly isLocal: boolean
 }
 
 /** Answers a request, with plain data or with {@link Parts}. */
 export type Responder = (request: OperatorRequest) => unknown
 
-/** An answer that comes part by part, until it ends or the signal fires. No other answer is a function. */
+/**
+ * An answer that is streamed part by part, until it ends or the signal aborts. No other kind of answer is a function.
+ */
 export type Parts<Part = unknown> = (signal: AbortSignal) => AsyncIterable<Part> | Iterable<Part>
 
 export const isInParts = (answer: unknown): answer is Parts => typeof answer === 'function'
@@ -59,15 +61,18 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
     if (isWanted(value, 'an object')) return new Map(Object.entries(value as object))
   } catch {
-    // Falls through to the common refusal, which does not repeat the request's content.
+    // The error below covers this case. It does not repeat the request's content.
   }
   throw new ClusterError('USAGE', 'the request is not a JSON object')
 }
 
-/** Any other name is not repeated in a message: it may be a secret in the wrong place. */
+/** Matches field names that are safe to repeat in an error message. Any other string may be a misplaced secret. */
 const FIELD_NAME = /^[A-Za-z]{1,24}$/
 
-/** Refuses a field that the operation would ignore. Such a field is often a limit, and the result would have none. */
+/**
+ * Refuses a field that the operation does not know. Such a field often sets a limit, which would otherwise be silently
+ * ignored.
+ */
 function refuseUnknown(place: string, given: Iterable<string>, known: readonly string[]): void {
   for (const name of given) {
     if (known.includes(name)) continue

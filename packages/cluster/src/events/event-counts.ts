@@ -9,8 +9,8 @@ export interface EventCount {
 }
 
 /**
- * The most pairs of kind and code that are counted separately. A host may refuse with its own codes, and peers can
- * influence how many there are.
+ * At most this many combinations of event kind and code are counted separately. An application may refuse peers with
+ * its own codes, so peers can influence the number of codes.
  */
 const MAX_PAIRS = 1000
 const CODE = /^[A-Z][A-Z0-9_]{0,63}$/

@@ -7,7 +7,7 @@ import { tell } from './listener.ts'
 
 /** How many events are kept for readers that start late or are slow. */
 export const KEPT_EVENTS = 1000
-/** The most characters that the kept events have in total. */
+/** The limit on the total size of the buffered events, in characters. */
 export const KEPT_CHARS: number = 1024 * 1024
 
 /** The events of one manager or node. All readers share the kept events, so a slow reader needs no extra memory. */
@@ -20,7 +20,7 @@ export interface EventStream<Told extends Announcement> {
   }) => AsyncGenerator<(Told & { readonly at: number }) | Missed, void, void>
   /** Returns only the recent events. */
   readonly recent: () => readonly (Told & { readonly at: number })[]
-  /** How many events there were. */
+  /** Returns how many events of each kind and code have occurred. */
   readonly counts: () => readonly EventCount[]
   /** Ends the stream. Readers finish after the kept events. */
   readonly close: () => void
@@ -53,7 +53,10 @@ export function createEventStream<Told extends Announcement>(
     if (left === 0) kinds.delete(kind)
     else kinds.set(kind, left)
   }
-  /** A flood of one kind of event, such as refusals of a peer that keeps retrying, displaces only its own kind. */
+  /**
+   * Many events of one kind, such as refusals of a peer that keeps retrying, replace only older events of the same
+   * kind.
+   */
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
     const at = (kinds.get(kind) ?? 0) > kept.length / 2 ? kept.findIndex(isSame) : 0

@@ -1,6 +1,6 @@
 /**
- * Calls a listener of the host. An error from the listener reaches the host as an uncaught exception, and the caller
- * continues.
+ * Calls a listener of the application. If the listener throws, the error becomes an uncaught exception, and the calling
+ * code continues.
  */
 export function tell<Told>(listener: (told: Told) => void, told: Told): void {
   try {

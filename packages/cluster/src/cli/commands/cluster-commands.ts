@@ -42,10 +42,10 @@ const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
 export const statusCommand: OperatorCommand = command(readStatus, {
   name: 'status',
   summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
-  // A locked manager knows only its state.
+  // A locked manager reports only the field `state`.
   show: ({ state, clusterId, nodeId, address, conditions = [] }, style) => {
     if (clusterId === '') return state
-    // Scripts read the first words, so conditions come behind them.
+    // Scripts read the first words of this line, so the conditions are added at its end.
     const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
     return [head, ...conditions.map((condition) => `! ${conditionInWords(condition, style)}`)].join('\n')
   },

@@ -4,22 +4,22 @@ import type { AnyCall, Given, OperatorCommand, Style } from '../flags/command.ts
 import { flagName, isRepeated, readFields } from '../flags/field-flags.ts'
 import type { Profile } from '../profile.ts'
 
-/** What a command can read beyond the fields of its operation. */
+/** The input that a command can read in addition to the fields of its operation. */
 export interface CommandLine {
   readonly given: Given
   readonly readInput: (maxBytes: number) => Promise<Uint8Array>
 }
 
-/** The words and the output of a command. Its arguments, flags and usage come from the operation. */
+/** The name and the output format of a command. Its arguments, flags and usage come from the operation. */
 export interface CommandOf<Input, Answer>
   extends Pick<OperatorCommand, 'isLocal' | 'name' | 'showUnsure' | 'summary' | 'takesRest'>,
     Partial<Pick<OperatorCommand, 'positionals' | 'usage'>> {
-  /** The flags that are no fields of the operation, each with its explanation. */
+  /** The flags that are not fields of the operation, each with its help text. */
   readonly flags?: OperatorCommand['help']
   /**
    * Makes the request, for a command that reads files or standard input, or that takes several steps.
    *
-   * @param input - The fields that the arguments and flags give by themselves.
+   * @param input - The fields that were parsed from the arguments and flags.
    */
   readonly ask?: (input: Received<Input>, line: CommandLine) => AnyCall | Promise<AnyCall>
   readonly show: ((answer: Answer, style: Style) => string) | 'json'

@@ -74,7 +74,7 @@ const tasksOf = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
 function show({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: Style): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
-  // Managers of every release report the log as a warning.
+  // Managers of every release report an unreachable log as a warning.
   const isCutOff = cluster?.warnings.some(({ kind }) => kind === 'log-unreachable') === true
   const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
   const isDegraded = state === 'ready' && (isCutOff || others.length > 0)

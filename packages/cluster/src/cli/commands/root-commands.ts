@@ -6,7 +6,7 @@ import { rootInWords } from '../output/root-in-words.ts'
 import { table } from '../output/table.ts'
 import { command, requestOf } from './define-command.ts'
 
-/** The format that scripts of the first release read. */
+/** Formats the root status as the first release did, because scripts read that format. */
 const inCodes = (root: RootAnswer): readonly string[] => [
   `phase      ${root.phase}`,
   `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,

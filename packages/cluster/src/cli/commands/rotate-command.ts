@@ -5,7 +5,7 @@ import type { RotateOptions } from '../../operator/rotate-secret.ts'
 import { type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'
 import { command } from './define-command.ts'
 
-/** One byte over the largest secret, so that the manager is the one to refuse it. */
+/** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_INPUT_BYTES = 512_000
 /** The name of the file that holds the new value for the `--with` command. */
 const NEXT = 'next'
@@ -20,7 +20,7 @@ function unfinishedIn({ options }: Given): 'back' | 'continue' | null {
   return goesOn ? 'continue' : goesBack ? 'back' : null
 }
 
-/** Runs the operator's own command, which makes a value valid at its source. */
+/** Runs the operator's `--with` script, which makes the new value valid at its source, such as a database. */
 async function runChange(value: Uint8Array, script: string): Promise<void> {
   const { runWithSecrets } = await import('../../api/run-with-secrets.ts')
   const { code, signal } = await runWithSecrets({ [NEXT]: value }, ['/bin/sh', '-c', script])
@@ -58,7 +58,7 @@ async function* rotated(
         'USAGE',
         'the new value is not at its source yet; give --with and the command that brings it there',
       )
-    // A user at a terminal is not asked: a random value is the better password.
+    // A user at a terminal is not asked for a value, because a random value is a better password.
     if (!process.stdin.isTTY) value = await readInput(MAX_INPUT_BYTES)
     if (value.length === 0) value = Buffer.from(createId(systemRandom))
     return {

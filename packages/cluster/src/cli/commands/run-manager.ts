@@ -26,7 +26,7 @@ import type { CommandName, Profile } from '../profile.ts'
 
 export const managerOptions = parserOptionsOf(managerFlags)
 
-/** Returns where the command line puts the root key; null for the managers' log. */
+/** Reads from the flags where the root key is stored. Null means that the key is in the managers' log. */
 function rootPlaceIn(given: Given): RootPlace | null {
   const externalCa = externalCaSettings(given)
   const hsm = hsmSettings(given)
@@ -97,7 +97,8 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
     ...(first === undefined ? {} : { managers: [first, ...others] }),
     ...(isExposed ? { [dangerouslyExposeManagerToTheInternet]: true } : {}),
   })
-  // The command reads the token's file only when the token is needed, and reports a missing `--ca-key` at the founding.
+  // The token's file is read only when the token is needed. A missing `--ca-key` is reported when the cluster is
+  // founded.
   return { ...settings, ownCa, join: settings.join && { ...settings.join, token: (need) => tokenFrom(given, need) } }
 }
 

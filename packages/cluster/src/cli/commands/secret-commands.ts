@@ -18,7 +18,7 @@ import { conditionInWords } from '../output/condition-in-words.ts'
 import { facts, table } from '../output/table.ts'
 import { command, requestOf } from './define-command.ts'
 
-/** One byte over the largest secret, so that the manager is the one to refuse it. */
+/** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_INPUT_BYTES = 512_000
 
 /** Describes which tasks may get a secret. */
@@ -38,7 +38,7 @@ const granteesInWords = ({ grants = [] }: SecretAnswer): string =>
 const showGrants = (secret: SecretAnswer): string =>
   `${secret.id}  ${secret.name}  granted to ${granteesInWords(secret) || 'no node'}`
 
-/** Managers of earlier releases do not report the holders. */
+/** Formats which tasks hold each version. Managers of earlier releases do not report this. */
 const holdersTable = (versions: readonly VersionHolders[]): string =>
   table(
     ['VERSION', 'STATE', 'TASKS', 'HAVE IT', 'TOOK IT UP', 'HELD BY'],

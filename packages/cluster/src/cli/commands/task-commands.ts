@@ -24,7 +24,7 @@ import { command, requestOf } from './define-command.ts'
 const showLine = ({ text, missed }: TaskLine): string =>
   `${missed === true ? '-- some of what the task has printed is missing here --\n' : ''}${text}`
 
-/** The name alone is enough for a secret whose file is to have the same name. */
+/** Expands `NAME` to `source=NAME`. The secret's file then has the same name as the secret. */
 const referenceOf = (given: string): string => (/[=,]/.test(given) ? given : `source=${given}`)
 
 const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'

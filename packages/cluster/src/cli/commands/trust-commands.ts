@@ -25,12 +25,12 @@ import { table } from '../output/table.ts'
 import type { Profile } from '../profile.ts'
 import { takeTurn } from '../take-turn.ts'
 
-/** The draft that waits for other operators' signatures; null when everything is published. */
+/** A draft that needs the signatures of other operators; null when everything is published. */
 type Waiting = DraftFacts | null
 
 interface TrustCommand {
   readonly options?: NonNullable<ParseArgsConfig['options']>
-  /** How many words follow the directory, at least and at most. */
+  /** The minimum and maximum number of arguments after the directory. */
   readonly words: readonly [least: number, most: number]
   readonly takesRest?: boolean
   readonly act: (publisher: Publisher, words: readonly string[], given: Given) => Promise<Waiting>

@@ -4,7 +4,8 @@ import { ClusterError } from '../../errors.ts'
 import { type Given, textOf } from './command.ts'
 
 /**
- * Returns the new epoch for which the operator accepts a refused log, or null.
+ * Returns the value of `--accept-rolled-back-log`, or null. The value is the new epoch number under which the operator
+ * accepts a log that was rolled back.
  *
  * @throws {@link ClusterError} `USAGE`
  */
@@ -16,7 +17,7 @@ export function acceptedEpoch(given: Given): number | null {
 }
 
 /**
- * Returns the anchor that records the log's position; null if the command line names none.
+ * Returns the rollback anchor, which records the log's position outside the log; null without `--anchor`.
  *
  * @throws {@link ClusterError} `USAGE`
  */

@@ -6,7 +6,7 @@ import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseDuration } from '../../system/duration.ts'
 import type { Profile } from '../profile.ts'
 
-/** How answers are written for people. */
+/** The functions that format answers for human readers. */
 export interface Style extends Profile {
   readonly instant: (at: number | null) => string
   /** Formats a table, or returns the message `none` if there are no rows. */
@@ -21,11 +21,11 @@ export interface Given {
   readonly positionals: readonly string[]
   /** Everything after `--`. */
   readonly rest: readonly string[]
-  /** Set if the command only warns of a key file that every user can read. Without it, such a file is refused. */
+  /** If set, a key file that every user can read causes this warning. Otherwise such a file is refused. */
   readonly warnOfOpenFile?: (message: string) => void
 }
 
-/** A command whose answer this process builds, part by part. It may use answers of the manager. */
+/** A command that computes its output in this process, part by part. It may also send requests to the manager. */
 export interface LocalCall {
   /** @param target - Returns the manager that the command line names. Rejects if it names none. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
@@ -43,10 +43,10 @@ export interface OperatorCommand {
   readonly options: NonNullable<ParseArgsConfig['options']>
   /** Each flag with its explanation. */
   readonly help: readonly (readonly [flag: string, explanation: string])[]
-  /** How many words may follow the name, exactly. */
+  /** The exact number of arguments after the command's name. */
   readonly positionals: number
   readonly takesRest?: boolean
-  /** The command can run without a manager, so none has to be named. */
+  /** True if the command can run without a manager. */
   readonly isLocal?: true
   readonly ask: (
     given: Given,
@@ -58,7 +58,7 @@ export interface OperatorCommand {
    * prints the exact answer, indented.
    */
   readonly show: ((answer: never, style: Style) => string) | 'json'
-  /** What `leastwise` prints for people where `leastwise-orchestrator` prints JSON. */
+  /** The human-readable output of `leastwise` for an answer that `leastwise-orchestrator` prints as JSON. */
   readonly inWords?: (answer: never, style: Style) => string
   /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
@@ -97,7 +97,7 @@ export function countOf(given: Given, option: string): number | null {
 }
 
 /**
- * Says what is wrong with a command line, as a prefix for the usage.
+ * Describes the mistake in a command line. The result is printed before the usage text.
  *
  * @param words - How many arguments follow the command's name.
  */

@@ -7,7 +7,7 @@ import { acceptedEpoch } from './anchor-flags.ts'
 import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey } from './file-flags.ts'
 
-/** The options of `manager` that are about etcd. */
+/** The flags of `leastwise manager` that configure etcd. */
 const etcdOptions = ['engine', 'etcd', 'etcd-ca', 'etcd-cert', 'etcd-key', 'etcd-name'] as const
 
 /**

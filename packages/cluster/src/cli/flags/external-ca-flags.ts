@@ -5,7 +5,7 @@ import type { ExternalCaSettings } from '../../manager/ports/root-signer.ts'
 import { type Given, textOf } from './command.ts'
 import { namedPem, namedPrivateKey, namedSecretLine } from './file-flags.ts'
 
-/** The options of `manager` that are about an external CA. */
+/** The flags of `leastwise manager` that configure an external CA. */
 const externalCaOptions = [
   'external-ca',
   'external-ca-root',
@@ -20,7 +20,10 @@ const FOR_NEXT_ROOT = 'external-ca-for-next-root'
 
 const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)
 
-/** An address without a path gets cfssl's default path. For requests with a token, cfssl has a separate endpoint. */
+/**
+ * Parses the URL of a cfssl server. A URL without a path gets cfssl's default path, which is different for requests
+ * with a token.
+ */
 function urlOf(text: string, withToken: boolean): CfsslUrl {
   const bare = /^https:\/\/[^/]+\/?$/.test(text)
   const endpoint = withToken ? 'authsign' : 'sign'

@@ -4,7 +4,7 @@ import { ClusterError } from '../../errors.ts'
 import { parseDuration } from '../../system/duration.ts'
 import { type Given, listOf } from './command.ts'
 
-/** The kinds whose flag may be repeated. */
+/** The kinds of fields whose flag may be given several times. */
 const REPEATED: readonly FieldKind[] = ['labels', 'names', 'strings', 'templates', 'variables']
 
 /** Returns `ttl` for `--ttl 1h`. */
@@ -29,8 +29,8 @@ export function byNames<Value>(
 }
 
 /**
- * Converts the words of one flag or argument to the value of its field. The result is undefined for the kinds that a
- * command reads by itself, from a file.
+ * Converts the strings of one flag or argument to the value of its field. Returns undefined for the kinds of fields
+ * that the command itself reads from a file.
  *
  * @param what - The name of the flag or argument, for messages.
  */

@@ -6,7 +6,7 @@ import { type Given, textOf } from './command.ts'
 const nameOf = (option: string): string => `the file that --${option} names`
 
 /**
- * What is in the file that an option names; null when the option was not given.
+ * Reads the file that an option names. Returns null if the option was not given.
  *
  * @throws ClusterError `USAGE` if it cannot be read or is too large.
  */
@@ -32,7 +32,8 @@ export function namedSecretLine(given: Given, option: string): string | null {
 }
 
 /**
- * The certificates, or the request, in the file that an option names: PEM, or null when the option was not given.
+ * Reads certificates or a certificate request, as PEM, from the file that an option names. Returns null if the option
+ * was not given.
  *
  * @throws ClusterError `USAGE` if it cannot be read or is too large; IdentityError if it holds nothing of that kind.
  */
@@ -41,7 +42,7 @@ export function namedPem(given: Given, option: string, kind: Exclude<PemFileKind
   return bytes === null ? null : pemInFile(kind, bytes, nameOf(option))
 }
 
-/** As {@link privateKeyIn}, for the file that an option names; null when the option was not given. */
+/** Like {@link privateKeyIn}, for the file that an option names. Returns null if the option was not given. */
 export function namedPrivateKey(given: Given, option: string): Uint8Array<ArrayBuffer> | null {
   const bytes = secretBytesOf(given, option)
   return bytes === null ? null : privateKeyIn(bytes, nameOf(option))

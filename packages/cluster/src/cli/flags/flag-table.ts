@@ -12,7 +12,10 @@ type Row<Name extends string = string> = readonly [
   usage: string,
   meaning: string,
   use?: {
-    /** The option of `openManager` or `openNode` that gets the value. Without it, the command reads the flag. */
+    /**
+     * The option of `openManager` or `openNode` that gets the flag's value. If absent, the command itself reads the
+     * flag.
+     */
     readonly option?: Name
     /** The flag may be repeated, and gives a list of strings. */
     readonly multiple?: true

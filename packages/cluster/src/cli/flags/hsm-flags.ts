@@ -3,7 +3,7 @@ import type { HsmSettings } from '../../manager/ca/root/hsm-signer.ts'
 import { type Given, textOf } from './command.ts'
 import { namedSecretLine } from './file-flags.ts'
 
-/** The options of `manager` that are about an HSM. */
+/** The flags of `leastwise manager` that configure a hardware security module (HSM). */
 const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
 
 /**

@@ -2,8 +2,8 @@ import type { AnyManagerOptions } from '../../manager/startup/manager-options.ts
 import type { NodeOptions } from '../../worker/node-options.ts'
 import type { Flag } from './flag-table.ts'
 
-// The flags of the commands that run a process. The parser, the help and the options all come from these tables. They
-// are data only, so that the help loads no manager.
+// The flags of the commands that run a process. The parser, the help and the options all come from these tables. The
+// tables hold only data, so printing the help does not load the manager's code.
 
 const etcd = [
   ['--engine etcd', 'keep the log in etcd, where several managers share it'],

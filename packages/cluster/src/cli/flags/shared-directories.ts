@@ -13,7 +13,7 @@ function sharedDirectory(path: string): string {
 }
 
 /**
- * Returns the directories that the operator lets tasks use although they belong to the worker's user.
+ * Returns the directories of `--share`. Tasks may use these directories although they belong to the worker's user.
  *
  * @throws ClusterError `USAGE` for a directory that does not exist, and for `/`.
  */

@@ -65,7 +65,7 @@ function sourceIn(text: string): readonly [name: string, source: SecretSource] {
 }
 
 /**
- * The sources that a command line names.
+ * Opens the secret sources that the `--secret-source` flags name.
  *
  * @throws ClusterError `USAGE`, or `ADDRESS_INVALID`.
  */

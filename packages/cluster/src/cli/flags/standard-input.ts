@@ -1,12 +1,15 @@
 import { ClusterError } from '../../errors.ts'
 
-/** A pipe that is still open after this time may never end, for example if a parent process left it open. */
+/**
+ * The user is told after this time that the command waits for input. A pipe may never end, for example if a parent
+ * process left it open.
+ */
 const SILENCE_MS = 2_000
 
 /**
- * Tells the user what the command waits for.
+ * Tells the user that the command waits for standard input.
  *
- * @returns the timer of a message that is not written yet.
+ * @returns the timer, if the message is delayed.
  */
 function sayWaiting(): NodeJS.Timeout | undefined {
   if (!process.stdin.isTTY)
@@ -17,7 +20,7 @@ function sayWaiting(): NodeJS.Timeout | undefined {
   return undefined
 }
 
-/** Everything on standard input, byte for byte: nothing added, nothing trimmed. */
+/** Reads all of standard input, without adding or trimming any byte. */
 export async function readStandardInput(
   maxBytes: number,
   from: AsyncIterable<Uint8Array> = process.stdin,

@@ -3,7 +3,7 @@ import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseAddress } from '../../system/address.ts'
 import { type Given, textOf } from './command.ts'
 
-/** The options that say which manager is meant. */
+/** The options that select the manager to which a command is sent. */
 export const targetOptions = {
   data: { type: 'string' },
   manager: { type: 'string' },
@@ -13,7 +13,7 @@ export const targetOptions = {
 } as const
 
 /**
- * The data directory of a manager on this machine, or a manager somewhere else.
+ * Returns the manager that the options select: the data directory of a local manager, or a remote manager.
  *
  * @throws ClusterError `USAGE`, `ADDRESS_INVALID`, `OPERATOR_IDENTITY_UNFIT`
  */
@@ -34,7 +34,7 @@ export async function targetOf(given: Given): Promise<string | RemoteManager> {
     try {
       return { address, identity: await openIdentity(identity, trustGiven(given, over.signal), over.signal) }
     } finally {
-      // A command is too short to need a refresh of the metadata.
+      // Stops the periodic refresh of the signed metadata, because a command runs only for a short time.
       over.abort()
     }
   }

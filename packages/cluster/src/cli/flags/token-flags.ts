@@ -4,11 +4,11 @@ import { unreadable } from '../../system/read-file.ts'
 import { decodeText, typedCredential } from '../../system/typed-text.ts'
 import { type Given, textOf } from './command.ts'
 
-/** A token has 86 characters. The file may have other text around it. */
+/** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
 /**
- * The join token that the command line gives, itself or in a file.
+ * Returns the join token from `--token`, or from the file that `--token-file` names.
  *
  * @param need - `optional` reads only an ordinary file: a pipe or a terminal could block a node that needs no token.
  */

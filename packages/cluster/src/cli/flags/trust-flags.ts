@@ -14,7 +14,7 @@ const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
 }
 
 /**
- * Returns the operators whose signatures the command line requires; null if it requires none.
+ * Returns the content trust settings of the command line; null if it requires no signatures of operators.
  *
  * @param hasManagers - Whether the managers can be the source of the metadata.
  * @throws ClusterError `USAGE` if the options are incomplete.

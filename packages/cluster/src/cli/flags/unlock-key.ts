@@ -1,6 +1,9 @@
 import { decodeText, typedCredential } from '../../system/typed-text.ts'
 
-/** A key has 52 characters. The input may also have the other output of the command that showed it. */
+/**
+ * The size limit for the input. An unlock key has 52 characters, but the input may be the whole output of the command
+ * that printed the key.
+ */
 const MAX_INPUT_BYTES = 4096
 
 /** Reads the unlock key from standard input, in the form that the manager expects. */

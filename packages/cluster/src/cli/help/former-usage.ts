@@ -1,7 +1,7 @@
 import { operatorCommands } from '../commands/commands.ts'
 import { PROFILES } from '../profile.ts'
 
-/** What `leastwise-orchestrator help` has printed since the first release. */
+/** Returns the text of `leastwise-orchestrator help`, in the format of the first release. */
 export const formerUsage = (): string =>
   [
     'leastwise-orchestrator: a small orchestrator made of the Leastwise packages',
@@ -30,7 +30,7 @@ export const formerUsage = (): string =>
     'operator, to the manager whose data directory is --data DIR (or $LEASTWISE_DATA), or from afar with',
     '--manager HOST:PORT --identity FILE; --json prints for machines',
     '  operator request --identity FILE\n      make a key in a new file, and print the request for operator issue',
-    // `task run --help` has the options for which a line has no room here.
+    // Options that do not fit on the line are shown by `task run --help`.
     ...operatorCommands(PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
         `  ${usage.replaceAll(/ \[--(wait|service SERVICE|stop-grace DURATION|secret-signal SIGNAL)\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,

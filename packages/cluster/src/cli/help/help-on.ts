@@ -21,7 +21,7 @@ Then, in another terminal:
 
 leastwise help lists everything, and leastwise help COMMAND explains one.`
 
-/** What an operator needs each day comes first. */
+/** The most frequently used commands. The help lists them first. */
 const EVERYDAY = ['status', 'task', 'secret', 'node', 'token'] as const
 
 const ABOUT_MANAGERS = [
@@ -34,7 +34,7 @@ const ABOUT_MANAGERS = [
   ['--json', 'print exact values, for programs'],
 ] as const
 
-/** Explanations that the usage and the options do not give. */
+/** Additional help text for some commands, shown after the usage and the options. */
 const MORE: Readonly<Record<string, string>> = {
   'secret retire': 'Nothing that is written from now on has it. Backups from before still do.',
   'secret rotate': 'Without a value on standard input, a random one is made.',
@@ -64,7 +64,7 @@ function columns(rows: readonly (readonly [string, string])[]): string {
 const summariesOf = (commands: readonly { readonly name: string; readonly summary: string }[]): string =>
   columns(commands.map(({ name, summary }) => [name, summary]))
 
-/** Everything about one command. */
+/** Formats the full help of one command. */
 const explained = (profile: Profile, { name, usage, summary, options = [] }: Explained): string =>
   [
     `usage: ${profile.command} ${usage}`,
@@ -96,7 +96,7 @@ const allOf = (profile: Profile): readonly Explained[] => [
 ]
 
 /**
- * The help that a command line asks for.
+ * Returns the help text that a command line asks for.
  *
  * @throws ClusterError `USAGE` if there is no such command.
  */

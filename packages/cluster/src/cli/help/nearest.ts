@@ -10,7 +10,7 @@ function distance(from: string, to: string): number {
   return row.at(-1) ?? 0
 }
 
-/** A word with more wrong letters counts as a different word. */
+/** A name is suggested only if it differs from the typed word by at most this many letters. */
 const MAX_WRONG = 2
 
 /**

@@ -4,7 +4,7 @@ import { onOneLine } from '../../system/print.ts'
 const word = (path: string): string =>
   /^[\w@%+=:,./-]+$/.test(path) ? path : `'${onOneLine(path).replaceAll("'", String.raw`'\''`)}'`
 
-/** The next steps after a cluster was founded. */
+/** Returns the hint that is printed after a cluster was founded. */
 export const afterFounding = (data: string): string => `
 The cluster is new. In another terminal:
   export LEASTWISE_DATA=${word(data)}
@@ -12,13 +12,13 @@ The cluster is new. In another terminal:
   leastwise status
 `
 
-/** What to do about a manager that waits for its unlock key. */
+/** Returns the hint that is printed while a manager waits for its unlock key. */
 export const whileLocked = (data: string): string => `
 The manager waits for its unlock key:
   leastwise unlock --data ${word(data)} < FILE-WITH-THE-KEY
 `
 
-/** The next steps after a manager was restored from a backup. */
+/** Returns the hint that is printed after a manager was restored from a backup. */
 export const afterRestoring = (data: string): string => `
 Start it with the options that it had, and unlock it with the same key:
   leastwise manager --data ${word(data)} --listen HOST:PORT

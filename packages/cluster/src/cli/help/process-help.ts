@@ -3,6 +3,6 @@ export interface ProcessHelp {
   readonly name: string
   readonly usage: string
   readonly summary: string
-  /** Each option with its value, and what it means. */
+  /** Each option with its placeholder, and its explanation. */
   readonly options: readonly (readonly [option: string, meaning: string])[]
 }

@@ -10,7 +10,7 @@ const common = [
 
 const role = ['--role ROLE', 'who signs it; the role targets unless given'] as const
 
-/** The commands that sign work. They ask no manager. */
+/** The help for the `trust` commands, which sign tasks. These commands do not contact a manager. */
 export const trustHelp: readonly ProcessHelp[] = [
   {
     name: 'trust init',

@@ -4,10 +4,13 @@ import type { Profile } from '../profile.ts'
 import { nearest } from './nearest.ts'
 import { processes } from './processes.ts'
 
-/** Longer words, and those with digits, may be a token or a password in the wrong place: they are not repeated. */
+/**
+ * Matches words that are safe to repeat in an error message. A longer word, or a word with digits, may be a token or a
+ * password.
+ */
 const WORD = /^[A-Za-z-]{1,20}$/
 
-/** The refusal of a command that does not exist. */
+/** Creates the error for a command that does not exist. */
 export function unknownCommand(profile: Profile, words: readonly string[]): ClusterError {
   const see = `see ${profile.command} help`
   if (!profile.givesHints) return new ClusterError('USAGE', `no such command; ${see}`)

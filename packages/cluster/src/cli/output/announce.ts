@@ -16,13 +16,16 @@ function forPeople(name: string, value: unknown): readonly [string, unknown] {
   return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
 }
 
-/** Whether a command prints this event. Scripts read `leastwise-orchestrator`, which lacks two kinds. */
+/**
+ * Whether the command prints this event. `leastwise-orchestrator` omits two kinds of events, because existing scripts
+ * read its output.
+ */
 export const isPrinted = (announcement: Announcement, profile: Profile): boolean =>
   !profile.isForScripts ||
-  // A worker has always printed its own `task-ended`, which has no `nodeId`.
+  // The `task-ended` event of a worker has no `nodeId`. It is printed, as in the first release.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
-/** An event as a line for people; `leastwise-orchestrator` writes numbers as they are. */
+/** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
 export function lineOf(
   { at, event, ...facts }: Announcement & { readonly at: number },
   { isForScripts }: Profile,

@@ -4,7 +4,7 @@ import type { Style } from '../flags/command.ts'
 export const unreachableLogInWords = (why: string): string =>
   `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd and the network.`
 
-/** One line that names the subject of a condition, its effect and its remedy. */
+/** Describes a condition in one line: its subject, its effect and its remedy. */
 export function conditionInWords(condition: Condition, { instant }: Pick<Style, 'instant'>): string {
   const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
   const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
@@ -21,7 +21,7 @@ export function conditionInWords(condition: Condition, { instant }: Pick<Style, 
     case 'task-held-back':
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
     default:
-      // A later manager may know more kinds.
+      // A manager of a later release may report other kinds of conditions.
       return `${String(kind)} since ${since} (${why})`
   }
 }

@@ -3,7 +3,7 @@ import type { Style } from '../flags/command.ts'
 import { cutMiddle, hostInWords, table } from './table.ts'
 
 const LINE_WIDTH = 100
-/** The least width to which a zone's name is cut. */
+/** A zone's name is never truncated to less than this width. */
 const ZONE_WIDTH = 10
 const GAP = 2
 
@@ -33,7 +33,7 @@ export function formatNodes(nodes: readonly NodeAnswer[], style: Style): string 
   const heard = column('LAST HEARD', (node) => lastHeard(node, style))
   const zones = column('ZONE', ({ zone }) => zone ?? '-')
   const hosts = column('HOST', ({ host }) => hostInWords(host, LINE_WIDTH))
-  // The day is enough here: `status` warns of a certificate that expires soon.
+  // The date without the time is enough here, because `status` warns of a certificate that expires soon.
   const certificates = column('VALID UNTIL', ({ certificate, notAfter }) =>
     certificate === 'issued' ? style.instant(notAfter).slice(0, 'YYYY-MM-DD'.length) : certificate,
   )

@@ -4,7 +4,7 @@ import type { Style } from '../flags/command.ts'
 
 type Blocker = RootAnswer['blockers'][number]
 
-/** What each phase means for an operator. */
+/** The text that explains each phase of a root rotation to an operator. */
 const PHASES: Readonly<Record<RootAnswer['phase'], string>> = {
   idle: 'There is no root rotation. To replace the root: leastwise root rotate',
   planned: 'The root rotation is planned.',
@@ -31,7 +31,7 @@ const BLOCKERS: Readonly<Record<Blocker['code'], string>> = {
     'More nodes are missing than may be removed. Bring them back, or remove them with leastwise node rm',
 }
 
-/** How far the root rotation is, and what an operator can do. */
+/** Describes the progress of the root rotation, and the operator's possible next steps. */
 export function rootInWords(root: RootAnswer, { instant }: Pick<Style, 'instant'>): readonly string[] {
   const { phase, affected, converged, remaining, etaMs, abort, blockers } = root
   const isBlocked = blockers.some(({ fatal }) => fatal)

@@ -13,7 +13,7 @@ function localInstant(at: number | null): string {
 }
 
 /**
- * Returns the style in which a command writes to `to`.
+ * Creates the output style for the stream `to`.
  *
  * @param isFiltered - Whether the user has filtered the list.
  */

@@ -1,4 +1,4 @@
-/** Rows under headings, columns padded to the widest cell. */
+/** Formats rows under headings. Each column is as wide as its widest cell. */
 export function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = headings.map((heading, column) =>
     Math.max(heading.length, ...rows.map((row) => (row[column] ?? '').length)),
@@ -25,8 +25,8 @@ export function cutMiddle(name: string, width: number): string {
 }
 
 /**
- * Formats a host name as one word. A node chooses its name. With spaces it could imitate other columns, and with wide
- * or invisible characters it could shift them.
+ * Formats a host name as one word. A node chooses its own name. A name with spaces could imitate other columns, and a
+ * name with wide or invisible characters could shift the columns.
  */
 export const hostInWords = (host: string | null | undefined, width = 24): string =>
   cutMiddle(host?.replaceAll(/[^!-~]/gu, '?') ?? '', width) || '-'

@@ -2,7 +2,7 @@ import { constants } from 'node:os'
 import type { AwaitedTask, TaskAnswer } from '../../contract/answers.ts'
 import { WORKER_STOPS } from '../../contract/task-message.ts'
 
-/** The exit codes that a shell and the launcher of tasks use in place of the command's own. */
+/** The exit codes with which a shell or the task launcher reports that the command could not run, or got a signal. */
 const NO_COMMAND = 127
 const NO_PROGRAM = 126
 const SIGNALLED = 128
@@ -44,15 +44,15 @@ export function waitsFor({ nodeState, state, message }: AwaitedTask): string | n
     : `waits for its node, which is ${away}; it runs once the node is back`
 }
 
-/** Why a task is in its state. */
+/** Explains why a task is in its current state. */
 export function reasonFor(task: AwaitedTask): string {
   const { state, exitCode, message } = task
-  // Workers and stock engines repeat the state where they have nothing to say.
+  // Workers and Docker engines send the state as the message if they have no other message.
   const said = message === '' || message === state ? IN_WORDS[state] : message
   const meaning = exitCode === null ? null : meaningOf(exitCode)
   return waitsFor(task) ?? (meaning === null ? said : `${said} (${meaning})`)
 }
 
-/** What the task does, as its command or its specification says. */
+/** Formats the task's command, or its `spec` as JSON. */
 export const workOf = ({ command, spec }: TaskAnswer): string =>
   spec === undefined ? command.join(' ') : JSON.stringify(spec)

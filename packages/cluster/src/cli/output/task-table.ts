@@ -4,13 +4,19 @@ import type { Style } from '../flags/command.ts'
 import { cutEnd, hostInWords, table } from './table.ts'
 import { reasonFor, workOf } from './task-in-words.ts'
 
-/** Commands and filters accept this prefix of a node's id. The host name alone is only the node's own claim. */
+/**
+ * The length of the node id prefix in the table. Commands and filters accept this prefix. The host name is not enough,
+ * because the node chooses it.
+ */
 const NODE_CHARS = 8
 
 const exitOf = ({ exitCode }: ListedTask): string => (exitCode === null ? '-' : String(exitCode))
 const secretsOf = ({ secrets }: ListedTask): string => secrets.map(({ name }) => name).join(',') || '-'
 
-/** Why a task waits or did not succeed. The message of a complete task is the result of its function. */
+/**
+ * Explains why a task waits or did not succeed. The message of a complete task is not a reason: it is the result of the
+ * task's function.
+ */
 function shortReason(task: ListedTask): string {
   const { state, nodeState, message } = task
   if (nodeState !== undefined) return `its node is ${nodeState === 'unknown' ? 'not connected' : nodeState}`
@@ -28,7 +34,7 @@ const formatForScripts = (tasks: readonly ListedTask[], { instant }: Style): str
     ]),
   )
 
-/** Formats the answer of `task ls`. `task inspect` shows whole what is cut here. */
+/** Formats the answer of `task ls`. Long values are truncated, and `task inspect` shows them in full. */
 export function formatTasks(tasks: readonly ListedTask[], style: Style): string {
   if (style.isForScripts) return formatForScripts(tasks, style)
   return style.list(

@@ -4,13 +4,16 @@ import type { KeyFile, KeyFileContent } from '@leastwise/identity/node'
 import type { KeyStore } from '@leastwise/raftlog'
 import { ClusterError } from '../../errors.ts'
 
-/** Name of the log's wrapped data keys among the companions. */
+/** The name of the key file entry that holds the log's encrypted data keys. */
 export const RING = 'raftlog'
 
 /** A node's key, certificate and trust bundle. */
 export type ManagerIdentity = Omit<KeyFileContent, 'companion'>
 
-/** The manager's key file: its identity and the log's data keys, always replaced together, under one wrapper. */
+/**
+ * The manager's key file. It holds the manager's identity and the log's data keys. Both are encrypted with one key
+ * wrapper, and are always saved together.
+ */
 export interface ManagerKeys {
   readonly identity: () => ManagerIdentity
   /** Present if the identity is in the log instead of a file. Any replica may replace it then. */
@@ -21,30 +24,36 @@ export interface ManagerKeys {
     readonly onChange: (listener: (isOwn: boolean) => void) => void
   }
   readonly locked: () => boolean
-  /** The wrapper that the file is saved under now. The owner of a companion must wrap that companion with it. */
+  /**
+   * Returns the key wrapper that encrypts the file now. Code that stores a secret companion (an extra entry) must
+   * encrypt it with this wrapper.
+   */
   readonly wrapper: () => KeyWrapper
-  /** Where the log keeps its wrapped data keys. */
+  /** The store for the log's encrypted data keys. */
   readonly keyStore: KeyStore
   /** Returns the companion (other data in the key file) with this name, or null if there is none. */
   readonly companion: (name: string) => Uint8Array | null
   /**
-   * Saves a companion in the key file, under `wrapper` if one is given. The same write saves the identity of
-   * {@link withIdentity}.
+   * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with it. The same
+   * write saves the identity of {@link withIdentity}.
    */
   readonly saveCompanion: (name: string, bytes: Uint8Array, wrapper?: KeyWrapper) => Promise<void>
-  /** Returns the sealed value with this name, or null if there is none. Only this manager may read sealed values. */
+  /**
+   * Returns the sealed (encrypted) value with this name, or null if there is none. Only this manager may read sealed
+   * values.
+   */
   readonly sealed: (name: string) => Uint8Array | null
   /**
-   * Saves a sealed value in the key file; null removes it. Each write of the file wraps the value again, with the
-   * wrapper of that write.
+   * Saves an encrypted value in the key file; null removes the value. Each write of the file encrypts the value again,
+   * with the key wrapper of that write.
    */
   readonly saveSealed: (name: string, bytes: Uint8Array | null) => Promise<void>
   /**
-   * Reads the file from the disk as the next start will. Rejects if the read fails, or if the file is saved under
-   * another wrapper.
+   * Reads the file from the disk in the same way as the next start will. Rejects if the read fails, or if the file is
+   * encrypted with another key wrapper.
    */
   readonly checkOpens: (wrapper: KeyWrapper) => Promise<void>
-  /** Replaces the identity; durable when it resolves. */
+  /** Replaces the identity. The change is durable when the call resolves. */
   readonly saveIdentity: (identity: ManagerIdentity) => Promise<void>
   /** Runs `change`, in which the log re-wraps its keys. The write that saves those keys also saves `identity`. */
   readonly withIdentity: <T>(identity: ManagerIdentity, change: () => Promise<T>) => Promise<T>
@@ -59,7 +68,8 @@ export interface ManagerKeysStart {
 }
 
 const CLEAR = 'clear'
-// The key file authenticates its companions but does not encrypt them.
+// The name prefix of the key file entries that this module encrypts. The key file authenticates its extra entries, but
+// does not encrypt them.
 const SEALED_PREFIX = 'sealed-'
 
 /**
@@ -85,7 +95,10 @@ export async function openSealed(
   return opened
 }
 
-/** Returns the companions with their sealed values replaced by those of `sealed`, each wrapped by `wrapper`. */
+/**
+ * Returns the key file's extra entries, with the encrypted values replaced by those of `sealed`. `wrapper` encrypts
+ * each value.
+ */
 async function withSealed(
   companion: KeyFileContent['companion'],
   sealed: ReadonlyMap<string, Uint8Array>,

@@ -2,7 +2,7 @@ import { ClusterError } from '../../errors.ts'
 import { decodePlain, encodePlain, fieldsIn } from '../../storage/plain-data.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
-/** Name of this manager's identity among the companions of a backup. */
+/** The name of the backup entry that holds this manager's identity. */
 export const NODE_COMPANION = 'leastwise-orchestrator-node-v1'
 
 export const encodeNode = ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): Uint8Array =>

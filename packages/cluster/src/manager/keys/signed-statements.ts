@@ -68,6 +68,8 @@ export async function managerNowBehind(
   }
 }
 
-/** Managers have P-256 keys, so a certificate with another key type does not belong to a manager. */
+/**
+ * Verifies the signature of a statement. Managers have P-256 keys, so a certificate with another key type is refused.
+ */
 const isSigned = ({ keyType, publicKey }: Certificate, statement: Uint8Array, signature: Uint8Array): boolean =>
   keyType === 'p256' && systemVerifier.verify({ keyType, publicKey }, 'ecdsa-sha256', statement, signature)

@@ -9,7 +9,7 @@ import { openStore } from '../state/store.ts'
 
 const FINISH_MS = 1000
 
-/** The default engine: one manager, with its log in its data directory. */
+/** Creates the default log engine: a single manager keeps the log in its data directory. */
 export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
   // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
   let isUnfinished = log.rotating
@@ -44,7 +44,8 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
         return null
       } catch (error) {
         if (keys.wrapper() !== wrapper) throw error
-        // The key file is wrapped with the new key already. If this call threw, the operator would never get that key.
+        // The key file is already encrypted with the new unlock key. If this call threw, the operator would never get
+        // that key.
         isUnfinished = true
         return codeOf(error) ?? 'INTERNAL'
       }
@@ -57,8 +58,8 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
       await Promise.resolve()
     },
     erase: async ({ snapshot }) => {
-      // Segments also hold data that must stay, so the data key is rotated and all segments are replaced. This writes
-      // the whole state. One rotation serves all callers that arrive before it begins.
+      // The log's files also hold data that must stay. So the data key is rotated, which rewrites the whole state and
+      // replaces all files. One rotation serves all callers that arrive before it begins.
       next ??= take(async () => {
         next = null
         await log.rotateDek({ snapshot })

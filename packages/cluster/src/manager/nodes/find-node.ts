@@ -3,7 +3,7 @@ import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 
-/** A shorter prefix of an id is more likely a typing error than a choice. */
+/** The shortest accepted prefix of a node id. A shorter prefix is probably a typing error. */
 export const MIN_PREFIX_CHARS = 4
 const SOME = 3
 
@@ -40,7 +40,7 @@ export function findNode(state: ClusterState, given: string, wanted: Wanted = {}
     if (node !== null && (role === undefined || node.role === role)) found.push(node)
   }
   look(given)
-  // Compared with an empty membership, every node has changed. Unlike `listNodes`, this does not sort.
+  // The difference from an empty membership lists every node. Unlike `listNodes`, this does not sort.
   if (found.length === 0 && given.length >= MIN_PREFIX_CHARS)
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found

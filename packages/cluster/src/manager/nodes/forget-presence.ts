@@ -10,8 +10,8 @@ export interface ForgettingPresence {
 }
 
 /**
- * Forgets the presence of nodes that are no longer members, until the signal fires. Otherwise the board would grow
- * without limit in a cluster whose nodes come and go.
+ * Removes the connection state of nodes that are no longer members, until the signal aborts. Otherwise the stored
+ * states would grow without limit in a cluster whose nodes often change.
  */
 export async function forgetPresence({ store, presence, signal }: ForgettingPresence): Promise<void> {
   let seen: Membership | null = null

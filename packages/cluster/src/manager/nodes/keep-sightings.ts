@@ -5,9 +5,9 @@ import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { type NodeSighting, openSightings, type SightingsFile, sealSightings } from './sightings-file.ts'
 
-/** How often the last-heard times of connected nodes are saved. */
+/** The interval at which the time of the last contact with each connected node is saved. */
 const REFRESH_MS = 60_000
-/** Changes within this time share one write. A large cluster waits a millisecond for each node. */
+/** Changes within this time share one write. In a large cluster the pause is one millisecond for each node. */
 const PAUSE_MS = 500
 
 export interface SightingsOptions
@@ -16,15 +16,21 @@ export interface SightingsOptions
   readonly file: SightingsFile
 }
 
-/** Keeps the host names and last-heard times of nodes over a restart. A failed write never stops the manager. */
+/**
+ * Saves each node's host name and time of last contact, so that they survive a restart. A failed write never stops the
+ * manager.
+ */
 export interface SightingsKeeper {
-  /** Saves the sightings. If the manager is about to use `next` as its identity, that key opens the file, too. */
+  /**
+   * Saves the records. If the manager is about to use the identity `next`, the key of that identity can also decrypt
+   * the file.
+   */
   readonly save: (next?: ManagerIdentity) => Promise<void>
   /** Saves after each change and once a minute, and a last time when the signal fires. Heartbeats cause no write. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-/** Puts the sightings of the previous run on the presence board, and returns their keeper. */
+/** Loads the host names and times of last contact from the previous run, and returns the object that saves them. */
 export async function loadSightings(options: SightingsOptions): Promise<SightingsKeeper> {
   const { announce, file, keys, nodeId: self, now, presence, sleep, store } = options
   const stored = await file.read().catch(() => new Uint8Array(0))
@@ -33,7 +39,7 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
 
   const inTurn = createSerialQueue()
   let nextKey: Uint8Array | null = null
-  /** What the file holds; null if that is not known. */
+  /** The current content of the file; null if it is not known. */
   let written: { readonly list: string; readonly nodeKeys: readonly Uint8Array[] } | null =
     stored === null ? { list: '[]', nodeKeys: [] } : null
   let count = 0
@@ -89,7 +95,7 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
           await presence.untilSighting({ signal })
         }
       }
-      // Both loops end only by the signal.
+      // Both loops end only when the signal aborts.
       await Promise.allSettled([refresh(), follow()])
       const last = save()
       hasEnded = true

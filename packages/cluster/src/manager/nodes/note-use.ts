@@ -3,8 +3,8 @@ import type { ClusterCommand } from '../state/cluster-state.ts'
 import type { Store } from '../state/store.ts'
 
 /**
- * Stops accepting a node's earlier certificates when it connects with its newest one. Until then it may have lost the
- * renewal's answer, and needs the previous certificate.
+ * Stops accepting a node's earlier certificates when the node connects with its newest one. Before that, the node may
+ * have lost the answer to its renewal, and may still need the previous certificate.
  *
  * If the write fails, the earlier certificates are accepted until the node connects again.
  */

@@ -5,11 +5,15 @@ import { codeOf } from '../../errors.ts'
 import { decodePlain, encodePlain, fieldsIn } from '../../storage/plain-data.ts'
 import type { Sighting } from '../state/presence-board.ts'
 
-// The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the whole list of sightings, encrypted
-// with AES-256-GCM. Its key is derived by HKDF-SHA256 from the manager's node key and the salt, with LABEL as the info.
-// Each box has a new salt, so the nonce is zero. Autolock protects and replaces the node key, and so covers this file.
+// The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the host name and time of last
+// contact of every node, encrypted with AES-256-GCM. Its key is derived by HKDF-SHA256 from the manager's node key and
+// the salt, with LABEL as the info. Each box has a new salt, so the nonce is zero. Autolock protects and replaces the
+// node key, and so covers this file.
 
-/** Where a manager keeps its sightings of nodes. Null stands for no file. */
+/**
+ * The file in which a manager stores the host name and time of last contact of each node. Null means that there is no
+ * file.
+ */
 export interface SightingsFile {
   readonly read: () => Promise<Uint8Array | null>
   /** Replaces the content atomically. */
@@ -53,7 +57,7 @@ function cipherOf(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof node
   return cipher
 }
 
-/** Returns the content of a file that each of the node keys opens. */
+/** Encrypts the records, so that each of the given node keys can decrypt them. */
 export function sealSightings(sightings: readonly NodeSighting[], nodeKeys: readonly Uint8Array[]): Uint8Array {
   const plain = encodePlain(sightings)
   const boxes = nodeKeys.map((nodeKey) => {
@@ -73,8 +77,8 @@ function parseSighting(value: unknown): readonly NodeSighting[] {
 }
 
 /**
- * Returns the sightings in a file. It returns none if the file is damaged, or if the node key does not open it: an
- * older release replaces that key and leaves the file alone.
+ * Decrypts the records in a file. Returns none if the file is damaged, or if the node key cannot decrypt it. That
+ * happens when an older release replaces the key without updating the file.
  */
 export function openSightings(bytes: Uint8Array, nodeKey: Uint8Array): readonly NodeSighting[] {
   try {
@@ -85,7 +89,7 @@ export function openSightings(bytes: Uint8Array, nodeKey: Uint8Array): readonly 
       if (plain !== null) return listIn(decodePlain(plain)).flatMap(parseSighting)
     }
   } catch {
-    // The manager works without the sightings, and collects them again.
+    // The manager works without these records, and collects them again.
   }
   return []
 }

@@ -15,7 +15,7 @@ import { codeOf } from '../../errors.ts'
 /** Decides which peers may call, and which connections stay open. */
 export interface Standing {
   readonly authorize: Authorizer
-  /** For the calls by which a node learns that it must renew, and renews. */
+  /** Authorizes the calls by which a node learns that it must renew, and by which it renews. */
   readonly authorizeRenewal: Authorizer
   /**
    * Called for each peer when its connection opens.
@@ -25,7 +25,7 @@ export interface Standing {
   readonly arrived: (peer: PeerIdentity) => boolean
   /**
    * Authorizes an open connection again. A connection that opened with full rights is closed, with its streams, when it
-   * loses them. A connection that opened with a stale certificate could only ever renew, and that renewal must not be
+   * loses them. A connection that opened with an outdated certificate may only renew, and that renewal must not be
    * interrupted.
    */
   readonly authorizeConnection: Authorizer
@@ -37,8 +37,8 @@ export interface Standing {
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
-   * `authorizeConnection` spares superseded peers. This starts the grace period of the peers that it has spared since
-   * the last call, and returns a function that ends the period.
+   * Starts the grace period for connections that use a superseded certificate, and that `authorizeConnection` has left
+   * open since the last call. Returns a function that ends the period.
    */
   readonly beginGrace: () => () => void
 }
@@ -61,7 +61,7 @@ export function createStanding(
       return false
     }
   }
-  /** The role epoch in which each peer was accepted. */
+  /** For each accepted peer, the number of role changes that its node had at that time. */
   const epochs = new WeakMap<PeerIdentity, number>()
   const noteEpoch = (peer: PeerIdentity, state: Membership): void => {
     const node = nodeOf(state, peer.nodeId)
@@ -70,7 +70,7 @@ export function createStanding(
   /** A certificate leaves this list when its key is withdrawn, and when the role of its node changes. */
   const isListed = ({ nodeId, serial }: PeerIdentity): boolean =>
     nodeOf(members(), nodeId)?.certificates.some((each) => each.serial === serial) === true
-  /** The peers that came to renew a certificate of an earlier role. */
+  /** The peers that connected with a certificate of an earlier role, in order to renew it. */
   const ofFormerRole = new WeakSet<PeerIdentity>()
   const judgeBy = (judge: Authorizer, peer: PeerIdentity): 'current' | 'superseded' => {
     try {

@@ -12,7 +12,7 @@ export interface TokenRequest {
   readonly zone?: Zone
   /** Makes the nodes that join with the token temporary. */
   readonly removeAfterMs?: number
-  /** Null adds a token; a number replaces the older ones of the role after so many milliseconds. */
+  /** If null, the older tokens of the role stay valid. Otherwise they expire after this many milliseconds. */
   readonly overlapMs: number | null
 }
 

@@ -7,7 +7,8 @@ export function createTrustedRoots(store: Pick<Store, 'state'>): () => readonly 
   let trusted: { readonly pem: string; readonly roots: readonly Certificate[] } = { pem: '', roots: [] }
   return () => {
     const authority = foundedCluster(store.state())
-    // Nodes that return from an abandoned root still present that root. TLS admits them through the current root.
+    // Nodes may still present a certificate from the target root of an aborted rotation. TLS accepts them through the
+    // current root.
     const pem = trustBundleOf(authority) + (authority.rotation?.givenUp ?? []).join('')
     if (trusted.pem !== pem) trusted = { pem, roots: rotationRootsOf(authority) }
     return trusted.roots

@@ -6,7 +6,10 @@ import type { Store } from '../state/store.ts'
 const concerned = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.membership === after.membership ? [] : null
 
-/** Yields the membership at once and after each change, until the signal fires. Other changes do not wake it. */
+/**
+ * Yields the membership at once and after each change of it, until the signal aborts. Changes to other parts of the
+ * state are ignored.
+ */
 export const watchMembers = (
   store: Pick<Store, 'follow'>,
   signal: AbortSignal,

@@ -33,8 +33,8 @@ type Loss = 'standing' | 'superseded'
 const BEFORE_FIRST_LOOK: ReadonlySet<Loss> = new Set(['standing'])
 
 /**
- * Returns the kinds of rights that existing members lost. A join takes no right away. A node that connects with a newer
- * certificate loses only the earlier one, which happens all the time.
+ * Returns the kinds of rights that existing members have lost between two states. A join removes no right. A node that
+ * connects with a newer certificate loses only the use of the earlier certificate, which is routine.
  */
 function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
   const lost = new Set<Loss>()
@@ -52,7 +52,7 @@ function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
   return lost
 }
 
-/** Gives each superseded connection its own grace period, and cuts it then. Runs until the signal aborts. */
+/** Closes each connection with a superseded certificate after its own grace period. Runs until the signal aborts. */
 async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promise<never> {
   const { signal, recheck, beginGrace, sleep = systemClock.sleep } = options
   for (;;) {

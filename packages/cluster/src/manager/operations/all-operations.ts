@@ -16,7 +16,10 @@ import { settingsOperations } from './settings-operations.ts'
 import { taskOperations } from './task-operations.ts'
 import { tokenOperations } from './token-operations.ts'
 
-/** Each function gives the handlers of one noun. The signal stops work that an operation has started. */
+/**
+ * Each function creates the handlers for one topic, such as nodes or secrets. The signal stops work that an operation
+ * has started.
+ */
 const NOUNS: readonly ((context: OperationContext, signal: AbortSignal) => readonly Handler[])[] = [
   backupOperations,
   caOperations,
@@ -34,7 +37,7 @@ const NOUNS: readonly ((context: OperationContext, signal: AbortSignal) => reado
   tokenOperations,
 ]
 
-/** The operations of an unlocked manager. */
+/** Creates the operations of an unlocked manager. */
 export const operationsOf = (context: OperationContext, signal: AbortSignal): Operations =>
   dispatch(
     NOUNS.flatMap((handlersOf) => handlersOf(context, signal)),

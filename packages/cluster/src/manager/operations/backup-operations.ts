@@ -8,7 +8,10 @@ import { foundedCluster } from '../state/founded-cluster.ts'
 import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** Writes backups: one file with the log and this manager's identity, under its unlock key. */
+/**
+ * Creates the backup operation. A backup is one file with the log and this manager's identity, encrypted with the
+ * unlock key.
+ */
 export function backupOperations({ engine, eraser, keys, store, nodeId, now }: OperationContext): readonly Handler[] {
   return [
     handle(writeBackup, async ({ file }) => {
@@ -18,7 +21,7 @@ export function backupOperations({ engine, eraser, keys, store, nodeId, now }: O
           'NOT_LOCKED',
           'a backup is encrypted with the unlock key, and there is none yet; run autolock on first',
         )
-      // A backup must not bring back a value that was dropped a moment ago.
+      // Pending erasures run first, so that the backup does not contain a secret value that was just removed.
       await eraser.flush()
       const { clusterId } = foundedCluster(store.state())
       const making = createBackup(engine.source, {

@@ -11,13 +11,13 @@ import { type Handler, handle } from './handler.ts'
 import { wholeList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
-/** The default of the SPIFFE standard. */
+/** How often clients should fetch the trust bundle again. This is the default of the SPIFFE standard. */
 const REFRESH_HINT_MS = 300_000
-/** One day. Users of the list fetch a new one every few hours. */
+/** The default validity of a CRL is one day. Clients fetch a new CRL every few hours. */
 const CRL_LIFE_MS = 86_400_000
-/** An older list gives no protection, and the dates in certificates end with the year 9999. */
+/** The longest validity of a CRL. An older list gives no protection, and X.509 dates end with the year 9999. */
 const MAX_CRL_LIFE_MS = 3_650 * CRL_LIFE_MS
-/** A reader whose clock is a little behind must not see a list from the future. */
+/** A CRL is dated back by this time, so that a client whose clock is slightly behind accepts it. */
 const BACKDATE_MS = 300_000
 
 /** Describes the CA, and serves its trust bundle and its CRL to other software. */
@@ -70,8 +70,8 @@ export function caOperations(context: OperationContext): readonly Handler[] {
         )
       const authority = foundedCluster(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
-      // Within one aim of a rotation there are two roots and then one, and each aim has a higher number. So no sequence
-      // number stands for two different bundles.
+      // Each target of a rotation has a higher number, and has two bundles: first with two roots, and then with one. So
+      // different bundles never share a sequence number.
       const sequence = 2 * authority.aims + (authority.rotation?.target ? 0 : 1)
       const bundle = formatSpiffeBundle({ sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots })
       return { trustDomain: spiffe, sequence, bundle }

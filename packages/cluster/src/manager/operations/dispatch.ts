@@ -3,11 +3,11 @@ import type { AnyOperation, Operation } from '../../contract/operation.ts'
 import { decodeRequest, type Parts, type Responder } from '../../contract/wire-form.ts'
 import type { Handler } from './handler.ts'
 
-/** The two ways into the operations of a manager. */
+/** The two ways to call a manager's operations: by a request, or by a method in this process. */
 export interface Operations {
   /** Finds the responder for the path of a request. */
   readonly find: (path: string) => Responder | undefined
-  /** Returns the caller for methods in this process. The signal ends what waits, and refuses new calls. */
+  /** Returns the caller for methods in this process. Aborting the signal rejects pending and new calls. */
   readonly caller: (closed: AbortSignal) => Caller<'here'>
 }
 

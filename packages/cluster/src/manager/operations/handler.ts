@@ -2,15 +2,18 @@ import type { ListPage } from '../../contract/answers.ts'
 import type { AnyOperation, Operation, Received } from '../../contract/operation.ts'
 import type { Parts } from '../../contract/wire-form.ts'
 
-/** The code that does one operation. Its input is validated before it runs. */
+/** The implementation of one operation. Its input is validated before it runs. */
 export interface Handler {
   readonly operation: AnyOperation
   readonly run: (input: never) => unknown
-  /** Replaces the wait for the newest state of all managers, for an operation that must answer without the log. */
+  /**
+   * Replaces the default step that reads the log to its end. An operation sets this if it must answer while the log is
+   * unreachable.
+   */
   readonly catchUp?: () => Promise<void>
 }
 
-/** What the code of an operation returns, for each form. */
+/** The result type of a handler, for each form of operation. */
 interface Results<Answer> {
   readonly call: Answer | Promise<Answer>
   readonly read: Answer
@@ -24,5 +27,5 @@ export const handle = <Input, Answer, Form extends AnyOperation['form']>(
   run: (input: Received<NoInfer<Input>>) => Results<NoInfer<Answer>>[NoInfer<Form>],
 ): Handler => ({ operation, run })
 
-/** Lets an operation run on the state that this manager has seen, without a wait for the log. */
+/** Lets an operation run on the state that this manager already has, without reading the log first. */
 export const withoutLog = (handler: Handler): Handler => ({ ...handler, catchUp: () => Promise.resolve() })

@@ -28,7 +28,7 @@ export const healthOperations = (context: OperationContext): readonly Handler[] 
       // `state` stays `ready`: scripts read it to learn whether this manager takes calls.
       const conditions = context.conditions.list()
       const degraded = conditions.length > 0
-      // The short answer keeps the fields of the first release while all is well.
+      // Without a problem, the short answer has only the fields of the first release.
       return { ...statusOf(context), ...(cluster || degraded ? { degraded, conditions } : {}), ...overview }
     }),
   ),

@@ -2,7 +2,7 @@ import type { ListPage } from '../../contract/answers.ts'
 import type { ListInput } from '../../contract/operation.ts'
 import { ClusterError } from '../../errors.ts'
 
-/** A page has this many characters, plus at most one item. */
+/** The size of a page in characters. A page exceeds it by at most one item. */
 const PAGE_CHARS = 4 * 1024 * 1024
 /** The digits of the latest timestamp that JavaScript supports. */
 const INSTANT_DIGITS = 16
@@ -13,7 +13,7 @@ interface Choice<Item> {
   readonly of: (item: Item) => string
 }
 
-/** A list that operators ask for. */
+/** The definition of a list that operators can request: its items, sort key and filters. */
 export interface Listing<Item, Answer> {
   readonly items: Iterable<Item>
   /** The sort key, which is unique for each item. */
@@ -26,7 +26,10 @@ export interface Listing<Item, Answer> {
 /** A key that sorts items by time, and by id if their times are equal. */
 export const placeInTime = (at: number, id: string): string => `${String(at).padStart(INSTANT_DIGITS, '0')} ${id}`
 
-/** As in Docker's filters, an item must match any value of one name, and all names. */
+/**
+ * Returns a function that tests an item against the filters. As in Docker, an item must match every filter name, and
+ * one of the values given for that name.
+ */
 function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readonly string[]): (item: Item) => boolean {
   const wanted = new Map<string, string[]>()
   for (const filter of given) {

@@ -10,8 +10,9 @@ import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
- * The command line creates the key, so it has the key before the manager does. A caller that sends no key gets one only
- * in the answer. The key's bytes are wiped before any other code runs, so that no copy is made.
+ * Parses the given unlock key, or creates one. The command line creates the key itself, so that it has the key before
+ * the manager does. A caller that sends no key gets one only in the answer. The key's bytes are wiped before any other
+ * code runs, so that no copy is made.
  */
 function newLock(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
   using key = given === undefined ? createUnlockKey(systemRandom) : parseUnlockKey(given)
@@ -44,10 +45,10 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
       await renew(async (next) => {
         oldKeyStays = await engine.lock(wrapper, { identity: next, snapshot: store.snapshot })
       })
-      // If anything threw from here on, the caller would never get the key.
+      // Nothing may throw from here on, because the caller would then never get the new unlock key.
       oldKeyStays = (await endFormer()) ?? oldKeyStays
       recheck()
-      // Checks the key in the form in which it is typed at the next start.
+      // Tests the unlock key in its text form, as the operator will type it at the next start.
       const typed = wrapperOf(new TextEncoder().encode(unlockKey))
       await keys.checkOpens(typed).finally(typed.forget)
       return { autolock: true, unlockKey, ...unpinned, ...(oldKeyStays === null ? {} : { oldKeyStays }) }

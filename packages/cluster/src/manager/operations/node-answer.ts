@@ -10,7 +10,7 @@ export function nodeStateOf({ nodeId: self, presence, store }: Context, nodeId: 
   return nodeId === self ? 'ready' : (presence.get(nodeId) ?? 'unknown')
 }
 
-/** What this manager knows of a member. */
+/** Converts a node's record to its description for operators. */
 export function nodeAnswer(context: Context, node: NodeRecord): NodeAnswer {
   const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
   return {

@@ -101,7 +101,8 @@ export function nodeOperations(context: OperationContext): readonly Handler[] {
     handle(approveNode, async ({ id }) => {
       const { nodeId } = findNode(store.state(), id, { presence })
       const state = await store.commit((latest) => [
-        // By approving, the operator confirms that one of the two holders is gone. The other has a valid certificate.
+        // Two machines have used this identity. By approving, the operator confirms that one machine is gone. The
+        // remaining machine has a valid certificate.
         hasTwoHolders(latest, nodeId)
           ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
           : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },

@@ -6,21 +6,21 @@ import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { Outside } from '../secrets/sources/outside.ts'
 import type { PresenceBoard } from '../state/presence-board.ts'
 
-/** What the operations of an unlocked manager work on. */
+/** The dependencies of the operations of an unlocked manager. */
 export interface OperationContext extends Omit<ManagerParts, 'announce' | 'presence'> {
-  /** Null when the log has the key of the root. */
+  /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
   /** The sources of secret values that are stored outside the cluster. */
   readonly outside: Outside
-  /** Reads what tasks print. */
+  /** Reads the output of tasks. */
   readonly logs: Pick<LogBroker, 'read'>
-  /** Ends the wait of the manager's clock for a correction of the system's time. */
+  /** Makes the manager trust the system clock again, without waiting for a correction. */
   readonly believeClock: () => void
-  /** True once a write failed. */
+  /** Returns true after a write to the log has failed. */
   readonly isReadOnly: () => boolean
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
-  /** Where nodes reach this manager. */
+  /** The address at which nodes reach this manager. */
   readonly address: string
   /** How many connections of a node are open. */
   readonly connectionsOf: (nodeId: string) => number

@@ -51,7 +51,7 @@ async function issue(
 ): Promise<Certificate> {
   const [{ certificate, privateKey }] = founded.roots
   if (privateKey === null && rootSigner?.ca) {
-    // Each of the servers has a deadline of its own.
+    // This signal never aborts, because each request to a CA server has its own timeout.
     const { signal } = new AbortController()
     return await rootSigner.ca(parseCertificate(certificate)).issueOperator(csr, grant, { now, signal })
   }
@@ -59,7 +59,7 @@ async function issue(
   return await issueOperatorCertificate(authority, csr, grant, { now, ...system })
 }
 
-/** Identities for people and tools that connect to managers remotely. */
+/** Creates the operations that manage the identities of remote operators. */
 export function operatorOperations({ store, now, rootSigner }: OperationContext): readonly Handler[] {
   return [
     handle(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
@@ -70,7 +70,7 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
       const csr = parseCsr(request)
       const state = store.state()
       const clusterId = parseClusterId(foundedCluster(state).clusterId)
-      // An existing name gets a further certificate.
+      // If an operator with this name exists, that operator gets an additional certificate.
       const known = operatorsIn(state.operators).find((each) => each.eviction === null && each.name === name)
       const operatorId = known?.operatorId ?? parseNodeId(createId(systemRandom))
       const grant = { operatorId, clusterId, lifetimeMs }

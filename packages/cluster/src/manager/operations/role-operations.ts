@@ -10,8 +10,8 @@ import { type Handler, handle } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
- * Promotion and demotion. Once the log has the entry, all earlier certificates of the node are refused. The node is
- * told to renew, and may do nothing else until it has.
+ * Creates the operations that promote and demote nodes. After the role change is in the log, all earlier certificates
+ * of the node are refused. The node is told to renew, and may do nothing else until it has renewed.
  */
 export function roleOperations({
   nodeId: self,

@@ -14,7 +14,7 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
   const members = rotationMembers(state, nodeId, presence)
   const plan = planRotation(foundedCluster(state), { members, load: issuing.load(), now: now() })
   const { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, abort } = plan
-  // The root signer of this manager signs for the root, wherever its key is.
+  // If this manager has a root signer, it can sign for the root even though the key is not in the log.
   const blockers = plan.blockers.filter(({ code }) => rootSigner === null || code !== 'root-key-elsewhere')
   return { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, blockers, abort }
 }
@@ -39,7 +39,8 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         tokenOverlapMs: tokenOverlapMs ?? DEFAULT_ROTATION_POLICY.tokenOverlapMs,
         drains: !exposed,
       }
-      // The cluster may have been founded while the clock was ahead. Its new root must not be from the future, too.
+      // The cluster may have been founded while the clock was ahead. The new root must use the current time, so that it
+      // is valid at once.
       context.believeClock()
       await startRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()

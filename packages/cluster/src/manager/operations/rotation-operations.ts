@@ -14,12 +14,15 @@ import { findSecret } from './secret-operations.ts'
 type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /**
- * Each report of a task is a change, and each check of a rotation scans all tasks of the secret. The pause is ten times
- * as long as that scan takes.
+ * The pause between two checks of a rotation, for each task of the secret. Every report of a task triggers a check that
+ * scans all these tasks. The pause is ten times as long as that scan takes.
  */
 const PAUSE_PER_TASK_MS = 0.05
 
-/** A task that has pinned the present value would stop the rotation at its last step, after the source has changed. */
+/**
+ * Refuses a rotation if a task is pinned to the current version. That task would stop the rotation at its last step,
+ * after the source has changed.
+ */
 function checkNotPinned(state: ClusterState, id: string): void {
   const { users, valueVersion } = findSecret(state, id)
   const versions = secretVersions(state.secrets, id)
@@ -69,7 +72,7 @@ export function rotationOperations({
         checkOwnValue(findSecret(state, id))
         checkNotPinned(state, id)
         const offered = rotationOf(state, id)
-        // Two operators at once would each make another value valid at the source.
+        // Two concurrent rotations would each make a different value valid at the source.
         if (offered !== null && offered.version !== replaced)
           throw new ClusterError(
             'ROTATION_UNFINISHED',

@@ -28,7 +28,7 @@ export function tokenOperations(context: OperationContext): readonly Handler[] {
     overlapMs: number | null,
   ): Promise<NewTokenAnswer> => {
     const limit = zone === undefined ? {} : { zone: parseZone(zone) }
-    // A manager decides for every zone.
+    // A manager controls all zones, so it cannot belong to one zone.
     if (zone !== undefined && role === 'manager')
       throw new ClusterError('USAGE', 'a zone is for workers; leave it out for a manager')
     if (removeAfterMs !== undefined) checkTemporary(role, removeAfterMs)
@@ -37,7 +37,8 @@ export function tokenOperations(context: OperationContext): readonly Handler[] {
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = newToken(bundle, request, now())
     const { managers } = await store.commit(() =>
-      // The evictions of temporary nodes expire by a time that starts from an operator's call; see `forgetEnded`.
+      // The evictions of temporary nodes expire by a trusted time in the log. This call by an operator sets its first
+      // value; see `forgetEnded`.
       removeAfterMs === undefined
         ? [order]
         : [order, { part: 'absences', command: { type: 'note-time', past: now() } }],

@@ -19,7 +19,7 @@ export interface LogMember {
   readonly signal: AbortSignal
 }
 
-/** The dependencies of the background work that one manager does for the whole cluster. */
+/** The dependencies of the background jobs that only the leader runs. */
 export interface BackgroundWork {
   readonly announce: Announce
   readonly issuing: Issuing
@@ -43,7 +43,7 @@ export interface Engine {
   readonly kind: 'etcd' | 'file' | 'postgres'
   /** Absent for a manager with a key file. */
   readonly replicas?: Replicas
-  /** The source of backups. It also tells how far back the log reaches. */
+  /** The log from which backups are made. It also gives the index of the oldest stored entry. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
   /** How many bytes of an unfinished write were dropped when the log was opened, or null. */
   readonly repairedBytes: number | null
@@ -54,8 +54,8 @@ export interface Engine {
     readonly onBroken?: (error: Error) => void
   }) => Promise<Store>
   /**
-   * Wraps this manager's keys with another key. Keys that were stored unprotected are replaced. The same write saves
-   * `identity`. If the call rejects, the old key stays in force.
+   * Encrypts this manager's keys with another unlock key. Keys that were stored unprotected are replaced. The same
+   * write saves `identity`. If the call rejects, the old unlock key stays valid.
    *
    * @returns null when the old key opens nothing any more. Otherwise the code of the error that prevented this; the
    * background work then continues the change.
@@ -65,20 +65,20 @@ export interface Engine {
     options: { readonly identity: ManagerIdentity; readonly snapshot: SnapshotSource },
   ) => Promise<string | null>
   readonly unlock: () => Promise<void>
-  /** Takes away a removed manager's means to read the log. */
+  /** Revokes the access of a removed manager to the log. */
   readonly expel: (nodeId: string, options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /**
    * Removes values that the state has dropped from all data written earlier. The call can be repeated after a failure.
    */
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
-  /** Whether only the current managers can read what is written from now on. */
+  /** Whether only the current managers can read future log entries. */
   readonly isPrivate: (members: Membership) => boolean
   /**
    * Tells the other managers which nodes are connected to this one, and receives their lists, until the signal fires.
    * Rejects when another process with the identity of this manager was there first.
    */
   readonly sharePresence: (work: PresenceWork, options: { readonly signal: AbortSignal }) => Promise<void>
-  /** Runs the work that one manager does for the whole cluster, until it is done or the signal fires. */
+  /** Runs the background jobs that only one manager runs for the cluster, until they are done or the signal aborts. */
   readonly background: (work: BackgroundWork, options: { readonly signal: AbortSignal }) => Promise<void>
   readonly close: () => Promise<void>
 }

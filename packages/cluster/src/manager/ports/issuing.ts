@@ -2,7 +2,7 @@ import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwis
 
 /** Signs pending certificate requests. */
 export interface Issuing {
-  /** The current load. It is used to decide how many nodes are asked to renew. */
+  /** Returns the current signing load. It is used to decide how many nodes are asked to renew. */
   readonly load: () => IssuingLoad
   /**
    * Signs the node's pending request; resolves when the certificate is durable. Does nothing when none is pending.
@@ -23,7 +23,7 @@ export interface Issuing {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-/** The intermediate that this manager issues from. */
+/** The intermediate CA from which this manager issues certificates. */
 export interface OwnIssuer {
   /**
    * Returns the authority that signs workers' certificates now.
@@ -32,9 +32,9 @@ export interface OwnIssuer {
    */
   readonly authority: (parts: IssuingParts) => Promise<SigningAuthority>
   /**
-   * Marks the key in use as exposed: it was stored unprotected, or is wrapped with a key that is being retired. The
+   * Marks the current key as exposed: it was stored unprotected, or under an unlock key that is being replaced. The
    * mark is durable when the call resolves. The manager keeps using the key until another intermediate is signed. The
-   * old intermediate is then revoked with all that it has issued.
+   * old intermediate is then revoked, with all certificates that it has issued.
    */
   readonly expose: () => Promise<void>
   /** Requests an intermediate, and the next one before it expires, until the signal fires. */

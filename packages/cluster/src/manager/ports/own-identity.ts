@@ -1,6 +1,6 @@
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 
-/** The steps that a change of this manager's keys can use. */
+/** The functions that are available during a change of this manager's keys. */
 export interface IdentityChange {
   /**
    * Gets a new key and certificate. Both are durable and in use when the call resolves.
@@ -23,7 +23,7 @@ export interface OwnIdentity {
    * result of the previous one, so no change restores what another has replaced.
    */
   readonly change: <T>(task: (parts: IdentityChange) => Promise<T>) => Promise<T>
-  /** @param key - `new` asks for a key that has had no certificate yet. */
+  /** @param key - `new` requires a key that has never had a certificate. */
   readonly renew: (key?: 'new') => Promise<ManagerIdentity>
   /**
    * Finishes a change that a crash interrupted. Returns whether the certificate in use is then the only one of this
@@ -34,6 +34,6 @@ export interface OwnIdentity {
   readonly settle: (exposed: boolean) => Promise<boolean>
   /** Returns a signal that fires when another replica next replaces the certificate. Absent without replicas. */
   readonly replacedElsewhere?: () => AbortSignal
-  /** Trusts another bundle. */
+  /** Replaces the trust bundle of this manager. */
   readonly trust: (trustBundle: string) => Promise<void>
 }

@@ -22,9 +22,9 @@ export interface ManagerParts extends Clock {
   /** This manager's own certificate. */
   readonly identity: OwnIdentity
   readonly issuing: Issuing
-  /** The intermediate that this manager issues from besides the root; null if it has none. */
+  /** The intermediate CA of this manager; null if the manager issues only from the root. */
   readonly own: OwnIssuer | null
-  /** The holder of a root key that is not in the log; null if there is none. */
+  /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly rootSigner: RootSigner | null
   readonly presence: PresenceBoard
   readonly announce: Announce

@@ -9,7 +9,7 @@ import type {
 } from '@leastwise/identity'
 import type { ClientIdentity } from '@leastwise/identity/node'
 
-/** The holder of the root key when that key is not in the log. */
+/** Signs with a root key that is not in the log: in a file, in an HSM, or at an external CA. */
 export interface RootSigner {
   readonly kind: 'external-ca' | 'file' | 'hsm'
   /** Returns a signer with the key of a root. */
@@ -20,10 +20,10 @@ export interface RootSigner {
   readonly ca?: (root: Certificate) => ExternalAuthority
 }
 
-/** A root signer whose keys sign any data that this manager gives them. */
+/** A root signer that can sign any data, not only certificates. Its keys are in a file or an HSM. */
 export type LocalRootSigner = AsyncDisposable & RootSigner & Required<Pick<RootSigner, 'createSigner' | 'signer'>>
 
-/** Where the key of the current or the next root is, when it is not in the log. */
+/** The location of the key of the current or next root, when that key is not in the log. */
 export interface KeyOutside {
   /** Null if there is no external CA. */
   readonly externalCa: ExternalCaSettings | null
@@ -31,9 +31,9 @@ export interface KeyOutside {
   readonly rootSigner: LocalRootSigner | null
 }
 
-/** How a manager reaches an external CA. Give this at each start. */
+/** The settings with which a manager reaches an external CA. Pass them at each start. */
 export interface ExternalRootOptions {
-  /** Endpoints of cfssl that sign, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
+  /** The signing endpoints of cfssl, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
   readonly urls: readonly string[]
   /** PEM of the root that a new cluster is founded on. */
   readonly root?: string | undefined
@@ -43,7 +43,10 @@ export interface ExternalRootOptions {
   readonly client?: ClientIdentity | undefined
   /** Authenticates requests to endpoints that require authentication. */
   readonly authenticator?: RequestAuthenticator | undefined
-  /** The CA has the key of the next root, not of the present one. A root rotation moves to it. */
+  /**
+   * True if the CA has the key of the next root, not of the current root. A root rotation then moves the cluster to
+   * this CA.
+   */
   readonly forNextRoot?: boolean | undefined
 }
 
@@ -51,11 +54,11 @@ export interface ExternalCaSettings extends Omit<ExternalRootOptions, 'urls'> {
   readonly urls: readonly CfsslUrl[]
 }
 
-/** A root to found a cluster on, or to rotate to, with its key. */
+/** A root certificate with its key, for a new cluster or for a root rotation. */
 export interface NewRoot {
   readonly root: AuthorityRoot
   readonly signer: Signer
-  /** Removes what was created for this root outside the log. Call it if the root is not used after all. */
+  /** Removes the data that was created for this root outside the log. Call it if the root will not be used. */
   readonly discard: () => Promise<void>
 }
 

@@ -18,7 +18,10 @@ interface Parts extends Pick<ManagerParts, 'eraser' | 'now' | 'store'> {
 /** The secret that a request has made or found. */
 export interface CreatedSecret {
   readonly id: string
-  /** True if it has limits of the secret that it replaced, beyond the requested ones. */
+  /**
+   * True if the secret has kept zone or service restrictions of the secret that it replaced, in addition to the
+   * requested ones.
+   */
   readonly keptLimits: boolean
 }
 
@@ -26,7 +29,7 @@ type Request = Received<NewSecret>
 
 const NO_VALUE = new Uint8Array(0)
 
-/** A name may hold several names, with commas between them. */
+/** Returns a flat list of names. Each given string may hold several names, separated by commas. */
 const namesIn = (given: string | readonly string[] | undefined): readonly string[] | undefined =>
   given === undefined ? undefined : String(given).split(',')
 
@@ -64,7 +67,8 @@ async function create(
   const content = taken.values[0] ?? { value, labels }
   const made = store.commit(({ secrets }) => {
     const before = replace ? secretByName(secrets, name) : null
-    // A limit that is left out stays: a new value must not reach more tasks than the old one by mistake.
+    // A zone or service restriction that the request omits is kept. A new value must not reach more tasks than the old
+    // one by mistake.
     reach = { ...reachOf(before ?? {}), ...given }
     return [
       ...(before === null ? [] : [{ part: 'secrets', command: { type: 'remove', id: before.id } } as const]),
@@ -90,7 +94,7 @@ export async function createOrKeep(
     return find() ?? (await create(parts, request, reach))
   } catch (error) {
     if (!keepsSame || codeOf(error) !== 'SECRET_EXISTS') throw error
-    // Programs that start together create the same secret at the same time.
+    // Another program may have just created the same secret, for example if both programs started together.
     await parts.store.upToDate()
     const same = find()
     if (same === null) throw error

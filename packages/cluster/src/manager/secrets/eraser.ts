@@ -2,12 +2,12 @@ import { ClusterError, codeOf } from '../../errors.ts'
 import type { Eraser } from '../ports/eraser.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 
-/** Values that are dropped within this time share one erasure, unless a caller waits for it. */
+/** Values that are removed within this time share one erasure, unless a caller waits for the erasure. */
 export const ERASE_AFTER_MS = 30_000
-/** Consecutive erasures may take this long in total. After that they may take `SHARE` of the time. */
+/** Consecutive erasures may take this long in total. After that, they may use only the fraction `SHARE` of the time. */
 const BUDGET_MS = 2_000
 const SHARE = 0.1
-/** An erasure counts as no longer than this, since the clock may have jumped meanwhile. */
+/** The measured duration of an erasure is capped at this value, because the clock may have jumped meanwhile. */
 const LONGEST_MS = 30_000
 
 export function createEraser({
@@ -18,9 +18,10 @@ export function createEraser({
   announce,
 }: Pick<ManagerParts, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): Eraser {
   const log = engine.source
-  /** The newest drop whose value has left the log. */
+  /** The newest removal whose value has been erased from the log. */
   let erased: object | null = null
-  // A snapshot hides which values the entries before it have dropped.
+  // True if entries from before the snapshot remain. The snapshot does not show whether those entries hold removed
+  // values.
   let hasUnknown = log.firstIndex <= (log.snapshotAt?.index ?? 0n)
   let isOwed = false
   let budget = { ms: BUDGET_MS, at: now() }
@@ -35,7 +36,7 @@ export function createEraser({
   const eraseAll = async (): Promise<void> => {
     const [{ lastDrop }, began] = [store.state(), now()]
     await engine.erase({ snapshot: store.snapshot })
-    // Callers that share an erasure pay for it once.
+    // If several callers share one erasure, its duration is charged to the budget only once.
     const spentMs = Math.max(0, now() - Math.max(began, budget.at))
     budget = { ms: leftMs() - Math.min(spentMs, LONGEST_MS), at: now() }
     noteErased(lastDrop)

@@ -20,7 +20,7 @@ const statementOf = (
   { signedAt, last, hash }: Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'>,
 ): Uint8Array => encodePlain([LABEL, { clusterId, first, before, signedAt, last, hash }])
 
-/** The lines of a file of receipts, signed by a manager. */
+/** Yields the lines of a receipts file. The last line holds the manager's signature. */
 export function* signedReceipts(
   book: ReceiptBook,
   {
@@ -53,7 +53,7 @@ function lineIn(text: string, number: number): Readonly<Record<string, unknown>>
     const isAsWritten = JSON.stringify(value) === text || json(value) === text
     if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
   } catch {
-    // Falls through to the refusal below.
+    // The error below covers this case.
   }
   throw altered(`line ${number} is damaged or was written anew`)
 }

@@ -59,7 +59,10 @@ function usersOf({ secrets, receipts, grants }: ClusterState, id: string): reado
 
 const VALID: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
 
-/** The versions of a secret, the newest first. Each lists the tasks that should have it, have it, and use it. */
+/**
+ * Lists the versions of a secret, the newest first. Each version lists the tasks that should have it, that have it, and
+ * that use it.
+ */
 export function versionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
   const users = usersOf(state, id)
   return secretVersions(state.secrets, id).map((version) => {
@@ -97,7 +100,7 @@ export function rotationOf(state: ClusterState, id: string): SecretRotation | nu
       if (has(version) === null) return [waiting]
       if (step === 'offered' || has(version) === 'taken') return []
       if (usesOf(findTask(state.tasks, taskId), id).variables.length === 0) return [{ ...waiting, hasIt: true }]
-      // When a rotation goes back, a variable from before it has the right value.
+      // If a rotation is undone, an environment variable from before the rotation already has the right value.
       return sameValue.some((one) => has(one) === 'taken') ? [] : [{ ...waiting, inVariable: true }]
     },
   )

@@ -13,7 +13,10 @@ function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 's
   return more.length > 0 || (own ?? taskId) !== taskId ? null : { secretId, pinned: own !== undefined }
 }
 
-/** The name of a secret that a task of this node has, or had when it was removed; null for any other. */
+/**
+ * Returns the name of a secret that a task of this node has, or had when the task was removed. Returns null for any
+ * other secret.
+ */
 function nameOf(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
   const task = findTask(state.tasks, taskId)
   if (task !== null)

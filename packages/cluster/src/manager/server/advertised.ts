@@ -3,7 +3,7 @@ import { classifyAddress } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
 import { type Address, formatAddress, parseHostAndPort } from '../../system/address.ts'
 
-/** Where nodes find a manager. */
+/** The addresses at which nodes reach a manager. */
 export interface Advertised {
   /**
    * The address for nodes that are connected to this manager. If it names all interfaces, each node gets the address
@@ -16,7 +16,9 @@ export interface Advertised {
 
 const isEverywhere = (host: string): boolean => classifyAddress(host) === 'unspecified'
 
-/** Parses the address that a manager should advertise. Nodes store it, so they must be able to dial it. */
+/**
+ * Parses the address that a manager should advertise. Nodes store this address, so they must be able to connect to it.
+ */
 export function parseAdvertised(text: string): Address {
   const address = parseHostAndPort(text)
   if (address.port !== 0 && !isEverywhere(address.host) && classifyAddress(address.host) !== 'multicast') return address
@@ -26,7 +28,7 @@ export function parseAdvertised(text: string): Address {
   )
 }
 
-/** The first address of this machine that other machines can dial; loopback if there is no network. */
+/** Returns the first address of this machine that other machines can connect to, or loopback if there is no network. */
 function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
   const reachable = Object.values(interfaces)
     .flatMap((addresses) => addresses ?? [])
@@ -35,7 +37,7 @@ function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
   return best?.address ?? '127.0.0.1'
 }
 
-/** Returns the addresses that a manager advertises. Nodes can dial neither the wildcard address nor port 0. */
+/** Returns the addresses that a manager advertises. Nodes cannot connect to the wildcard address or to port 0. */
 export function advertisedAt(wanted: Address, boundPort: number, interfaces = networkInterfaces()): Advertised {
   const port = wanted.port === 0 ? boundPort : wanted.port
   const here = formatAddress({ host: wanted.host, port })

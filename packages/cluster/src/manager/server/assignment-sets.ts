@@ -29,13 +29,14 @@ import { ReaderValues } from './reader-assignments.ts'
 const isLiving = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasEnded(task)
 
 /**
- * Returns the living tasks that were removed and added, the oldest first. A status report is no change for the node.
+ * Returns the active tasks that were removed and added, the oldest first. A status report does not count as a change.
  */
 function changesBetween(before: SharedMap<TaskRecord>, after: SharedMap<TaskRecord>) {
   const gone: TaskRecord[] = []
   const come: TaskRecord[] = []
   for (const one of differencesOf(before, after)) {
-    // A report keeps the same `secrets` array. Another array means that a new task has the id of a removed one.
+    // After a status report, the task has the same `secrets` array. A different array means that a new task reuses the
+    // id of a removed task.
     if (one.before?.secrets === one.after?.secrets && isLiving(one.before) && isLiving(one.after)) continue
     if (isLiving(one.before)) gone.push(one.before)
     if (isLiving(one.after)) come.push(one.after)
@@ -55,7 +56,7 @@ const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
 /** The ids under which the second valid value of a secret is sent during a rotation. */
 const otherIdsOf = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
-/** The secrets that a node has: which version of each, and how many of its tasks need it. */
+/** Tracks the secrets that a node has: the version of each, and the number of the node's tasks that need it. */
 class HeldSecrets {
   readonly #held = new Map<string, { readonly version: number | undefined; users: number }>()
 
@@ -84,7 +85,10 @@ class HeldSecrets {
       return one.users <= 0 ? [id, ...otherIdsOf(id)].flatMap(this.#drop) : []
     })
   }
-  /** Removes the second values of these secrets that are no longer valid, and returns their ids. */
+  /**
+   * Removes the extra rotation values (`.next`, `.previous`) that are no longer valid for these secrets, and returns
+   * their ids.
+   */
   withdraw(ids: readonly string[], granted: readonly AssignedSecret[]): readonly string[] {
     return ids
       .flatMap(otherIdsOf)
@@ -199,7 +203,7 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
   ),
 ]
 
-/** What a node has been sent. */
+/** Tracks the tasks and secrets that were sent to one node. */
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
   readonly #held = new HeldSecrets()
@@ -225,7 +229,7 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const { secrets } = assignmentsOf(state.secrets, this.name, [...come.map(({ id }) => id), ...following])
     const fresh = [...this.#held.take(come, secrets), ...read.fresh]
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
-    // Another task may have got the id of a removed one.
+    // A new task may reuse the id of a removed task.
     const stays = new Set(come.map(({ id }) => id))
     const changes = [
       ...fresh.map((secret) => put(wireSecret(secret))),

@@ -83,15 +83,15 @@ export function certificateCalls({
         if (requestedRole === 'manager' && role === 'worker') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for workers; a manager needs a manager token')
         }
-        // A stock engine never says that it wants to be a manager. With this token it would become one, look for a Raft
-        // service that is not there and give up, and be left with a manager's certificate in its hands.
+        // A Docker engine never asks for the role of a manager. With a manager's token it would become a manager, fail
+        // to find a Raft service, and still keep a manager's certificate.
         if (requestedRole === 'worker' && role === 'manager') {
           throw new SwarmError('ROLE_NOT_GRANTED', 'the join token is for managers; a worker needs a worker token')
         }
         if (before !== null) {
           nodeId = parseNodeId(before.nodeId)
-          // The token remembers its redemptions. A node that was evicted since must not rejoin by repeating its
-          // request.
+          // A token records which nodes have used it. A node that was evicted since then must not rejoin by repeating
+          // its request.
           if (isEvicted(state.membership, nodeId))
             throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
           return []

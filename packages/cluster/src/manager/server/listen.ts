@@ -3,7 +3,7 @@ import { guardAddress } from '@leastwise/identity/node'
 import { asError, ClusterError, codeOf } from '../../errors.ts'
 import type { Address } from '../../system/address.ts'
 
-/** Resolves the host name to an address, if a manager may listen on that address. */
+/** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */
 async function guarded(where: Address): Promise<string> {
   try {
     return await guardAddress(where)
@@ -61,8 +61,8 @@ export async function listen(server: Server, where: Address): Promise<AddressInf
 }
 
 /**
- * Checks that all addresses can be listened on at once. Call it before creating anything that a refusal would have to
- * undo.
+ * Checks that the manager can listen on all addresses at once. Call it before creating anything that a failure would
+ * have to undo.
  */
 export async function proveAddresses([address, ...others]: readonly Address[]): Promise<void> {
   if (address === undefined) return

@@ -13,7 +13,7 @@ export async function tunnelsAt(settings: {
   return url === undefined ? null : await createTunnelServer({ ...settings, url })
 }
 
-/** Returns {@link ManagerHttp.attach}. The signal fires when the manager stops. */
+/** Returns {@link ManagerHttp.attach}. The signal aborts when the manager stops. */
 export const attachTo =
   (tunnels: TunnelServer | null, signal: AbortSignal): ManagerHttp['attach'] =>
   (server) => {

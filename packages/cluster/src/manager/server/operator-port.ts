@@ -16,7 +16,10 @@ export interface OperatorPortOptions {
   readonly times?: typeof TIMES
 }
 
-/** Operators are few, and each command has a connection of its own. */
+/**
+ * The connection limits of the operator port. They are low because there are few operators. Each command uses one
+ * connection.
+ */
 const CONNECTIONS = {
   // Limit (Connections to a manager): connections to the port for operators | $ | a stranger goes
   maxConnections: 1024,
@@ -47,7 +50,7 @@ export function createOperatorPort(
     maxHeaderSize: MAX_HEADER_BYTES,
     handshakeTimeout: times.handshakeMs,
     requestTimeout: times.requestMs,
-    // Node looks for late requests only this often.
+    // Node checks for timed-out requests only at this interval.
     connectionsCheckingInterval: Math.ceil(times.requestMs / 60),
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
@@ -59,14 +62,18 @@ export function createOperatorPort(
   /** Marks the connection as refused, and returns the body of the refusal. */
   const refuse = (socket: Socket, error: unknown): string => {
     refused.add(socket)
-    // The HTTP parser gets nothing more. The rest is dropped, so that the caller can finish and read the refusal.
+    // No more data is passed to the HTTP parser. The rest is discarded, so that the caller can finish sending and read
+    // the refusal.
     socket.removeAllListeners('data').on('data', () => undefined)
     const face = toPublicError(error)
     onRefused(socket.remoteAddress ?? '', face.code)
     return JSON.stringify({ error: face })
   }
 
-  /** Nodes and removed operators pass the handshake. They must not fill the large header that operators may send. */
+  /**
+   * Nodes and removed operators also pass the TLS handshake. They get a smaller size limit than the large headers that
+   * operators may send.
+   */
   const limitStranger = (socket: Socket): void => {
     let size = 0
     socket.on('data', (chunk: Buffer) => {

@@ -6,7 +6,7 @@ import { ClusterError, codeOf } from '../../errors.ts'
 
 const PART_BYTES = 64 * 1024
 
-/** The file names that publishers use. Nodes must not get any other file, in the directory or outside it. */
+/** Matches the file names of published metadata. Nodes must not get any other file, inside or outside the directory. */
 const NAME = /^[\w.!~*'()%-]+\.json$/
 
 async function opened(path: string): Promise<FileHandle | null> {
@@ -22,7 +22,7 @@ async function opened(path: string): Promise<FileHandle | null> {
 /**
  * Serves nodes the metadata that the operators have signed. Each request reads the current file from the directory.
  *
- * @param directory - The operators' `trust/public`, or a copy.
+ * @param directory - The operators' directory `trust/public`, or a copy of it.
  * @throws ClusterError `USAGE` if it is another directory.
  */
 export function publicMetadata(directory: string): MetadataPort {

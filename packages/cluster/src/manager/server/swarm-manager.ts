@@ -27,22 +27,22 @@ import type { PresenceBoard } from '../state/presence-board.ts'
 import { assignmentSets } from './assignment-sets.ts'
 import { certificateCalls } from './certificate-calls.ts'
 
-/** The longest time until a manager notices that a node has moved to another manager, and the others learn of it. */
+/** The longest time until all managers know that a node has moved from one manager to another. */
 const LONGEST_MOVE_MS = 25_000
 const LOOK_MS = 250
 
 export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'> {
-  /** The addresses that nodes are told; never empty. */
+  /** Returns the manager addresses that are sent to nodes. The list is never empty. */
   readonly managers: () => ManagerList
   readonly presence: Pick<PresenceBoard, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
 }
 
-/** Each update may add a message of 3 KiB to the log. */
+/** The number of task updates in one log entry. Each update may add a message of 3 KiB. */
 const UPDATES_PER_ENTRY = 100
 
 const bundles = new WeakMap<ClusterState['authority'], Uint8Array>()
 
-/** The bundle that members trust. During a root rotation it has both roots. */
+/** Returns the trust bundle for members. During a root rotation it has both roots. */
 function bundleOf(state: ClusterState): Uint8Array {
   const bundle = bundles.get(state.authority) ?? new TextEncoder().encode(trustBundleOf(foundedCluster(state)))
   bundles.set(state.authority, bundle)
@@ -127,7 +127,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
   }
   const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
-    // An evicted node loses its session a moment later.
+    // The session of an evicted node is closed a moment later.
     if (nodeOf(store.state().membership, nodeId) === null) {
       presence.forget(nodeId)
       return
@@ -142,7 +142,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     ...certificateCalls(options),
 
     session: ({ nodeId }, { hostname, labels, plugins }) => {
-      // Docker engines report this driver. They reject any task that is not a container.
+      // Only Docker engines report this network driver. They reject any task that is not a container.
       const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
       presence.named(nodeId, hostname, isEngine)
       const begin = endEarlierReaders(options, nodeId, labels[READER_LABEL])
@@ -152,7 +152,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     assignments: ({ nodeId }, options) =>
       assignmentSets(store, nodeId, async () => {
         await aloneHere(nodeId, options)
-        // Another manager may have evicted the node, or taken a secret from it.
+        // Another manager may have evicted the node, or revoked its access to a secret.
         await store.upToDate()
         checkOneHolder(store.state(), nodeId)
       }),
@@ -160,9 +160,10 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     taskStatus: async ({ nodeId }, updates) => {
       // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.
       if (updates.length === 0) await store.upToDate()
-      // The message of a complete task is the result of a function, which may say anything.
+      // Complete tasks are ignored here. Their message is the result of a function, and could be any string.
       const isStopping = updates.some(({ state, message }) => message === WORKER_STOPS && state !== 'complete')
-      // A host that repeats a task at once must not be given this node.
+      // Marks the node as disconnected, so that a task which the application retries at once is not assigned to this
+      // node.
       if (isStopping) hear(nodeId, 'disconnected')
       // The reports of a thousand tasks would not fit into one entry of a log in etcd.
       for (let at = 0; at < updates.length; at += UPDATES_PER_ENTRY)

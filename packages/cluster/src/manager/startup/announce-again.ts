@@ -7,8 +7,9 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
   before.managers === after.managers ? [] : null
 
 /**
- * Announces this manager's event generation again whenever another manager announces its own for the first time. That
- * manager may have read the list from a snapshot of release 0.1, which omits the generations.
+ * Announces again which event generation (log format version) this manager reads, whenever another manager announces
+ * its generation for the first time. That manager may have read the list from a snapshot of release 0.1, which omits
+ * the generations.
  *
  * @throws the reason of `signal`.
  */

@@ -7,14 +7,17 @@ import { decodeMembership, encodeMembership, MEMBERSHIP } from '../log/etcd/own-
 import { foundInEtcd, joinAsManager } from './etcd-first-start.ts'
 import type { SharedLog } from './shared-log.ts'
 
-/** How a manager reaches etcd. */
+/** The settings with which a manager reaches etcd. */
 export interface EtcdLogOptions extends EtcdClientOptions {
-  /** Accepts the log in etcd as it is. The value is the epoch that the error for the refused log named. */
+  /**
+   * Accepts a log in etcd that was refused, for example after a rollback. The value is the epoch number from the error
+   * message.
+   */
   readonly [acceptRolledBackLog]?: number
 }
 
 /**
- * The managers' log in etcd, for several managers of one cluster.
+ * Stores the managers' log in etcd, so that a cluster can have several managers.
  *
  * @throws TypeError if an address is invalid, or is not protected by TLS with a client certificate.
  */
@@ -30,7 +33,9 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
   return logThrough(() => etcdClient(options), options[acceptRolledBackLog] ?? null)
 }
 
-/** The managers' log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use. */
+/**
+ * Returns the shared log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use.
+ */
 export function logThrough(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {
     connect,

@@ -40,16 +40,16 @@ export async function foundOn({ root, signer, discard }: NewRoot): Promise<Found
   }
 }
 
-/** How a new cluster is made. */
+/** The options for creating a new cluster. */
 export interface GenesisOptions {
-  /** Default is a new root of the cluster's own. */
+  /** The CA of the cluster. By default a new root is created. */
   readonly authority?: FoundingAuthority
   readonly signal?: AbortSignal
   /** A join token that never expires is created for each of these roles. The default is both roles. */
   readonly tokensFor?: readonly Role[]
 }
 
-/** Makes the first manager's identity and its join tokens. */
+/** Creates the first manager's identity and the first join tokens. */
 export async function newCluster(
   now: number,
   { authority, signal, tokensFor = ['worker', 'manager'] }: GenesisOptions = {},

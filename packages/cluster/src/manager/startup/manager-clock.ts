@@ -3,12 +3,15 @@ import { systemClock } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
 import type { SteadyClock } from '../../system/steady-clock.ts'
 
-/** Node 20.19, the oldest version that runs this program, is from March 2025. An earlier time must be wrong. */
+/**
+ * A clock that shows an earlier time must be wrong. Node 20.19, the oldest version that runs this program, is from
+ * March 2025.
+ */
 export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
 
 /**
- * Machines without a hardware clock start in the past. Their time is corrected within seconds after they reach the
- * network.
+ * How long the manager waits for a wrong clock to be corrected. Machines without a hardware clock start with a time in
+ * the past. Their time is corrected within seconds after they reach the network.
  */
 export const CORRECTION_MS = 60_000
 
@@ -29,13 +32,13 @@ export interface ManagerClockOptions {
 }
 
 /**
- * The system clock, except while it shows a time before this manager joined the cluster. Time then runs on from the
- * moment when the manager's certificate was issued, until the clock is corrected or {@link CORRECTION_MS} have passed.
- * A manager that used such a wrong clock would replace valid certificates, its own first, with certificates that no
- * peer accepts.
+ * Returns the system clock, with one exception. If the system clock shows a time before this manager joined the
+ * cluster, the manager counts from the issue time of its own certificate instead. That lasts until the clock is
+ * corrected or {@link CORRECTION_MS} have passed. With such a wrong clock, the manager would replace valid
+ * certificates, its own first, with certificates that no peer accepts.
  *
- * A clock that is merely behind the certificate is trusted. The certificate may have been issued while the clock was
- * ahead, and using its time would expire evictions too early.
+ * The system clock is still trusted if it is only earlier than the certificate's issue time. The certificate may have
+ * been issued while the clock was ahead, and using that issue time would expire evictions too early.
  */
 export function managerClock(options: ManagerClockOptions): ManagerClock {
   const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options

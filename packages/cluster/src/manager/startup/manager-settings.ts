@@ -18,8 +18,8 @@ import { type ReplicaSettings, resolveReplicaOptions } from './replicas/replica-
 import type { SharedLog } from './shared-log.ts'
 
 /**
- * How a manager is started, by a host's program or from the command line. An option that needs no conversion reaches
- * its user as it was given.
+ * The resolved settings of a manager, from a program or from the command line. Options that need no conversion are
+ * passed on unchanged.
  */
 export type ManagerSettings = Converted & Omit<AnyManagerOptions, keyof Converted | 'log' | 'managers' | 'token'>
 
@@ -29,34 +29,34 @@ interface Converted {
   readonly listen: Address | null
   /** The address for remote operators; null for none. */
   readonly operatorListen: Address | null
-  /** Null advertises the address on which the manager listens. */
+  /** The address to advertise. If null, the manager advertises the address on which it listens. */
   readonly advertise: Address | null
-  /** Null for the log in the data directory. */
+  /** The shared log; null if the log is in the data directory. */
   readonly shared: SharedLog | null
   /** Null for a manager with a key file. */
   readonly replicas: ReplicaSettings | null
-  /** The anchor that records the position of the log in the data directory; null for none. */
+  /** The rollback anchor, which records the position of the log in the data directory; null for none. */
   readonly anchoring: Anchoring | null
-  /** Null for a root whose key is in the log. */
+  /** The location of the root key; null if the key is in the log. */
   readonly root: RootPlace | null
   /** A CA to found the cluster on; null creates a new one. */
   readonly ownCa: OwnCa | null
   readonly issueFrom: IssueFrom
-  /** Where secrets are kept outside of the cluster. */
+  /** The external stores of secrets, by name. */
   readonly sources: Sources
   readonly trustDomain: TrustDomain | null
-  /** Null to found a cluster at the first start. */
+  /** The settings for joining a cluster. If null, the first start founds a new cluster. */
   readonly join: JoinAsManager | null
   /** A new cluster gets a join token that never expires for each of these roles. */
   readonly tokensFor: readonly Role[]
-  /** Receives these tokens, which are not stored. */
+  /** Receives the tokens of `tokensFor`, which are not stored. */
   readonly onToken: (token: NewTokenAnswer) => void
   /**
    * Called when the state exists. Returns the unlock key, or null to open without one. With `wait` the manager stays
    * locked until an operator unlocks it.
    */
   readonly unlockKey: (isLocked: boolean) => Uint8Array | 'wait' | null
-  /** The name of the command that messages tell the operator to run. */
+  /** The command name that messages use in their instructions. */
   readonly command: string
   /** Stops the start, or the running manager. */
   readonly signal: AbortSignal
@@ -82,7 +82,7 @@ function keyFor(isLocked: boolean, unlockKey: AnyManagerOptions['unlockKey']): U
 
 function joinWith(managers: readonly string[] | undefined, token: string | undefined): JoinAsManager | null {
   if (managers === undefined && token === undefined) return null
-  // Without the one or the other it would found a cluster of its own.
+  // If the addresses or the token were missing, the manager would found a separate cluster by mistake.
   if (managers === undefined || managers.length === 0)
     throw new TypeError(
       "openManager: managers is missing or empty; give the addresses of managers to join, such as ['HOST:PORT'], or leave the token out",

@@ -25,7 +25,7 @@ export interface PartsOptions extends KeyOutside {
   readonly fail: (error: unknown) => void
   /** The default is the system clock. */
   readonly clock?: Clock
-  /** Fires when the manager stops. */
+  /** Aborts when the manager stops. */
   readonly signal: AbortSignal
 }
 
@@ -61,7 +61,8 @@ export async function openParts(opened: Opened, options: PartsOptions) {
     ...(options.clock === undefined ? {} : { system: options.clock }),
   })
   const { now, sleep } = clock
-  // This manager may have run release 0.1 before, so it announces its event generation.
+  // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
+  // read now.
   const known = store.state().managers.get(nodeId)
   if (known !== undefined)
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])

@@ -7,7 +7,7 @@ import type { Operations } from '../operations/dispatch.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
 import type { Store } from '../state/store.ts'
 
-/** A manager that serves its cluster. */
+/** A manager that is unlocked and serves its cluster. */
 export interface Serving {
   readonly clusterId: string
   readonly nodeId: string
@@ -18,9 +18,9 @@ export interface Serving {
   readonly isReadOnly: () => boolean
   readonly operations: Operations
   readonly store: Store
-  /** Every wait that a host can observe goes by this clock. */
+  /** The clock for every wait that the application can observe. */
   readonly clock: Clock
-  /** TLS for the host's own services between its nodes. */
+  /** TLS for the application's own services between nodes. */
   readonly services: ServiceTls
   readonly http: ManagerHttp
   readonly events: EventStream<ManagerAnnouncement>

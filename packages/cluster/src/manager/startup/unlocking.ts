@@ -13,7 +13,7 @@ import type { ManagerParts } from '../ports/parts.ts'
 import { statePlaces } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
-/** What an unlocked manager works on. */
+/** The log engine, keys and ids that are available after unlocking. */
 export interface Opened extends Pick<ManagerParts, 'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
   readonly sightingsFile: SightingsFile
@@ -35,14 +35,17 @@ export function namesIn(content: KeyFileContent): { readonly clusterId: string; 
   return parseNodeSubject(leaf.subject)
 }
 
-/** How to open a manager's state. */
+/** The options for opening a manager's key file and log. */
 export interface OpenOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
-  /** Null if the manager is not locked. The wrapper forgets the unlock key when everything is open and re-wrapped. */
+  /**
+   * The key wrapper of the unlock key; null if the manager is not locked. The wrapper wipes the unlock key after all
+   * keys are decrypted and encrypted again.
+   */
   readonly wrapper: DerivedKeyWrapper | null
   readonly now: () => number
 }
 
-/** Opens key file and log. */
+/** Opens the manager's key file and its log. */
 export async function openManager(
   dataDirectory: string,
   { wrapper, shared, anchoring, now, signal }: OpenOptions,
@@ -80,7 +83,7 @@ export async function openManager(
     }).catch(throwWithWayOut)
     if (wrapper !== null) {
       try {
-        // One write wraps all that the key file holds with a key that opens nothing else.
+        // One write encrypts the whole key file again, with a derived key that is used for nothing else.
         await log.rewrap(wrapper)
       } catch (error) {
         await log.close()

@@ -19,7 +19,7 @@ function removedNodes({ before, after, events }: ClusterChange): readonly Manage
 
 function endedTasks({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   if (before.tasks === after.tasks) return []
-  // With a short history, one entry can end a task and forget it.
+  // If the task history is short, one log entry can both end a task and remove it from the history.
   const reports = new Map<string, End>()
   for (const each of events ?? [])
     if (each.part === 'tasks' && each.event.type === 'task-reported') reports.set(each.event.id, each.event)

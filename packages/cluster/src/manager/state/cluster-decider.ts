@@ -40,7 +40,7 @@ const decidePart = <Part extends PartName>(
   { part, command }: CommandTo<Part>,
 ): readonly EventOf<Part>[] => parts[part].decide(state[part], command).map((event): EventOf<Part> => ({ part, event }))
 
-/** Returns a manager that cannot read this generation of events, or null. */
+/** Returns a manager that cannot read this generation (format version) of events, or null. */
 const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
   [...managers].find(([, { reads }]) => reads < generation) ?? null
 
@@ -54,7 +54,8 @@ function forgetReaders(state: ClusterState, secretId: string): readonly ClusterE
 function decideOne(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
   if (input.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
-  // An older manager may join later. The managers then count in memory alone, and can still remove nodes.
+  // A manager of an older release may join later. Absences are then tracked only in memory, and nodes can still be
+  // removed.
   if (input.part === 'absences' && olderManager(state, TEMPORARY_GENERATION) !== null) return []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)

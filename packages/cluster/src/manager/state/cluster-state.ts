@@ -10,7 +10,7 @@ export type Events = { readonly [Part in PartName]: Parameters<Parts[Part]['evol
 
 /** The durable state of the cluster: the state of each part, all from one log. */
 export interface ClusterState extends States {
-  /** How many bytes secrets and tasks take in a snapshot. */
+  /** The size of all secrets and tasks in a snapshot, in bytes. */
   readonly storedBytes: number
   /** The last event since the snapshot that dropped a secret's value. Earlier log entries may still hold the value. */
   readonly lastDrop: object | null
@@ -31,5 +31,8 @@ export type EventOf<Part extends PartName> = {
 export type ClusterCommand = CommandTo<PartName>
 export type ClusterEvent =
   | EventOf<PartName>
-  /** In snapshots only: the registry's state is plain data by its contract. */
+  /**
+   * This event occurs only in snapshots. It can hold the token registry's state directly, because that state is plain
+   * data.
+   */
   | { readonly part: 'tokens-kept'; readonly state: TokenRegistry }

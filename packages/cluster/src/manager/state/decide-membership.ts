@@ -46,7 +46,10 @@ function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterabl
   )
 }
 
-/** Renewals may fill half of the list. The other half is reserved for evictions that take a right away. */
+/**
+ * Certificates that a renewal has superseded may fill half of the eviction list. The other half is reserved for
+ * evictions that revoke a right.
+ */
 const MAX_SUPERSEDED = MAX_EVICTIONS / 2
 
 function decideEvictions(

@@ -17,14 +17,14 @@ function kindOf(change: unknown): EventKind<unknown> | null {
   return part === 'tokens-kept' ? TOKENS_KEPT : (KINDS.get(part)?.get(event?.type) ?? null)
 }
 
-/** The generation of events that a manager must be able to read to understand this event. */
+/** Returns the generation (format version) that a manager must support to read this event. */
 export function generationOf(change: ClusterEvent): number {
   const kind = kindOf(change)
   if (kind === null || kind.effect === 'snapshot-only' || !('event' in change)) return 1
   return typeof kind.generation === 'number' ? kind.generation : kind.generation(change.event)
 }
 
-/** Whether one of the events takes something away. A rollback of the log would give it back. */
+/** Whether one of the events revokes or uses up a right. A rollback of the log would restore that right. */
 export const takesAway = (events: readonly ClusterEvent[]): boolean =>
   events.some((event) => kindOf(event)?.effect === 'takes')
 

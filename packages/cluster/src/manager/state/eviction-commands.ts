@@ -4,7 +4,7 @@ import { forgetGrantee } from './reader-commands.ts'
 import { withdrawIntermediates } from './withdraw-intermediates.ts'
 
 /**
- * Returns the commands that evict a node. They end its membership, its living tasks with their grants, and the
+ * Returns the commands that evict a node. They end its membership, its active tasks with their grants, and the
  * certificates that it has issued.
  */
 export function evictionCommands(

@@ -2,7 +2,7 @@ import type { Concerned, Follower } from '../../storage/follow.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { Store } from './store.ts'
 
-/** Yields the values of a follower of the state, until the signal fires. */
+/** Yields the values that a follower computes from the state, until the signal aborts. */
 export async function* followUntil<Value>(
   store: Pick<Store, 'follow'>,
   concerned: Concerned<ClusterState>,

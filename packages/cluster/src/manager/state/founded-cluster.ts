@@ -8,7 +8,7 @@ export const foundedCluster = (state: ClusterState): FoundedAuthority => {
   return state.authority
 }
 
-/** Returns the root certificate that is in force in `state`. */
+/** Returns the current root certificate of `state`. */
 export function rootOf(state: ClusterState): Certificate {
   return parseCertificate(foundedCluster(state).roots[0].certificate)
 }

@@ -4,17 +4,17 @@ import type { Decider } from '@leastwise/base'
 export type EventKind<Event> =
   | {
       /**
-       * `takes` if the event takes a right away or uses it up, so that a rollback of the log would give it back.
+       * `takes` if the event revokes a right or uses it up, so that a rollback of the log would restore the right.
        * Otherwise `gives`.
        */
       readonly effect: 'gives' | 'takes'
       /**
-       * The generation that every manager must read before the event may be written: see `event-generation.ts`. Use a
-       * function if only some fields need a later generation.
+       * The generation (format version) that every manager must support before the event may be written: see
+       * `event-generation.ts`. Use a function if only some fields need a later generation.
        */
       readonly generation: number | ((event: Event) => number)
     }
-  /** The event is skipped if it occurs in a log entry. */
+  /** The event is valid only in a snapshot. It is skipped if it occurs in a log entry. */
   | { readonly effect: 'snapshot-only' }
 
 /** One part of the cluster's state. Each part is registered in `all-parts.ts`. */

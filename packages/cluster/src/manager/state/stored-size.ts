@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 
 /**
- * The most bytes that secrets and tasks may take in the log. A snapshot holds 1 GiB; the rest is for nodes, their
+ * The size limit for all secrets and tasks in the log. A snapshot holds 1 GiB. The rest of that is for nodes,
  * certificates, tokens and evictions.
  */
 // Limit (Secrets and tasks): all secrets and tasks, as the log holds them | $ | `CLUSTER_FULL`

@@ -15,7 +15,7 @@ function isAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
   if (event.type === 'lifetime-set' || authority.phase === 'unfounded') return true
   // An imported intermediate is also signed by the root, and its key is in the log. A reader of the log could use that
-  // key to make a root of it.
+  // key to forge a new root.
   if (event.type === 'rotation-started' && (authority.roots[0].intermediates ?? []).length > 0) return false
   return isRootVouchedFor(authority, event, systemVerifier)
 }
@@ -38,7 +38,7 @@ export function applyEntry(
 }
 
 /**
- * The state that a snapshot holds.
+ * Decodes the state in a snapshot.
  *
  * @throws {@link ClusterError} `ROOT_NOT_VOUCHED`
  */

@@ -16,8 +16,8 @@ const SECOND_MS = 1000
 const BEGIN = '-----BEGIN'
 
 /**
- * Returns no certificates for invalid PEM. A manager must not be able to block its own removal by writing an invalid
- * certificate into the log.
+ * Parses certificates, and returns none for invalid PEM. A manager must not be able to block its own removal by writing
+ * an invalid certificate into the log.
  */
 function parseIssuers(pem: string): readonly Certificate[] {
   try {
@@ -28,7 +28,9 @@ function parseIssuers(pem: string): readonly Certificate[] {
   }
 }
 
-/** The nodes whose certificate was issued by an intermediate of this manager other than `kept`. */
+/**
+ * Returns the nodes whose certificate was issued by an intermediate of this manager, except by the intermediate `kept`.
+ */
 function nodesBelow({ membership }: ClusterState, managerId: string, kept: string | null): readonly NodeId[] {
   // Thousands of nodes share few issuers. The PEM after the leaf is the same string for all nodes of one issuer.
   const known = new Map<string, boolean>()
@@ -49,12 +51,12 @@ function nodesBelow({ membership }: ClusterState, managerId: string, kept: strin
     .map(({ nodeId }) => nodeId)
 }
 
-/** The events for this many nodes fit into one entry of a log in etcd. */
+/** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
 const NODES_PER_ENTRY = 1000
 
 /**
- * A node that never was a manager has issued nothing. This check saves a scan of all nodes for each such node, and many
- * of them may be removed at once.
+ * Whether a node may have issued certificates, which requires that it was a manager. This check avoids a scan of all
+ * nodes for each removed worker, and many workers may be removed at once.
  */
 function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
   const node = nodeOf(membership, nodeId)
@@ -62,8 +64,8 @@ function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
 }
 
 /**
- * Tells the nodes below a manager's intermediates to renew, in batches. Call it before {@link withdrawIntermediates}.
- * The one log entry of that call then stays small, however many nodes there are.
+ * Asks the nodes whose certificates come from a manager's intermediates to renew, in batches. Call it before
+ * {@link withdrawIntermediates}. The single log entry of that call then stays small, however many nodes there are.
  */
 export async function requestRenewalsBelow(
   store: Store,

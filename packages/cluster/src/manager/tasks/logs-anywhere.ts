@@ -9,14 +9,14 @@ import type { Store } from '../state/store.ts'
 /** Options of {@link logsAnywhere}. */
 export interface LogsAnywhereOptions {
   readonly nodeId: string
-  /** For the nodes that are connected to this manager. */
+  /** Reads the output from nodes that are connected to this manager. */
   readonly here: Pick<LogBroker, 'read'>
   readonly presence: Pick<PresenceBoard, 'managerOf'>
   readonly store: Pick<Store, 'state'>
   readonly identity: () => ManagerIdentity
 }
 
-/** Reads what tasks print, whichever manager their nodes are connected to. */
+/** Returns a reader for the output of tasks. It works for nodes that are connected to any manager. */
 export const logsAnywhere = ({
   nodeId,
   here,

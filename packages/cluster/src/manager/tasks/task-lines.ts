@@ -7,7 +7,7 @@ import { findTask, hasBegun, hasEnded, type TaskRecord } from '../state/parts/ta
 import type { Store } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 
-/** Where lines come from. */
+/** The dependencies for reading a task's output. */
 export interface TaskLinesOptions {
   readonly store: Pick<Store, 'follow' | 'state'>
   readonly logs: Pick<LogBroker, 'read'>
@@ -41,8 +41,8 @@ export function* linesOf({ stream, at, data, missed }: TaskOutput): Generator<Ta
 const QUIET_MS = 2_000
 
 /**
- * Yields a task's output until the task has ended. Stock Docker engines never end a followed stream. For them the
- * iteration ends when the task has ended and has printed nothing for a while.
+ * Yields a task's output until the task has ended. Docker engines never end a followed stream. For them the iteration
+ * ends when the task has ended and has printed nothing for a while.
  *
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
@@ -64,7 +64,7 @@ export async function* outputToItsEnd(
   try {
     quietSince = performance.now()
     for await (const output of logs.read({ nodeId, taskId: id }, { follow: true, since, signal: until })) {
-      // The time that the reader takes does not count as silence.
+      // The time that the reader needs for a line does not count as time without output.
       quietSince = Number.POSITIVE_INFINITY
       yield output
       quietSince = performance.now()
@@ -78,7 +78,7 @@ export async function* outputToItsEnd(
 }
 
 /**
- * What a task has printed and its node still has, line by line; with `follow` until the task has ended.
+ * Yields the lines of a task's output that its node still stores. With `follow`, it continues until the task has ended.
  *
  * @throws ClusterError `NOT_FOUND`
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`

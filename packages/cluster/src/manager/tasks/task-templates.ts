@@ -15,15 +15,15 @@ import { ClusterError } from '../../errors.ts'
 const BY_ENDING: ReadonlyMap<string, TemplateFormat> = new Map(
   Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'cnf', sh: 'shell' } as const),
 )
-/** Such as `.env`, `shop.env` and `.env.production`. */
+/** Matches file names such as `.env`, `shop.env` and `.env.production`. */
 const ENV_FILE = /(?:^|\.)env(?:$|[._-])/i
 const FORMATS: readonly TemplateFormat[] = ['cnf', 'configparser', 'env', 'ini', 'json', 'none', 'shell', 'url', 'yaml']
 
 const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as TemplateFormat)
 
 /**
- * Whether a command has only a shell read a file of its secrets, as in `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of
- * the same name in another directory does not count.
+ * Whether the command loads the file with a shell and with no other reader, as in
+ * `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of the same name in another directory does not count.
  */
 function sources(command: readonly string[], file: string): boolean {
   const script = command
@@ -48,7 +48,7 @@ function formatOf(file: string, command: readonly string[]): TemplateFormat | un
   return sources(command, file) ? 'shell' : 'env'
 }
 
-/** Parses a template, and names it in a refusal. */
+/** Parses a template. An error message includes the template's name. */
 async function parseNamed(name: string, text: string, format: TemplateFormat): Promise<Template> {
   return await parseTemplate(text, format).catch((error: unknown) => {
     throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
@@ -100,7 +100,8 @@ export async function templatesOf(
   return { templates: Object.fromEntries(templates) }
 }
 
-// A shell passes no other names to programs. Only the worker sets variables with the prefix `LEASTWISE_`.
+// Matches valid variable names. A shell does not pass other names to programs. Only the worker may set variables with
+// the prefix `LEASTWISE_`.
 const VARIABLE = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
 const IS_SECRET = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
 const RUN_SECRETS = '/run/secrets/'

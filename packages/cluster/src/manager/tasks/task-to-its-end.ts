@@ -5,7 +5,7 @@ import { hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts
 import { linesOf, outputToItsEnd, type TaskLinesOptions } from './task-lines.ts'
 import { watchTask } from './watch-task.ts'
 
-/** The pause between two attempts to read from a node that refuses at once. */
+/** The pause between two attempts to read output, if the node refuses the request immediately. */
 const AGAIN_MS = 1_000
 /** How often the state of a task's node is checked. */
 const LOOK_MS = 1_000
@@ -20,7 +20,7 @@ export interface TaskToItsEndOptions extends TaskLinesOptions {
 
 /**
  * Yields a task's output as it arrives. It also yields the task itself: at the start, whenever its node disconnects or
- * reconnects, and at the end. It waits for a disconnected node.
+ * reconnects, and at the end. If the node is disconnected, it waits for the node.
  *
  * @throws ClusterError `NOT_FOUND` if the task or its node is removed before the task ends.
  */
@@ -70,7 +70,7 @@ export async function* taskToItsEnd(
         if (done === true) break
         since = output.at + TICK_MS
         for (const { missed, ...line } of linesOf(output)) {
-          // The gap is marked on stderr, since the caller may be writing stdout to a file.
+          // Missing output is reported on stderr, since the caller may be writing stdout to a file.
           if (missed === true) yield gap()
           yield line
         }

@@ -12,7 +12,7 @@ const LOOK_MS = 250
 interface WaitOptions {
   readonly store: Pick<Store, 'follow' | 'state' | 'upToDate'>
   readonly clock: Clock
-  /** The task with the state of its node. */
+  /** Returns the task with the state of its node. */
   readonly inspect: () => AwaitedTask
 }
 

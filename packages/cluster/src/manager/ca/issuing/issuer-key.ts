@@ -24,7 +24,7 @@ export interface CertifiedKey {
   readonly certificate: string
 }
 
-/** The data of a manager's own intermediate. It is stored sealed in the key file. */
+/** The keys and certificate of a manager's own intermediate CA. They are stored encrypted in the key file. */
 export interface KeptIssuer {
   readonly current: CertifiedKey | null
   readonly pending: RequestedKey | null
@@ -32,7 +32,7 @@ export interface KeptIssuer {
   readonly exposed: string | null
 }
 
-/** The name of the issuer's data among the sealed values of the key file. */
+/** The name under which the key file stores the encrypted issuer data. */
 export const ISSUER = 'issuer'
 
 export const NO_ISSUER: KeptIssuer = { current: null, pending: null, exposed: null }
@@ -59,7 +59,7 @@ export function decodeIssuer(bytes: Uint8Array | null): KeptIssuer {
 }
 
 /**
- * Opens an authority from the key and the intermediate, below the cluster's current issuer.
+ * Opens the manager's intermediate CA from its key and certificate, below the cluster's current issuer.
  *
  * @throws IdentityError `AUTHORITY_KEY_MISMATCH` or `AUTHORITY_CHAIN_INVALID` if they do not belong together.
  */
@@ -68,12 +68,15 @@ export async function openIntermediate(
   { certificate: root, intermediates }: IssuingParts,
 ): Promise<Authority> {
   const parts = { certificate: parseCertificate(pem), signer: openSigner(privateKey) }
-  // The root itself must have signed the intermediate, whichever chain is sent after the leaf.
+  // The root itself must have signed the intermediate, regardless of the chain that is sent with a leaf certificate.
   await openAuthority({ ...parts, intermediates: [parts.certificate, root] }, system)
   return await openAuthority({ ...parts, intermediates: [parts.certificate, ...intermediates] }, system)
 }
 
-/** Issues from the intermediate. Lifetimes are shortened so that no certificate expires after the intermediate. */
+/**
+ * Returns an authority that signs with the intermediate. It shortens lifetimes so that no certificate expires after the
+ * intermediate.
+ */
 export function issueFrom(authority: Authority): SigningAuthority {
   const local = localAuthority(authority, system)
   return {

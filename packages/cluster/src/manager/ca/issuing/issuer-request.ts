@@ -7,25 +7,25 @@ import { foundedCluster } from '../../state/founded-cluster.ts'
 import type { IssuerRecord, Signed } from '../../state/parts/issuer-list.ts'
 
 /**
- * Any writer of the log could write a request in the name of any manager. An intermediate in another manager's name
- * would stay valid after the eviction of the real requester. So a request is signed with the manager's node key, which
- * only a root has certified.
+ * The label in a signed request for an intermediate. Without a signature, any writer of the log could write a request
+ * in the name of another manager. That intermediate would stay valid after the real requester is evicted. So a request
+ * is signed with the manager's node key, which only a root has certified.
  */
 
 const LABEL = 'leastwise-orchestrator intermediate request v1'
 
 /**
- * How long a request is valid. An old request must not be answered, since an attacker may have found its key. The
- * clocks of managers differ by less than this.
+ * How long a request is valid. An old request must not be answered, since an attacker may have obtained its key. The
+ * clocks of managers must differ by less than this time.
  */
 export const REQUEST_LIFE_MS = 3_600_000
 
 export interface IssuerRequest {
   readonly clusterId: string
   readonly nodeId: string
-  /** PEM. */
+  /** The certificate request, in PEM. */
   readonly csr: string
-  /** Epoch milliseconds. */
+  /** The time of the request, in epoch milliseconds. */
   readonly at: number
 }
 

@@ -24,12 +24,12 @@ import { fingerprintOf } from './fingerprint.ts'
 import { createRetryQueue, type Refusal } from './retry-queue.ts'
 import { unsignedIn } from './unsigned.ts'
 
-/** The dependencies of issuing. */
+/** The dependencies for issuing certificates. */
 export interface IssuingOptions extends Pick<ManagerParts, 'now' | 'store'>, Partial<Pick<ManagerParts, 'sleep'>> {
-  /** The holder of the root key when that key is not in the log. */
+  /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly outside: RootSigner | null
   /**
-   * The intermediate that issues workers' certificates. With null the root signs for workers, as it does for managers.
+   * The intermediate that issues the certificates of workers. If null, the root signs them, as it does for managers.
    */
   readonly own?: OwnIssuer | null
   readonly signal: AbortSignal
@@ -37,10 +37,11 @@ export interface IssuingOptions extends Pick<ManagerParts, 'now' | 'store'>, Par
   readonly onPutOff?: (refusal: Refusal) => void
 }
 
-// One slow signature raises the latency estimate for the next few certificates.
+// The decay factor of the signing latency estimate. One slow signature raises the estimate for the next few
+// certificates.
 const LATENCY_DECAY = 0.9
 
-/** Opens the authority that signs now: the key in the log, or the outside holder of the key. */
+/** Opens the authority that signs now. It uses the key in the log, or else the external signer. */
 const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Promise<SigningAuthority> =>
   parts.privateKey === null && outside?.ca
     ? // The external CA's certificates are verified against the root itself. The cross-signed root follows them in the
@@ -69,8 +70,8 @@ export function createIssuing(options: IssuingOptions): Issuing {
     // Only the root signs the certificates of managers.
     const authority = own !== null && role === 'worker' ? await own.authority(issuer) : await openOnce(issuer)
     const at = now()
-    // A certificate never expires after its issuers, whatever the configured lifetime and the age of the root. An
-    // expired cross-signed root vouches for nothing, so it is ignored.
+    // A certificate never expires after its issuers, regardless of the configured lifetime and the age of the root. An
+    // expired cross-signed root is of no use, so it is ignored.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
     const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_LIFETIME_MS
@@ -83,8 +84,8 @@ export function createIssuing(options: IssuingOptions): Issuing {
       ...(zone === undefined ? {} : { zone }),
     }
     const { spiffe } = state
-    // An intermediate from before the cluster had a trust domain cannot issue SPIFFE IDs. The next intermediate can,
-    // and it is requested already.
+    // An intermediate that was issued before the cluster had a trust domain cannot issue SPIFFE IDs. The next
+    // intermediate can, and has been requested already.
     const named = spiffe !== null && authority.intermediates.every((issuer) => mayGiveIdsOf(spiffe, issuer))
     const certificate = await authority.issue(
       request?.pem === csr ? request : parseCsr(csr),
@@ -95,9 +96,9 @@ export function createIssuing(options: IssuingOptions): Issuing {
       // The node may have a newer request or another role by now. This certificate is then dropped.
       const current = nodeOf(latest.membership, nodeId)
       if (current?.csr !== csr || current.roleEpoch !== roleEpoch || current.certificate !== null) return []
-      // A certificate of the previous root must not be handed out after another root has begun to issue.
+      // A certificate of the previous root must not be given to a node after a new root has begun to issue.
       if (issuingPartsOf(foundedCluster(latest), now()).issuerId !== issuer.issuerId) return []
-      // Nor must a certificate be handed out whose intermediate was withdrawn in the meantime.
+      // A certificate must not be given to a node if its intermediate was revoked in the meantime.
       if (authority.intermediates.some(revokedIssuers(() => latest, now))) return []
       const { serial, notAfter } = certificate
       const pem = formatCertificateChain([certificate, ...authority.intermediates])
@@ -119,7 +120,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
     await issueNow(nodeId)
   }
 
-  /** A request that needs a key held elsewhere is left to the manager with that key, which sees it in the log. */
+  /** If this manager lacks the signing key, the request stays in the log. The manager with that key then signs it. */
   const issueOrLeave = async (nodeId: string, request?: Csr): Promise<void> => {
     try {
       await issueNow(nodeId, request)

@@ -8,7 +8,7 @@ interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'key
   readonly clock: Clock
 }
 
-/** Renews this manager's own certificate in time, and whenever `wake` resolves. */
+/** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
 export async function keepRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
   // A certificate that another replica has renewed needs a new schedule.
   for (;;) {

@@ -18,7 +18,10 @@ export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' 
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
-/** An attacker with the former key can renew until its certificate is revoked, and may be faster than this manager. */
+/**
+ * The limit on renewal attempts. An attacker with the former key can also renew until the former certificate is
+ * revoked, and may be faster than this manager.
+ */
 const MAX_TRIES = 3
 
 export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {

@@ -40,7 +40,7 @@ export interface OwnIssuerOptions
 const STEP_MS = 250
 /** The pause after a failed write to the log or the key file. */
 const PAUSE_MS = 2_000
-/** A request is repeated long before it expires, because clocks may differ. */
+/** A pending request is repeated after this time. That is long before it expires, because clocks may differ. */
 const ASK_AGAIN_MS = REQUEST_LIFE_MS / 2
 
 const missing = (): ClusterError =>
@@ -49,7 +49,7 @@ const missing = (): ClusterError =>
     'this manager has no intermediate to issue from yet; a manager that has the key of the root signs one for it',
   )
 
-/** Renewal is due at half the lifetime. The other half is the time for a manager with the root key to answer. */
+/** Returns the renewal time: half of the lifetime. The other half gives a manager with the root key time to answer. */
 const renewAt = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
 export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
@@ -64,7 +64,10 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     kept = next
   }
   const isRevoked = listedIssuers({ readView: () => viewOf(store.state().evictions), now })
-  /** Returns the intermediate in use, if its leaves are accepted and it is valid for at least another hour. */
+  /**
+   * Returns the current intermediate, if the certificates that it issues are accepted and it is valid for at least
+   * another hour.
+   */
   const usable = ({ certificate: root }: IssuingParts): CertifiedKey | null => {
     const { current } = kept
     const certificate = current === null ? null : parseCertificate(current.certificate)
@@ -102,7 +105,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const ask = async (): Promise<void> => {
     const asked = store.state().issuers.get(nodeId)?.pending ?? null
     const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
-    // The proof of a request is no longer valid when this manager has another certificate.
+    // The signature of a request is no longer accepted after this manager's certificate has changed.
     const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
     if (isAsking && isProven && now() - asked.at < ASK_AGAIN_MS) return
     // The key is saved before the request is sent, since the answer is useless without the key.
@@ -126,7 +129,10 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     return now() >= renewAt(certificate) || (spiffe !== null && !mayGiveIdsOf(spiffe, certificate))
   }
   const inUse = (): string | null => (kept.current === null ? null : parseCertificate(kept.current.certificate).serial)
-  /** Revokes an exposed intermediate and all that it has issued, as soon as another intermediate is in use. */
+  /**
+   * Revokes an intermediate whose key was exposed, and all certificates that it has issued, as soon as another
+   * intermediate is in use.
+   */
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
@@ -152,7 +158,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     },
     expose: async () => {
       await inTurn(async () => {
-        // A pending key was exposed in the same way, so it is dropped.
+        // A pending key was stored in the same file and is exposed too, so it is dropped.
         await keep({ current: kept.current, pending: null, exposed: kept.exposed ?? inUse() })
       })
     },

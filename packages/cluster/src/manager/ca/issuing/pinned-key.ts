@@ -3,7 +3,7 @@ import type { UnpinningAnswer } from '../../../contract/answers.ts'
 import { keyFingerprint } from '../../../system/key-fingerprint.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 
-/** The name of the pin among the companions of the key file. */
+/** The name of the key file entry that marks the manager's key as pinned. */
 const PINNED = 'pinned-key'
 
 /** Returns the manager's key if it is pinned. Renewals keep a pinned key. A new key is not pinned. */

@@ -10,9 +10,12 @@ export interface Refusal {
   readonly retryable: boolean
 }
 
-/** Requests that could not be signed and are tried again. */
+/** A queue that retries certificate requests which could not be signed. */
 export interface RetryQueue {
-  /** Signs for all these nodes, and keeps refused requests for a retry. Rejects on any error other than a refusal. */
+  /**
+   * Signs the requests of all these nodes, and keeps refused requests for a retry. Rejects on any error other than a
+   * refusal.
+   */
   readonly all: (nodeIds: Iterable<string>) => Promise<void>
   /**
    * Adds a refused request.
@@ -29,7 +32,7 @@ export interface RetryQueueOptions extends Pick<ManagerParts, 'sleep'> {
   readonly onPutOff: (refusal: Refusal) => void
 }
 
-/** The first pause. It doubles, up to the longest pause, while no request is signed. */
+/** The first pause before a retry. It doubles, up to the longest pause, while no request is signed. */
 export const FIRST_PAUSE_MS = 500
 export const LONGEST_PAUSE_MS = 30_000
 

@@ -15,9 +15,9 @@ export interface ShorteningOptions extends Pick<ManagerParts, 'announce' | 'node
 const STEP_MS = 500
 
 /**
- * Asks nodes to renew whose certificates last longer than the configured lifetime. It asks only nodes that are
- * connected, a few at a time. The log alone shows the remaining work, so the work continues after a restart and
- * includes nodes that return later.
+ * Finds nodes whose certificates last longer than the configured lifetime, and asks them to renew. Only connected nodes
+ * are asked, a few at a time. The remaining work is derived from the log, so it continues after a restart and includes
+ * nodes that reconnect later.
  */
 export async function keepLivesShort(options: ShorteningOptions, signal: AbortSignal): Promise<void> {
   const { nodeId: self, store, presence, renewSelf, now, announce } = options
@@ -30,7 +30,8 @@ export async function keepLivesShort(options: ShorteningOptions, signal: AbortSi
       command: { type: 'request-renewal', nodeId, now: at },
     }))
   }
-  // This manager renews once for each lifetime. After a failure the renewal schedule retries by itself.
+  // This manager renews its own certificate once for each change of the lifetime. After a failure, the regular renewal
+  // schedule retries.
   let renewedFor: number | null = null
   while (!signal.aborted) {
     try {

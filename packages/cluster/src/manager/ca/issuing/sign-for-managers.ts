@@ -44,8 +44,8 @@ async function sign(
 }
 
 /**
- * On a manager with the root key: signs the intermediates and the certificates of managers without that key, until the
- * signal fires.
+ * Signs the intermediates and certificates of managers that lack the root key, until the signal aborts. It runs on a
+ * manager that has the root key.
  *
  * A request without a valid proof stays pending, and costs one check per attempt.
  */
@@ -81,7 +81,7 @@ export async function signForManagers(
     })
     const { csr } = pending
     await store.commit((latest) =>
-      // The previous root must not vouch for a new intermediate.
+      // The previous root must not sign a new intermediate.
       issuingPartsOf(foundedCluster(latest), now()).issuerId === parts.issuerId
         ? [{ part: 'issuers', command: { type: 'record', managerId, csr, certificate, serial, notAfter } }]
         : [],

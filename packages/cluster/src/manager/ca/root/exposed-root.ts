@@ -4,17 +4,21 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 
 /**
- * Whether the log has the key of the root that will remain: the next root if there is one, or else the current root.
+ * Whether the log holds the key of the root that will remain: the next root during a rotation, and otherwise the
+ * current root.
  */
 const hasKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
   (rotation?.target?.root ?? inForce).privateKey !== null
 
-/** False while an exposed root waits to be replaced, or is being replaced. */
+/**
+ * Whether old connections may finish their requests. Returns false while a root with an exposed key is being replaced,
+ * or waits for that.
+ */
 export const mayDrain = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||
   (rotation.policy.isExposed !== true && (rotation.policy.drains === true || rotation.phase === 'finishing'))
 
-/** Whether connections under a former root may drain. Otherwise they are closed. */
+/** Whether connections under a former root may finish their open requests. Otherwise they are closed at once. */
 export const formerRootsDrain = (authority: FoundedAuthority): boolean =>
   authority.bridges[0]?.drains === true && mayDrain(authority)
 

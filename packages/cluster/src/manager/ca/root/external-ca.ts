@@ -33,7 +33,10 @@ export const caBehind =
       ...(settings.authenticator ? { authenticator: settings.authenticator } : {}),
     })
 
-/** Has each address sign a test request for a made-up cluster and node, and validates the certificates. */
+/**
+ * Tests the external CA. Each of its addresses signs a request for a made-up cluster and node, and the certificates are
+ * validated.
+ */
 export async function tryOut(
   ca: ExternalAuthority,
   { lifetimeMs, ...options }: { readonly now: number; readonly lifetimeMs: number; readonly signal: AbortSignal },

@@ -13,8 +13,8 @@ export function checkFitsLog(
   { externalCa: settings, rootSigner, issueFrom }: KeyOutside & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
-    // A hardware token may be meant for the next root. A manager that issues from an intermediate leaves all other
-    // signing to a manager with the root key.
+    // A hardware token may be configured for the next root only. A manager that issues from an intermediate leaves all
+    // other signing to a manager with the root key.
     if (root.privateKey !== null || rootSigner !== null || issueFrom === 'intermediate') return
     throw new ClusterError(
       'EXTERNAL_CA_NEEDED',

@@ -31,7 +31,7 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
   }
 }
 
-/** The errors that keys of other applications in the token may cause. */
+/** The error codes that a key of another application in the same token may cause. */
 const UNUSABLE: readonly IdentityErrorCode[] = [
   'HSM_KEY_ABSENT',
   'HSM_KEY_UNSAFE',
@@ -41,7 +41,7 @@ const UNUSABLE: readonly IdentityErrorCode[] = [
 
 const nameOf = (key: string, number: number): string => (number === 1 ? key : `${key} ${number}`)
 
-/** Finds a root's key by its public key. Labels are only for people. */
+/** Finds a root's private key by its public key. The key labels are not used for the search. */
 async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Signer> {
   const unusable: IdentityError[] = []
   for (const { kind, id } of await token.listKeys()) {
@@ -62,7 +62,7 @@ async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Si
   )
 }
 
-/** The key in an HSM. Give this at each start. */
+/** The location of the root key in a hardware security module (HSM). Pass these settings at each start. */
 export interface HsmSettings {
   /** Path of the PKCS #11 library. */
   readonly library: string

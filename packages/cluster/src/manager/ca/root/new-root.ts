@@ -15,7 +15,10 @@ export const nothing = async (): Promise<void> => {
   await Promise.resolve()
 }
 
-/** Makes a root. Its key stays with a root signer that makes keys, or else goes into the log. */
+/**
+ * Creates a root certificate. If the root signer can create keys, it keeps the key. Otherwise the key goes into the
+ * log.
+ */
 export async function makeRoot(
   rootSigner: RootSigner | null,
   options: { readonly now: number; readonly commonName?: string },
@@ -63,7 +66,7 @@ export async function soleRoot(pem: string, now: number, refusal: string): Promi
 
 /** A root, or an intermediate and its root, that the operator supplies. */
 export interface OwnCa {
-  /** PEM. */
+  /** The certificates, in PEM. */
   readonly certificates: string
   /**
    * The key of the intermediate if there is one, or else of the root, as PKCS #8 DER. Null if an external CA has it.

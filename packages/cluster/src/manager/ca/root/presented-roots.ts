@@ -12,10 +12,13 @@ import { observePeer, systemVerifier } from '@leastwise/identity/node'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { foundedCluster } from '../../state/founded-cluster.ts'
 
-/** Each connection costs one or two signature verifications, which take some tenths of a millisecond. */
+/**
+ * The number of connections that are checked in one turn of the event loop. Each needs one or two signature
+ * verifications, which take some tenths of a millisecond.
+ */
 const SEEN_PER_TURN = 8
 
-/** Tracks the open connections, and finds out below which root each peer's certificate is. */
+/** Tracks the open connections, and finds the root to which each peer's certificate chains. */
 export function watchPresentedRoots({
   clusterId,
   store,
@@ -32,7 +35,8 @@ export function watchPresentedRoots({
     fresh.add(socket)
     socket.once('close', () => {
       open.delete(socket)
-      // `fresh` may not be read for days: a finishing rotation only waits for old join tokens to expire.
+      // Closed sockets are removed here, because `fresh` may not be read for days while a rotation waits for old join
+      // tokens to expire.
       fresh.delete(socket)
     })
     if (foundedCluster(store.state()).rotation === null) fresh.clear()
@@ -49,7 +53,8 @@ export function watchPresentedRoots({
     const trust = { roots: rotationRootsOf(authority), clusterId, now: now() }
     const seen: RootObservation[] = []
     for (const [at, socket] of sockets.entries()) {
-      // After a change of the target there may be thousands of sockets, and nodes need answers meanwhile.
+      // Yields to the event loop. After a change of the target root there may be thousands of sockets to check, and
+      // nodes still need answers.
       if (at % SEEN_PER_TURN === SEEN_PER_TURN - 1) await nextTurn()
       try {
         const observed = observePeer(socket, trust)

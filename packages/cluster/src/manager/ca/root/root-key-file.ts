@@ -8,10 +8,10 @@ import { formatPrivateKey, privateKeyIn } from '../../../system/private-key.ts'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 import { nothing } from './new-root.ts'
 
-/** The option of `manager` that names the file. */
+/** The flag of `leastwise manager` that names the root key file. */
 export const ROOT_KEY_FILE = 'root-key-file'
 
-/** A key in PEM has a few hundred bytes. */
+/** The size limit for a key file. A key in PEM has a few hundred bytes. */
 const MAX_FILE_BYTES = 16 * 1024
 
 const usage = (problem: string, options?: ErrorOptions): ClusterError =>
@@ -23,7 +23,7 @@ const nameOf = (path: string, number: number): string => (number === 1 ? path : 
 const readKey = (path: string): Signer =>
   openSigner(privateKeyIn(readOwnFile(path, MAX_FILE_BYTES, usage), `the file that --${ROOT_KEY_FILE} names`))
 
-/** Finds a root's key by the public key that the log has. */
+/** Finds the file with a root's private key, by the public key of the root certificate. */
 function keyOf(path: string, { publicKey }: Certificate): Signer {
   for (let number = 1; existsSync(nameOf(path, number)); number += 1) {
     const signer = readKey(nameOf(path, number))

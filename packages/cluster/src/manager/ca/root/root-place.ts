@@ -4,7 +4,7 @@ import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '.
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
 
-/** Where the key of the current or the next root is, when it is not in the log. */
+/** The location of the key of the current or next root, when that key is not in the log. */
 export type RootPlace =
   | { readonly kind: 'external-ca'; readonly settings: ExternalCaSettings }
   | { readonly kind: 'signer'; readonly open: () => Promise<LocalRootSigner> }
@@ -34,7 +34,8 @@ export function fileRoot(path: string): RootPlace {
  *
  * - An address without a path means `/api/v1/cfssl/sign`, or `/authsign` with a token key. That key has 16 to 64 bytes,
  *   in hexadecimal.
- * - Without a client certificate the manager shows its own, which it does not have yet at the first start.
+ * - Without a client certificate, the manager presents its own certificate. At the first start it does not have one
+ *   yet.
  *
  * The CA has these jobs:
  *
@@ -42,8 +43,8 @@ export function fileRoot(path: string): RootPlace {
  *   cluster is founded, every server signs a trial request.
  * - **Sign operators,** through a profile named `leastwise-operator`, which also sets the lifetime:
  *   `"profiles": { "leastwise-operator": { "usages": ["signing", "client auth"], "expiry": "8h" } }`
- * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot do it, the cluster refuses the node by its own
- *   lists all the same.
+ * - **Revoke** at `…/revoke`, when a node is removed. If the CA cannot do it, the cluster still refuses the node by its
+ *   own lists.
  */
 export function externalRoot(options: ExternalRootOptions): RootPlace {
   const names = {

@@ -28,7 +28,10 @@ import { rootExposedBy } from './exposed-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRotation } from './start-rotation.ts'
 
-/** The options of the rotation driver. Any manager can run it: it continues from the phase that the log records. */
+/**
+ * The options of the rotation driver, which performs the steps of a root rotation. Any manager can run the driver,
+ * because the log records the current phase.
+ */
 export interface RotationDriverOptions
   extends Pick<
     ManagerParts,
@@ -43,14 +46,14 @@ export interface RotationDriverOptions
 export interface RotationDriver {
   /** Called for each connection with an authenticated peer. The rotation relies on the chain that the peer presents. */
   readonly saw: (socket: TLSSocket) => void
-  /** Drives rotations until the signal aborts. */
+  /** Performs the steps of root rotations until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 const STEP_MS = 500
 /** The delay before the next attempt when a new root could not be created. */
 const RETRY_MS = 60_000
-/** The events for this many nodes fit into one entry of a log in etcd. */
+/** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
 const NODES_PER_ENTRY = 1000
 
 /** Lists the members, and whether each is reachable. */
@@ -73,7 +76,10 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const order = async (plan: (state: ClusterState) => readonly ClusterCommand[]): Promise<FoundedAuthority> =>
     foundedCluster(await store.commit(plan))
 
-  /** Plans the next rotation if the root is still exposed. That mark must survive the end of the current rotation. */
+  /**
+   * Plans another rotation if the root's key is still exposed. The record of the exposure must survive the end of the
+   * current rotation.
+   */
   const stillExposed = (state: ClusterState): readonly ClusterCommand[] => {
     const { rotation } = foundedCluster(state)
     if (rotation?.policy.isExposed !== true) return []
@@ -81,7 +87,7 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   }
 
   let retryAt = 0
-  /** Starts a rotation away from an exposed root, as soon as removed managers can no longer read the log. */
+  /** Starts to replace a root whose key was exposed, as soon as removed managers can no longer read the log. */
   const replaceExposed = async ({ isExposed, ...policy }: RotationPolicy, signal: AbortSignal): Promise<void> => {
     if (isExposed !== true || now() < retryAt || !engine.isPrivate(store.state().membership)) return
     retryAt = now() + RETRY_MS
@@ -181,7 +187,8 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
         try {
           await step(signal)
         } catch (error) {
-          // Another command came in between, or a request was superseded. The next step sees the new state.
+          // Another command changed the state first, or a request was replaced by a newer one. The next step uses the
+          // new state.
           announce({ event: 'root-rotation-delayed', code: codeOf(error) ?? 'INTERNAL' })
         }
         await sleep(STEP_MS, undefined, { signal, ref: false }).catch(() => undefined)

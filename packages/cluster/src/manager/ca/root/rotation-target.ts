@@ -14,12 +14,12 @@ import { issuerInForce, NOT_HERE, system } from './root-at-hand.ts'
 
 const SERIAL_BYTES = 20
 
-/** The target of a root rotation. */
+/** The new root to which a root rotation moves. */
 export interface RotationTarget {
   readonly root: AuthorityRoot
   /** The new root, cross-signed by the current root. */
   readonly crossSigned: Certificate
-  /** Removes what was created for this root outside the log. Call it if the root is not used after all. */
+  /** Removes the data that was created for this root outside the log. Call it if the root will not be used. */
   readonly discard: () => Promise<void>
 }
 

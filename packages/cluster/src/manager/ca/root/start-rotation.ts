@@ -8,7 +8,7 @@ import { rotationTarget } from './rotation-target.ts'
 
 export interface RotationStart extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
-  /** Checked again with the state on which the start is decided. By default every start is wanted. */
+  /** Decides on the newest state whether the rotation should still start. By default it always starts. */
   readonly isWanted?: (authority: FoundedAuthority) => boolean
 }
 
@@ -31,7 +31,7 @@ export async function startRotation(
     await store.commit((state) => {
       start.isUsed = isWanted(foundedCluster(state))
       if (!start.isUsed) return []
-      // A planned rotation that takes the place of one for an exposed root still replaces that root.
+      // If this rotation replaces a rotation for an exposed root key, the old connections must still be closed at once.
       const drains = policy.drains === true && mayDrain(foundedCluster(state))
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },
@@ -39,7 +39,8 @@ export async function startRotation(
       ]
     })
   } catch (error) {
-    // An `IdentityError` is a refusal by the decider, so the root is not in the log. After any other error it may be.
+    // An `IdentityError` means that the command was refused, so the root is not in the log. After any other error, the
+    // root may be in the log.
     if (error instanceof IdentityError) await discard()
     throw error
   }

@@ -7,19 +7,27 @@ import type { Signed } from '../../state/parts/issuer-list.ts'
  * statement.
  */
 
-/** A manager that joined asks the others to wrap the cluster's data key for it. */
+/**
+ * The request of a new manager for access to the shared log. The other managers then encrypt the cluster's data key for
+ * it.
+ */
 export interface AdmissionRequest {
   readonly clusterId: string
   readonly nodeId: string
-  /** The name of the manager's box key among the members of the log. */
+  /**
+   * The id of the requester as a member of the log. Each member id has its own box key (a public key for encryption).
+   */
   readonly memberId: string
-  /** X25519, 32 bytes. */
+  /** The requester's public X25519 key, 32 bytes. */
   readonly boxKey: Uint8Array
-  /** Epoch milliseconds. */
+  /** The time of the request, in epoch milliseconds. */
   readonly at: number
 }
 
-/** The answer: the current position in the chain of data keys. Only a manager can vouch for it. */
+/**
+ * The answer to an admission request. It names the current position in the chain of data keys, and only a manager can
+ * sign it.
+ */
 export interface AdmissionAnswer {
   readonly clusterId: string
   /** The member that sent the request. */
@@ -29,7 +37,7 @@ export interface AdmissionAnswer {
   readonly mark: string
 }
 
-/** How long an admission request is valid. The clocks of managers differ by less than this. */
+/** How long an admission request is valid. The clocks of managers must differ by less than this time. */
 export const REQUEST_AGE_MS = 600_000
 
 const REQUEST = 'leastwise-orchestrator admission request v1'

@@ -135,8 +135,8 @@ export interface AdmitOptions {
 }
 
 /**
- * Answers admission requests until the signal fires. It wraps the data key for each requester that the cluster knows as
- * a manager.
+ * Answers admission requests until the signal aborts. It encrypts the data key for each requester that is a manager of
+ * the cluster.
  */
 export async function admitManagers(options: AdmitOptions): Promise<void> {
   const { etcd, store, signal } = options
@@ -159,15 +159,16 @@ async function admitOne(
   if (!(await mayEnter(request, record, store, now()))) return
   const { clusterId, memberId, boxKey } = request
   await log.refresh({ signal })
-  // A manager that has a box key needs no second one. A replayed request could otherwise restore an old key.
+  // A manager that already has a box key (its public key in the log) gets no second one. Otherwise a replayed request
+  // could restore an old key.
   const { members } = log.membership
   const isIn = members.some(({ id, publicKey }) => id === memberId && same(publicKey, boxKey))
   if (!isIn && members.some(({ id }) => id !== memberId && isMemberOf(id, request.nodeId))) return
   try {
     await log.membership.admit({ id: memberId, publicKey: boxKey })
   } catch (error) {
-    // Another box key has this name, or the log has its maximum of members. The requester gets no answer, and the
-    // leader continues.
+    // Another key already has this member id, or the log has its maximum number of members. The requester gets no
+    // answer, and the leader continues.
     if (error instanceof RangeError || (error instanceof EtcdLogError && error.code === 'MEMBER_EXISTS')) return
     throw error
   }

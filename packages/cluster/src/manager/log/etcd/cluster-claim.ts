@@ -5,7 +5,7 @@ const clusterClaim = '/leastwise-orchestrator/cluster'
 
 type Change = Parameters<EtcdClient['txn']>[0]['success'][number]
 
-/** Applies a change only if no cluster is claimed. */
+/** Applies a change only if no cluster is registered in this etcd. */
 async function whileUnclaimed(
   etcd: EtcdClient,
   change: Change,
@@ -17,7 +17,7 @@ async function whileUnclaimed(
 }
 
 /**
- * Claims this etcd for the cluster. One etcd holds only one Leastwise cluster.
+ * Registers the cluster in this etcd. One etcd holds only one Leastwise cluster.
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS` if it holds one already.
  */
@@ -35,7 +35,7 @@ const clusterExists = (): ClusterError =>
     'there is a cluster in this etcd already; join it with --join HOST:PORT and a manager token, or use another etcd',
   )
 
-/** The cluster in this etcd, or null. */
+/** Returns the id of the cluster that is registered in this etcd, or null. */
 export async function claimedCluster(
   etcd: EtcdClient,
   options: { readonly signal: AbortSignal },
@@ -50,7 +50,8 @@ export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly 
 }
 
 /**
- * Removes all keys below a path, only if no cluster is claimed. An interrupted restore leaves such keys.
+ * Removes all keys below a path, but only if no cluster is registered in this etcd. An interrupted restore leaves such
+ * keys.
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */

@@ -2,7 +2,9 @@ import type { SnapshotSource } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { codeOf } from '../../../errors.ts'
 
-/** Snapshots that managers upload at the same time replace each other. In each round one of them stays. */
+/**
+ * The limit on attempts. If several managers upload snapshots at the same time, only one snapshot of each round stays.
+ */
 const MAX_ROUNDS = 16
 
 /**

@@ -16,10 +16,13 @@ import { removeMembers } from './remove-members.ts'
 import { hearPresence, tellPresence } from './shared-presence.ts'
 import { openSharedStore } from './shared-store.ts'
 
-/** How soon a removal that failed is tried again. */
+/** The pause before a failed removal of old log members is tried again. */
 const SETTLE_MS = 1000
 
-/** Exchanges the lists of connected nodes with the other managers, and detects a second holder of this identity. */
+/**
+ * Exchanges the lists of connected nodes with the other managers. It also detects another process that uses this
+ * manager's identity.
+ */
 function presenceSharing({ nodeId, keys, etcd }: EtcdMember): Engine['sharePresence'] {
   return async (work, { signal }) => {
     const { announce, store, presence, manager } = work
@@ -44,28 +47,31 @@ function presenceSharing({ nodeId, keys, etcd }: EtcdMember): Engine['sharePrese
   }
 }
 
-/** The engine for several managers that share a log in etcd. */
+/** Creates the log engine for several managers that share a log in etcd. */
 export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
   const { nodeId, log, keys, etcd } = member
   let membership = own
   const closing = new AbortController()
 
-  /** Changes run one at a time. Each starts from the result of the previous one, so none restores an old box key. */
+  /**
+   * Changes run one at a time. Each starts from the result of the previous one, so no change restores an old box key
+   * (this manager's key for the log).
+   */
   const inTurn = createSerialQueue()
   const keep = async (next: OwnMembership, wrapper = keys.wrapper()): Promise<void> => {
     await keys.saveCompanion(MEMBERSHIP, await encodeMembership(next, wrapper), wrapper)
     membership = next
   }
   /**
-   * The generation of the data key under which `settle` last succeeded: no old box key was left, and everything was
-   * saved. It is null after a start. A new generation means that a member was removed, and that member may have
-   * admitted another one under this manager's name.
+   * The generation of the data key at the last success of `settle`, which removes this manager's old keys from the log
+   * and saves the result. It is null after a start. A new generation means that a member was removed. That member may
+   * have added another member with this manager's node id, so `settle` must run again.
    */
   let settledUnder: number | null = null
   let waiting: Promise<void> | null = null
   /**
-   * Saves the current pin and head, so that a later start refuses an older log. Callers that arrive while a save is
-   * queued share that save.
+   * Saves the newest data key's fingerprint and the log's position, so that a later start refuses an older log. Callers
+   * that arrive while a save is queued share that save.
    */
   const remember = async (): Promise<void> => {
     waiting ??= inTurn(async () => {
@@ -81,8 +87,8 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
     }
   }
   /**
-   * Switches to the newest box key, and removes this manager's other members from the log. It runs in the queue, so it
-   * cannot remove a key that is just being admitted.
+   * Switches to this manager's newest box key, and removes its other keys from the log's members. It runs in the queue,
+   * so it cannot remove a key that is just being added.
    */
   const settle = async (snapshot: SnapshotSource): Promise<void> => {
     const { signal } = closing
@@ -119,7 +125,8 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       return store
     },
     lock: async (wrapper, { identity, snapshot }) => {
-      // The old box key was exposed on the disk. A new one is admitted. Removing the old one changes the data key.
+      // The old box key, which decrypts the log's data key, was exposed on the disk. So a new box key is added.
+      // Removing the old one changes the data key.
       await inTurn(async () => {
         const key = createMemberKey(systemRandom)
         const number = membership.number + 1
@@ -129,7 +136,8 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
           await keep({ number, secretKey: key.secretKey, pin, head: log.head }, wrapper)
         })
       })
-      // The key file is wrapped with the new key now. If this call threw, the operator would never get that key.
+      // The key file is already encrypted with the new unlock key. If this call threw, the operator would never get
+      // that key.
       return await settle(snapshot).then(
         () => null,
         (error: unknown) => codeOf(error) ?? 'INTERNAL',
@@ -144,11 +152,12 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       await inTurn(async () => {
         await log.refresh()
         const own = memberIdOf(nodeId, membership.number)
-        // The expelled manager may have admitted other members under this manager's name.
+        // The removed manager may have added other log members whose ids contain this manager's node id.
         const isGone = (id: string): boolean => isMemberOf(id, expelled) || (isMemberOf(id, nodeId) && id !== own)
         await removeMembers(log, isGone, { snapshot })
       })
-      // This also saves the pin of the new data key. The next start trusts only keys that descend from it.
+      // This also saves the fingerprint of the new data key. The next start trusts only data keys that descend from
+      // that key.
       await remember()
     },
     erase: async ({ snapshot }) => {

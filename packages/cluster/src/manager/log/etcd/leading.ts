@@ -13,7 +13,10 @@ import { removeMembers } from './remove-members.ts'
 
 /** A leader that does not respond is replaced after this time. */
 export const LEADERSHIP_MS = 4000
-/** The manager that admitted a node signs for it at once. If it has not after this time, the leader signs. */
+/**
+ * The manager that admits a node normally signs its certificate at once. If the request is still pending after this
+ * time, the leader signs it.
+ */
 const PATIENCE_MS = 1000
 const PAUSE_MS = 500
 /** A large state gets snapshots less often, so that they add at most this many bytes per entry. */
@@ -35,7 +38,7 @@ const isPassing = (error: unknown): boolean => error instanceof EtcdLogError && 
 /** Work that one manager does for all, until the signal fires. */
 type LeaderJob = (member: EtcdMember, work: BackgroundWork, signal: AbortSignal) => Promise<void>
 
-/** Waits for the leadership, runs the leader's jobs, and waits again when the leadership is lost. */
+/** Waits until this manager is the leader, and runs the leader's jobs. When the leadership is lost, it waits again. */
 export async function leadForAll(
   member: EtcdMember,
   work: BackgroundWork,
@@ -120,15 +123,16 @@ export const isReadByManagersAlone = (log: SharedLog, members: Membership): bool
   !log.rotating && log.membership.members.every(({ id }) => isManager(members, id))
 
 /**
- * Finishes the removal of a manager. The manager that began it may have crashed before it changed the data key, or
- * while data under the old key remained.
+ * Finishes the interrupted removal of a manager. The manager that began the removal may have crashed before it changed
+ * the data key, or while data under the old key remained.
  */
 async function expelRemoved({ log }: EtcdMember, { store }: BackgroundWork, signal: AbortSignal): Promise<void> {
   for await (const { membership } of store.watch({ signal })) {
     if (isReadByManagersAlone(log, membership)) continue
     await systemClock.sleep(PATIENCE_MS, { signal })
     await log.refresh({ signal })
-    // The members are read before the state. Each member was a manager before its admission, so the state knows it.
+    // The log's members are read before the state. Each member became a manager before it was added to the log, so the
+    // newer state includes it.
     await store.upToDate()
     const isGone = (id: string): boolean => !isManager(store.state().membership, id)
     await removeMembers(log, isGone, { snapshot: store.snapshot, signal })

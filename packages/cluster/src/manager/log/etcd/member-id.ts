@@ -1,6 +1,6 @@
 /**
- * The id of a manager as a member of the log; it contains the node id. A manager has one member, or two while it
- * changes its box key.
+ * Returns the id of a manager as a member of the log. The id contains the node id. A manager has one member id, or two
+ * while it changes its box key.
  */
 export const memberIdOf = (nodeId: string, number: number): string => `${nodeId}.${number}`
 export const isMemberOf = (memberId: string, nodeId: string): boolean =>

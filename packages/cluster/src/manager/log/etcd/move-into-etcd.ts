@@ -18,8 +18,8 @@ export interface MoveOptions {
 
 /**
  * Writes a restored log into an etcd that holds no cluster, under a new data key. This manager is the only member. The
- * caller claims the cluster when everything else is durable. Until then the data in etcd is ignored, and the next
- * attempt replaces it.
+ * caller registers the cluster in etcd when everything else is durable. Until then the data in etcd is ignored, and the
+ * next attempt replaces it.
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */

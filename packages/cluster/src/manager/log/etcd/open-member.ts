@@ -22,11 +22,11 @@ export const ADMISSION_WAIT_MS = 30_000
 
 export interface MemberParts extends LogMember {
   readonly etcd: EtcdClient
-  /** The new epoch for which the operator accepts the log as it is, or null. */
+  /** The new epoch number with which the operator has accepted a rolled-back log; null if the operator has not. */
   readonly accepted: number | null
 }
 
-/** The name, in the key file, of the pin of a data key that this manager is about to create. */
+/** The name of the key file entry that holds the fingerprint of a data key which this manager is about to create. */
 const COMING = 'etcd-coming-key'
 
 const isCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(codeOf(error) ?? '')
@@ -64,15 +64,15 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
     own = { ...own, pin: await ask() }
     await keys.saveCompanion(MEMBERSHIP, await encodeMembership(own, keys.wrapper()))
   }
-  // The log must match the pin that another manager vouched for, and the head that this manager has seen. So an etcd
-  // that was rolled back is refused.
+  // The log must match the data key that another manager has confirmed, and the last position that this manager has
+  // seen. So an etcd that was rolled back is refused.
   const remembered = own.head === null ? {} : { remembered: own.head }
   const pinned = async (pin: KeyPin | null): Promise<SharedLog> =>
     await open({ ...(pin === null ? {} : { pin }), ...remembered })
 
   /**
-   * Opens the log under a data key that was created while this manager was down. The key is this manager's own from
-   * before a crash, or another manager confirms it.
+   * Opens the log with a data key that was created while this manager was down. Either this manager created the key
+   * before a crash, or another manager confirms the key.
    */
   const confirmed = async (): Promise<SharedLog> => {
     const coming = decodePin(keys.sealed(COMING))

@@ -4,26 +4,37 @@ import { ClusterError } from '../../../errors.ts'
 import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
 
 /**
- * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is wrapped with
+ * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is encrypted with
  * the unlock key.
  */
 export interface OwnMembership {
-  /** The number of the manager's current box key, from 1. */
+  /**
+   * The number of the manager's current box key, from 1. The box key is the key pair with which the manager receives
+   * the log's data key.
+   */
   readonly number: number
   /** The secret part of the box key, 32 bytes. */
   readonly secretKey: Uint8Array
-  /** The newest data key that the manager has seen; null until another manager has admitted it. */
+  /**
+   * Identifies the newest data key that the manager has seen; null until another manager has given it access to the
+   * log.
+   */
   readonly pin: KeyPin | null
   /** The newest entry that the manager had seen when it last saved this data; null before that. */
   readonly head: LogHead | null
-  /** How many refused logs the manager has accepted on the operator's instruction; absent for none. */
+  /**
+   * How many times the operator has made this manager accept a log that it had refused. Absent if that never happened.
+   */
   readonly epoch?: number
 }
 
-/** The name of this data among the companions of the key file. */
+/** The name of the key file entry that holds this data. */
 export const MEMBERSHIP = 'etcd-member'
 
-/** The key file authenticates its companions but does not encrypt them, so the secret key is wrapped here. */
+/**
+ * Encodes the membership with its secret key encrypted. The key file authenticates its extra entries, but does not
+ * encrypt them.
+ */
 export async function encodeMembership(
   { number, secretKey, pin, head, epoch }: OwnMembership,
   wrapper: KeyWrapper,
@@ -41,7 +52,7 @@ const isPin = (value: unknown): value is KeyPin => fieldsIn(value, { generation:
 const isHead = (value: unknown): value is LogHead =>
   fieldsIn(value, { index: 'bigint', term: 'bigint', frames: 'bigint', tag: 'bytes' }) !== null
 
-/** Decodes a pin that was stored on its own; null if there is none. */
+/** Decodes a data key's fingerprint that was stored separately. Returns null if there is none. */
 export function decodePin(bytes: Uint8Array | null): KeyPin | null {
   const value = bytes === null ? null : decodePlain(bytes)
   return isPin(value) ? value : null

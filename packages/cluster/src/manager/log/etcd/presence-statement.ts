@@ -11,7 +11,7 @@ export interface PresenceStatement {
    * the size limit.
    */
   readonly hosts?: readonly string[]
-  /** Epoch milliseconds. A later statement replaces an earlier one. */
+  /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
   /**
    * The name of the sending process. If two processes have one manager's identity, the name of the older process sorts
@@ -23,7 +23,7 @@ export interface PresenceStatement {
 }
 
 const LABEL = 'leastwise-orchestrator presence v1'
-/** Etcd accepts 1.5 MiB in a request. This limit is enough for about 35,000 nodes. */
+/** The size limit of a statement, which is enough for about 35,000 nodes. Etcd accepts 1.5 MiB in a request. */
 export const MAX_PRESENCE_BYTES = 1024 * 1024
 
 /** The space for the signature and its certificates. */

@@ -14,7 +14,7 @@ interface SharedReader extends Pick<Store, 'state' | 'upToDate'> {
   readonly broken: () => Error | null
   /** Resolves when the entry with this index is applied. */
   readonly reached: (index: bigint) => Promise<void>
-  /** Resolves when the position of every entry that took something away is saved. */
+  /** Resolves when the log position is saved for every entry that revoked a right. */
   readonly beRemembered: () => Promise<void>
 }
 
@@ -28,13 +28,15 @@ interface Decided {
   readonly waiting: Waiting
   readonly events: readonly ClusterEvent[]
   readonly entry: Uint8Array
-  /** The state right after its events. */
+  /** The state after the events of this commit. */
   readonly state: ClusterState
 }
 
 const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
-/** Returns the `commit` of a shared store. It decides commands in batches, and appends their events to the log. */
+/**
+ * Returns the `commit` function of a shared store. It decides commands in batches, and appends their events to the log.
+ */
 export function createSharedCommit(log: SharedLog, reader: SharedReader): Store['commit'] {
   const { upToDate, reached, beRemembered } = reader
   const queue: Waiting[] = []
@@ -69,7 +71,7 @@ export function createSharedCommit(log: SharedLog, reader: SharedReader): Store[
     return { decided, refused }
   }
 
-  /** Settles every command that stays in the batch, however often other managers append first. */
+  /** Resolves or rejects every command in the batch. It retries whenever another manager appends first. */
   const settle = async (batch: Waiting[]): Promise<void> => {
     for (let isFresh = false; ; isFresh = true) {
       const decidedOn = reader.index()
@@ -88,7 +90,8 @@ export function createSharedCommit(log: SharedLog, reader: SharedReader): Store[
           await upToDate()
           continue
         }
-      // A command without events may be the retry of a command that took something away, so it waits as well.
+      // A command without events may repeat a command that revoked a right. So it also waits until the log position is
+      // saved.
       const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))

@@ -8,12 +8,12 @@ import { foundedCluster } from '../../state/founded-cluster.ts'
 import { decodeSigned, encodeSigned } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
 
-/** A manager's statement expires this long after the manager has gone. */
+/** A manager's list of connected nodes expires this long after the manager has stopped. */
 export const PRESENCE_TTL_MS = 6000
-/** Many nodes often connect at once. Several changes within this time cause one write. */
+/** All changes within this time share one write, because many nodes often connect at once. */
 const PAUSE_MS = 500
 const KEEP_MS = 2000
-/** The clocks of managers differ by less than this. */
+/** An older statement is ignored. The clocks of managers must differ by less than this time. */
 const MAX_AGE_MS = 600_000
 
 const folderOf = (clusterId: string): KeyRange => {
@@ -89,7 +89,7 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
     if (managerId === self) {
       const other = heard?.holder ?? holder
       if (other === holder) return
-      // The repeated statement tells the newer process that it has a rival.
+      // Repeating the statement tells the newer process that an older process has the same identity.
       if (holder < other) presence.repeat()
       onRival(other < holder)
       return
@@ -101,7 +101,7 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
   }
   try {
     const now = await etcd.range(range, { signal })
-    // A statement under this manager's own id may be from the previous process.
+    // A statement with this manager's own id may come from the previous run of this manager.
     for (const { key, value } of now.kvs) if (managerIn(key) !== self) await take(key, value)
     // If etcd was down for all managers, the others need a moment to write their statements again.
     if (!presence.isCurrent()) presence.currentFrom(clock.now() + PRESENCE_TTL_MS)

@@ -13,15 +13,15 @@ import { type Store, snapshotOf } from '../../state/store.ts'
 import { applyEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
 import { createSharedCommit } from './shared-commits.ts'
 
-/** What a shared store needs beside its log. */
+/** The options of a shared store. */
 export interface SharedStoreOptions {
   readonly signal: AbortSignal
   /** Called when the log can no longer be followed: this manager was removed, or the data is not authentic. */
   readonly fail: (error: unknown) => void
   /**
-   * Saves the log's position where the operator of etcd cannot change it. It is called after each event that takes
-   * something away, and before the caller of that command gets its answer. A rollback of etcd to before the event is
-   * then detected.
+   * Saves the log's position outside etcd, where the operator of etcd cannot change it. It is called after each event
+   * that revokes a right, before the caller of that command gets its answer. A later rollback of etcd to an earlier
+   * position is then detected.
    */
   readonly remember?: () => Promise<void>
   /** PEM of the roots that this manager trusted at its last read. A caller that has just created the log omits it. */
@@ -54,7 +54,7 @@ export async function openSharedStore(
   const sleepers = new Set<() => void>()
   const wakeAll = createWaker(sleepers)
   let isOpen = false
-  // The index of the last entry that took something away, and the index up to which `remember` has saved.
+  // The index of the last entry that revoked a right, and the index up to which `remember` has saved the position.
   let takenAt = 0n
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
@@ -71,7 +71,10 @@ export async function openSharedStore(
     for (const change of changes) for (const listener of listeners) listener(change)
   }
 
-  /** Resolves when `remember` has saved every entry that took something away. The next call retries a failed save. */
+  /**
+   * Resolves when `remember` has saved the position of every entry that revoked a right. The next call retries a failed
+   * save.
+   */
   const beRemembered = async (): Promise<void> => {
     while (rememberedAt < takenAt) {
       const at = takenAt

@@ -4,10 +4,13 @@ import { type SteadyClock, sleepAndCount } from '../../../system/steady-clock.ts
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
-/** Entries expire at full hours. */
+/** The interval between two cleanups. Entries expire at full hours. */
 export const FORGET_EVERY_MS = 3_600_000
 
-/** A clock that is ahead of the log's time by less is trusted. This is half the margin of a temporary node's eviction. */
+/**
+ * The system clock is trusted if it is less than this far ahead of the latest time in the log. This is half the safety
+ * margin of a temporary node's eviction.
+ */
 const TRUSTED_LEAD_MS = 43_200_000
 
 export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
@@ -18,7 +21,8 @@ export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'store'> & Stead
  */
 function surelyPast({ absences, evictions, issuers }: ClusterState): number | null {
   let latest = absences.past
-  // Temporary nodes are removed without an operator, also while the clock is ahead. So those times prove nothing.
+  // Temporary nodes are removed automatically, even while the clock is wrong. So the times of their evictions are not
+  // trusted.
   for (const { at, reason } of evictionsIn(evictions))
     if (reason !== 'cessation-of-operation') latest = Math.max(latest ?? at, at)
   for (const { issued } of issuers.values())
@@ -31,8 +35,8 @@ function surelyPast({ absences, evictions, issuers }: ClusterState): number | nu
  * not depend on new evictions. If nothing has expired, nothing is written. If several managers check at the same time,
  * only one writes.
  *
- * A clock that is ahead expires no eviction. The time used is the latest time in the log at the start, plus this
- * manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
+ * A clock that is ahead must not make an eviction expire. The time used is the latest time in the log at the start,
+ * plus this manager's uptime. So an expired entry may stay longer, by the time during which no manager ran.
  *
  * A cluster with temporary nodes writes that time into the log every hour, so that it advances over restarts.
  *
@@ -51,7 +55,8 @@ export async function forgetEnded(options: ForgettingOptions, signal: AbortSigna
         const noted = state.absences.past
         if (noted !== null) {
           log.past = Math.max(log.past, noted)
-          // Each restart loses the time since the last note. Without this step those losses would add up.
+          // Each restart loses the time since the last timestamp in the log. Without this step, those losses would add
+          // up.
           if (now() - log.past < TRUSTED_LEAD_MS) log.past = now()
         }
         const at = Math.min(now(), log.past)

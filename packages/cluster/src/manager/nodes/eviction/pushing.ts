@@ -10,17 +10,18 @@ import type { EvictionsPort } from '@leastwise/swarm'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { Store } from '../../state/store.ts'
 
-/** Pushes the log's evictions to every node that asks. */
+/** Streams the list of evictions to every node that asks for it. */
 export interface Pushing extends EvictionsPort {
   /** Call it when this manager starts to use another certificate. */
   readonly adopted: () => void
-  /** Tells the nodes of each change, whichever manager made it, until the signal fires. */
+  /** Notifies the nodes of each change by any manager, until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
 /**
- * The manager signs with its own key and chain, not with the root key. So pushing also works with an external CA.
- * During a root rotation the chain verifies for nodes that trust the old root or the new one.
+ * Creates the publisher of eviction lists. The manager signs the lists with its own key and chain, not with the root
+ * key, so this also works with an external CA. During a root rotation, the chain is valid for nodes that trust the old
+ * root or the new one.
  */
 export function createPushing({
   clusterId,
@@ -49,7 +50,7 @@ export function createPushing({
     },
   })
   return {
-    // No signal is passed, since a signal takes more memory than the rest of a stream.
+    // No abort signal is passed, because a signal takes more memory than the rest of a stream.
     lists: (known) => publisher.lists(known, {}),
     adopted: publisher.changed,
     run: async (signal) => {

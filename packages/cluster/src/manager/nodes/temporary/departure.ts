@@ -6,7 +6,10 @@ import { evictionCommands } from '../../state/eviction-commands.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
 import type { Store } from '../../state/store.ts'
 
-/** The rest of the list is for the present members and for evictions by operators, so that none is ever left out. */
+/**
+ * No temporary node can join when the list of evictions has this many entries. The rest of the list is reserved for
+ * current members and for evictions by operators, so that no eviction is ever left out.
+ */
 // Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
 const MAX_EVICTIONS_FOR_JOINS = MAX_EVICTIONS / 4
 
@@ -16,7 +19,10 @@ export function checkRoomForRemoval({ evictions }: Pick<ClusterState, 'evictions
   throw new IdentityError('MEMBERSHIP_FULL', 'too many nodes were removed lately; wait until their evictions expire')
 }
 
-/** Evicts a node. Its orphaned tasks count against the task history, which no report of a node would do. */
+/**
+ * Returns the commands that evict a node. They also trim the task history, because the node's orphaned tasks end
+ * without a report from the node.
+ */
 export const removalCommands = (
   state: ClusterState,
   nodeId: string,
@@ -33,7 +39,7 @@ export function noteReturn(store: Store, nodeId: string): void {
   store.commit(() => [{ part: 'absences', command: { type: 'end', nodeId } }]).catch(() => undefined)
 }
 
-/** The calls by which a worker says that it goes away. */
+/** Implements the calls by which a worker announces that it stops or leaves the cluster. */
 export const createDeparture = ({
   store,
   now,

@@ -6,11 +6,17 @@ import { watchMembers } from '../watch-members.ts'
 import { type AwayCounts, createAwayCounts, type Findings } from './away-counts.ts'
 import { noteReturn, removalCommands } from './departure.ts'
 
-/** The pause between two looks at the temporary nodes. */
+/** The pause between two checks of the temporary nodes. */
 export const LOOK_EVERY_MS = 5000
-/** A look that is later than this shows that the process was paused, that the log was slow, or that the clock was set. */
+/**
+ * A check that is later than this shows that the process was paused, that the log was slow, or that the clock was
+ * changed.
+ */
 const LATE_MS = 10_000
-/** The events for this many nodes fit into one entry of a log in etcd. They also share one push of evictions. */
+/**
+ * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update
+ * of the eviction list.
+ */
 const REMOVALS_PER_ENTRY = 100
 const ABSENCES_PER_ENTRY = 2000
 
@@ -28,7 +34,7 @@ async function commitFindings(
   { due, toSave, returned }: Findings,
 ): Promise<void> {
   for (const nodeId of returned) noteReturn(store, nodeId)
-  // A commit may wait for the log, so each plan asks again whether its nodes are away.
+  // A commit may have to wait for the log. So each commit checks again whether its nodes are still disconnected.
   for (const batch of inBatches(due, REMOVALS_PER_ENTRY))
     await store.commit((state) =>
       batch
@@ -43,11 +49,11 @@ async function commitFindings(
 }
 
 /**
- * Removes the temporary nodes that have been away for their time, until the signal fires. Every manager runs it, and
- * the first one whose count is full writes.
+ * Removes the temporary nodes that have been disconnected for their `removeAfterMs`, until the signal aborts. Every
+ * manager runs this job, and the first manager that reaches the limit removes the node.
  *
- * Time counts only while this manager runs, reads its log, and hears the other managers. The count is a sum of pauses,
- * so setting the clock adds nothing to it.
+ * Time counts only while this manager runs, reads its log, and receives the reports of the other managers. The measured
+ * time is a sum of timer pauses, so changing the clock does not affect it.
  */
 export async function removeAbsent(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
   const { store, presence, clock, announce } = options

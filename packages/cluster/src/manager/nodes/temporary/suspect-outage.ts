@@ -2,10 +2,10 @@ import type { NodeRecord } from '@leastwise/identity'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 
-/** Nodes that were last heard within this time of each other were lost together. */
+/** Nodes whose last contacts are within this time of each other count as disconnected by one event. */
 const TOGETHER_MS = 30_000
 
-/** What a manager knows of its workers. */
+/** The connection data that a manager has about its workers. */
 export interface FleetView {
   readonly workers: ReadonlyMap<string, NodeRecord>
   readonly absences: Absences
@@ -17,9 +17,9 @@ export interface FleetView {
 }
 
 /**
- * Whether the managers seem to be cut off from their nodes, for instance by a proxy that is down. That is so if no
- * worker is connected, and the last ones were lost together, and none has joined since. A node that said that it stops,
- * or that was away before, does not count. A single node says nothing about the network.
+ * Whether the managers seem to be cut off from their nodes, for example because a proxy is down. That is the case if no
+ * worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced their
+ * stop, or that were absent before, do not count. A single disconnected node is no sign of an outage.
  */
 export function suspectsOutage({ workers, absences, presence, start, joinedAt }: FleetView): boolean {
   for (const nodeId of workers.keys()) if (presence.get(nodeId) === 'ready') return false

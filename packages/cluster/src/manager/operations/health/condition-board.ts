@@ -13,8 +13,8 @@ export interface ConditionParts
 }
 
 /**
- * How long an operator waits for a log that does not answer. The background check waits longer, so that high load
- * raises no alarm.
+ * How long an operator's request waits for a log that does not answer. The background check waits longer, so that high
+ * load causes no false alarm.
  */
 const OPERATOR_PATIENCE_MS = 2_000
 const BACKGROUND_PATIENCE_MS = 5_000
@@ -23,12 +23,15 @@ const PAUSE_MS = 1_000
 /** A check scans all nodes and secrets. In a large cluster the pause is this many times as long as a check takes. */
 const PAUSE_PER_LOOK = 50
 const LONGEST_PAUSE_MS = 15_000
-/** A later expiry is waited for in steps, because timers have a limit. */
+/** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
 
 const keyOf = (condition: Condition): string => JSON.stringify(subjectOf(condition))
 
-/** Only these kinds begin at a set time. The timestamp of another kind may come from a manager whose clock is ahead. */
+/**
+ * Whether a condition has begun. Only the kinds named here can begin in the future. For any other kind, a future
+ * timestamp comes from a manager whose clock is ahead.
+ */
 const hasBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
 
@@ -41,12 +44,12 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
   const startedAt = now()
   let standing: ReadonlyMap<string, Condition> = new Map()
   let unreachable: Condition | null = null
-  /** When the next condition begins by time alone. */
+  /** The time at which the next condition begins if nothing changes. */
   let nextAt = Number.POSITIVE_INFINITY
 
   const list = (): readonly Condition[] => {
     const state = store.state()
-    // Without the log, a worker may be connected to another manager unseen.
+    // While the log is unreachable, this manager cannot see the workers that are connected to other managers.
     const isKnown = (zone: Condition): boolean =>
       (unreachable === null && presence.isCurrent()) || standing.has(keyOf(zone))
     const found = [
@@ -122,8 +125,8 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
       }
     }
     /**
-     * A shared log is polled. Neither its outage nor the workers of other managers cause a change that could be
-     * watched.
+     * With a shared log, the conditions are checked periodically. An outage of the log, or a change of another
+     * manager's workers, causes no event here.
      */
     async function* checks(): AsyncGenerator<boolean, void, void> {
       for (;;) yield await checkLog(BACKGROUND_PATIENCE_MS)

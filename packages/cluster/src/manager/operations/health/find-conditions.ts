@@ -16,7 +16,10 @@ const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'se
   secret: inspectSecret(secrets, secretId)?.name ?? '',
 })
 
-/** The zones without a ready worker. The condition begins in the future while a worker has time left to connect. */
+/**
+ * Returns a condition for each zone without a ready worker. Its start time is in the future while a worker still has
+ * time to connect.
+ */
 export function zonesNotReady(
   parts: Pick<ManagerParts, 'nodeId' | 'now' | 'presence' | 'store'>,
   startedAt: number,
@@ -43,7 +46,9 @@ export function zonesNotReady(
   })
 }
 
-/** The secrets that do not follow their source, and the end of the lease of each. */
+/**
+ * Returns conditions for the secrets that could not be updated from their source, and for the expiry of their leases.
+ */
 export const staleSecrets = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
   stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
     const secret = inspectSecret(state.secrets, secretId)
@@ -54,7 +59,10 @@ export const staleSecrets = (state: ClusterState, stale: readonly StaleSecret[])
     ]
   })
 
-/** The secrets whose current value has an expiry, past or future. Only an update sets one. */
+/**
+ * Returns conditions for the secrets whose current value has an expiry time, in the past or the future. Only an update
+ * sets an expiry time.
+ */
 export const expiringSecrets = (
   state: ClusterState,
   ids: readonly string[] = changedSecrets(secretCatalogue.initial, state.secrets),
@@ -66,7 +74,7 @@ export const expiringSecrets = (
     return [{ kind: 'secret-expired', ...named(state, secretId), version, since }]
   })
 
-/** The living tasks whose node has refused a version that they should have now. */
+/** Returns conditions for the active tasks whose node has refused a secret version that the task should have now. */
 export const heldBackTasks = (state: ClusterState): readonly Condition[] =>
   [...valuesOf(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []

@@ -11,9 +11,15 @@ import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
 
-/** Nodes renew before four fifths of a certificate's lifetime have passed. */
+/**
+ * The fraction of a certificate's lifetime that is left when its renewal is overdue. Nodes renew before four fifths of
+ * the lifetime have passed.
+ */
 const RENEWED_BY = 0.2
-/** A root that expires within this many certificate lifetimes shortens the next certificates. */
+/**
+ * A warning is given when the root expires within this many certificate lifetimes. Such a root soon shortens new
+ * certificates.
+ */
 const ROOT_LIVES = 2
 const SOME = 3
 
@@ -23,7 +29,10 @@ function warning(kind: Warning['kind'], all: readonly string[], at?: number): re
   return [{ kind, count: all.length, some: all.slice(0, SOME), ...(at === undefined ? {} : { at }) }]
 }
 
-/** Ended tasks that are still remembered count as users, so the secret of a nightly job is in use. */
+/**
+ * Returns the secrets that are not in use. Ended tasks in the history count as users, so the secret of a nightly job is
+ * in use.
+ */
 function unusedSecrets({ secrets, tasks, grants }: ClusterState): readonly string[] {
   const used = new Set<string>()
   for (const task of valuesOf(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
@@ -40,7 +49,7 @@ function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: numb
   const root = rootOf(state)
   const ending = nodes
     .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
-      // The certificate of a temporary node is always short, and the node is expected to go away.
+      // The certificate of a temporary node always has a short lifetime, and the node is expected to disappear.
       removeAfterMs === undefined && notAfter !== null && notAfter < now + lifetimeMs * RENEWED_BY
         ? [{ nodeId, notAfter }]
         : [],
@@ -67,7 +76,10 @@ function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: numb
   ]
 }
 
-/** Commands of release 0.2 read this condition as a warning. They cannot show other kinds. */
+/**
+ * Returns a warning if the log is unreachable. Commands of release 0.2 can show this problem only as a warning, and
+ * cannot show other conditions.
+ */
 async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
   if (await conditions.checkLog()) return []
   const log = conditions.list().filter(({ kind }) => kind === 'log-unreachable')

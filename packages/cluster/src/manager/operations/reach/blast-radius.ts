@@ -17,7 +17,10 @@ interface ValidValues {
   readonly since: number
 }
 
-/** During a rotation two values are valid, and a rollback makes an earlier one valid again. */
+/**
+ * Returns the versions whose values are valid now. During a rotation two values are valid, and a rollback makes an
+ * earlier value valid again.
+ */
 function validValues({ secrets }: ClusterState, id: string): ValidValues {
   const versions = secretVersions(secrets, id)
   const valid = new Set(
@@ -41,7 +44,7 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
   }
   for (const { taskId, secretId, version, ...receipt } of receiptsIn(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
-    // A node has received a value that it refuses, but the refusal does not say which value the task has.
+    // A node that refuses a value has received it. But the refusal does not show which value the task has.
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
     // A value that has been replaced is useless to a thief.
     if (validOf(secretId).has(version))
@@ -51,10 +54,10 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
     if (validVersionsSent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
   for (const task of valuesOf(tasksOn(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
-      // Until its end the task was sent each new value, whatever its node has reported.
+      // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
       if (!hasEnded(task)) reached.set(secretId, `task ${task.id} has it`)
-      // For a task that is older than the receipts, the value that it had is unknown.
+      // If a task is older than the stored receipts, the manager does not know which value it had.
       else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
     }
   return reached

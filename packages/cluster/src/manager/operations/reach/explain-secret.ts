@@ -41,7 +41,7 @@ function nodesWith({ grants, membership }: ClusterState, id: string, what: strin
   ]
 }
 
-/** The workers on which a task could get a secret, by zone. */
+/** Lists, by zone, the workers on which a task could get a secret. */
 function workersFor(state: ClusterState, { zones, services }: SecretSummary, what: string): readonly SecretReader[] {
   const task = services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
   const workers = new Map<string | null, number>()

@@ -8,12 +8,12 @@ import type { SourceLimits } from './source-limits.ts'
 import { type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 import type { Outcome, Staleness } from './staleness.ts'
 
-/** One read of paths that change together. */
+/** The result of one read of a group. A group is a set of source paths that change together. */
 export interface GroupReading {
-  /** The secrets that follow these paths, as they were before the read. */
+  /** The secrets that get their values from these paths, as they were before the read. */
   readonly secrets: readonly SourcedSecret[]
   readonly readings: Readings
-  /** Whether a `SOURCE:PATH` is of this group. */
+  /** Whether a `SOURCE:PATH` belongs to this group. */
   readonly includes: (from: string) => boolean
 }
 
@@ -34,13 +34,15 @@ interface Change {
  */
 const LAG_MS = 120_000
 
-/** Refusals after which a smaller commit may succeed. */
+/** The error codes after which a smaller commit may succeed. */
 const TOO_MUCH: ReadonlySet<string> = new Set(['CLUSTER_FULL', 'ENTRY_TOO_LARGE'])
 
 export const hasValue = ({ secrets }: ClusterState, id: string, value: Secret): boolean =>
   value.expose((bytes) => secretHasValue(secrets, id, bytes))
 
-/** Splits between groups if there are several, else between tasks, else between secrets. */
+/**
+ * Splits the changes into two halves: by group if there are several groups, otherwise by task, and otherwise by secret.
+ */
 function halvesOf(changes: readonly Change[]): readonly (readonly Change[])[] {
   const keys: readonly ((change: Change) => unknown)[] = [
     ({ group }) => group,
@@ -56,7 +58,7 @@ function halvesOf(changes: readonly Change[]): readonly (readonly Change[])[] {
   return []
 }
 
-/** The secrets of the group that a task got beside this one while the group was read. */
+/** Returns the other secrets of the group that were created for the same task while the group was being read. */
 function newcomersBeside(state: ClusterState, { group, secret }: Change, known: ReadonlySet<string>) {
   if (secret.taskId !== null) return []
   return (inspectSecret(state.secrets, secret.id)?.users ?? [])
@@ -66,8 +68,8 @@ function newcomersBeside(state: ClusterState, { group, secret }: Change, known: 
 }
 
 /**
- * The groups whose reading must not be committed. Another read has changed one of their secrets meanwhile, and may be
- * the newer one. Or a task has got a further secret of the group, which would stay behind.
+ * Returns the groups whose values must not be committed. Either another read, which may be newer, has changed one of
+ * their secrets meanwhile. Or a task has got another secret of the group, which this commit would not update.
  */
 function overtakenIn(state: ClusterState, changes: readonly Change[]): ReadonlySet<GroupReading> {
   const groups = new Set(changes.map(({ group }) => group))
@@ -84,12 +86,12 @@ function overtakenIn(state: ClusterState, changes: readonly Change[]): ReadonlyS
   return new Set(changes.filter(isOvertaken).map(({ group }) => group))
 }
 
-/** Commits the changed values of readings in one step, and returns the groups to read again. It never rejects. */
+/** Commits the changed values in one step, and returns the groups that must be read again. It never rejects. */
 export type ReadingsCommit = (groups: readonly GroupReading[]) => Promise<ReadonlySet<GroupReading>>
 
 export function createReadingsCommit(options: CommitOptions): ReadingsCommit {
   const { store, now, limits, staleness } = options
-  /** For each secret id, this manager's last reading that matched the secret's value. */
+  /** For each secret id, the last value that this manager read from the source and that matched the stored value. */
   const agreed = new Map<string, { readonly digest: string; readonly at: number }>()
   const digests = new WeakMap<Secret, string>()
   const again = new WeakSet<GroupReading>()

@@ -17,7 +17,7 @@ export interface FollowingOptions extends LeaseOptions {
   readonly stored: StoredValues
 }
 
-/** Removes the secrets that were made for tasks which have ended. */
+/** Removes the secrets that were created for tasks which have ended. */
 async function removeEnded({ store, index, clientOf }: FollowingOptions): Promise<void> {
   const ended = [...index(store.state()).all.values()].filter(
     (secret) => clientOf(secret.from) !== null && isOfEndedTask(store.state(), secret),
@@ -58,7 +58,7 @@ export async function followSources(options: FollowingOptions, signal: AbortSign
   }
   const startReads = async (): Promise<void> => {
     staleness.forgetRemoved()
-    // A group that is still being read is left out, and holds back no other.
+    // A group that is still being read is skipped, so it does not delay other groups.
     for (const client of clients) if (client.kind === 'reading') stored.follow(client).catch(() => undefined)
     await limits.locateAll()
   }

@@ -15,23 +15,28 @@ export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'stor
 }
 
 const SHORTEST_PAUSE_MS = 100
-/** The clock is read again after this time, since it may have been adjusted. */
+/** The longest sleep. The clock is read again after it, since the clock may have been adjusted. */
 const LONGEST_PAUSE_MS = 30_000
-/** Sources round lifetimes to seconds. */
+/** The tolerance for comparing lifetimes. Sources round lifetimes to seconds. */
 const ROUNDING_MS = 1_000
 
-/** Attempts come closer together towards the end of a lease, and move apart again after it. */
+/**
+ * Returns the pause before the next attempt. The pause gets shorter as the lease nears its expiry, and longer again
+ * after the expiry.
+ */
 function pauseAfterFailure(lease: HeldLease | null, now: number): number {
   const leftMs = lease === null ? -Infinity : lease.endsAt - now
   const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, ROUNDING_MS)
   return Math.min(ms, LONGEST_PAUSE_MS)
 }
 
-/** Whether a renewal has given more time. At its maximum lifetime a lease gets none. */
+/** Whether a renewal has extended the lease. A lease at its maximum lifetime is not extended. */
 const isExtended = (before: HeldLease, after: HeldLease): boolean =>
   after.endsAt - before.endsAt > Math.min(ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
 
-/** Gives a secret a new value with a new lease. The former lease runs out, since tasks may still use its value. */
+/**
+ * Gives a secret a new value with a new lease. The former lease is left to expire, since tasks may still use its value.
+ */
 async function replaceLease({ store, now, limits }: LeaseOptions, client: LeasingClient, secret: SourcedSecret) {
   const { id, from } = secret
   const refusal = limits.refusalOf(store.state(), secret)
@@ -40,7 +45,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
   try {
     await store.commit((state): readonly ClusterCommand[] => {
       const present = sourcedById(state, id)
-      // Another manager may have been first.
+      // Another manager may have replaced the lease already.
       if (present === null || present.lease?.id !== secret.lease?.id) return []
       const labels = relabel(present, { lease }, now())
       if (hasValue(state, id, value)) return labels
@@ -62,7 +67,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
 }
 
 /**
- * Keeps the lease of one secret alive, and revokes it when the secret is gone.
+ * Renews the lease of one secret, and revokes the lease when the secret is removed.
  *
  * @param rest - Waits, at most until the secret changes.
  */
@@ -73,13 +78,15 @@ async function keepLease(
   rest: (ms: number) => Promise<void>,
 ): Promise<void> {
   const { store, now, staleness } = options
-  /** The current lease. It is newer than the label while a renewal cannot be written to the log. */
+  /**
+   * The current lease. It is newer than the lease in the secret's label while a renewal cannot be written to the log.
+   */
   let held = first
   let isWriting = false
   let hasFailed = false
   let notBefore = -Infinity
 
-  /** The next renewal does not wait for the log. */
+  /** Writes the lease to the log. The next renewal does not wait for this write. */
   const writeLease = async (): Promise<void> => {
     if (isWriting) return
     isWriting = true
@@ -96,7 +103,7 @@ async function keepLease(
   const renew = async (lease: HeldLease | null): Promise<boolean> => {
     if (lease === null || lease.endsAt <= now()) return false
     const longer = await client.renew(lease.id).catch((error: unknown) => {
-      // A source that refuses the renewal may still make a new lease.
+      // A source that refuses the renewal may still create a new lease.
       if (codeOf(error) === 'SOURCE_FAILED') throw error
       return null
     })
@@ -110,7 +117,7 @@ async function keepLease(
     const { lease } = secret
     if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
     const dueInMs = (held?.renewAt ?? -Infinity) - now()
-    // Another manager may have done the work.
+    // Another manager may have renewed the lease.
     if (dueInMs > 0 && (hasFailed || secret.failure !== null)) void staleness.record([{ id, error: null }])
     if (dueInMs > 0) hasFailed = false
     // A clock that was set back must not make the pause longer.
@@ -126,7 +133,7 @@ async function keepLease(
     } catch (error) {
       hasFailed = true
       notBefore = now() + pauseAfterFailure(held, now())
-      // This throws if the manager stops, which is no failure of the source.
+      // This throws if the manager stops. That must not count as a failure of the source.
       await rest(0)
       void staleness.record([{ id, error: asError(error) }])
     }
@@ -141,7 +148,7 @@ async function keepLease(
 }
 
 /**
- * Keeps each lease on its own schedule, so none waits for another. Several managers may do this at once.
+ * Renews each lease on its own schedule, so that no lease waits for another. Several managers may do this at once.
  *
  * @throws the reason of `signal`.
  */

@@ -10,12 +10,12 @@ import { createStaleness, type StaleSecret } from './staleness.ts'
 import { createStoredValues } from './stored-values.ts'
 import { createTaking, type Taking } from './take-values.ts'
 
-/** The sources of a manager, by the names that its host gave them. */
+/** The secret sources of a manager, by the names that the application gave them. */
 export type Sources = Readonly<Record<string, SecretSource>>
 
 /** The sources of secret values that are stored outside the cluster. A location is named `SOURCE:PATH`. */
 export interface Outside extends Taking, Pick<SourceLimits, 'copiesOf'> {
-  /** The secrets that do not follow their source now, sorted by name. */
+  /** Returns the secrets that currently cannot be updated from their source, sorted by name. */
   readonly stale: () => readonly StaleSecret[]
   /** Keeps secrets in sync with their sources until the manager stops. */
   readonly follow: () => Promise<void>
@@ -32,7 +32,7 @@ export function checkSources(sources: Sources): void {
   }
 }
 
-/** @param stopped - Ends every request. */
+/** @param stopped - Aborts every request. */
 export function createOutside(
   sources: Sources,
   parts: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>,
@@ -48,7 +48,7 @@ export function createOutside(
   if (stopped.aborted) end()
   else stopped.addEventListener('abort', end, { once: true })
 
-  // A source that was given under two names is one source.
+  // A source object that was given under two names gets only one client.
   const clients = new Map<SecretSource, SourceClient>()
   const byName = new Map<string, SourceClient>()
   for (const [name, source] of Object.entries(sources)) {

@@ -7,7 +7,7 @@ import { sleepUntilWoken } from '../../../system/sleepers.ts'
 /** One request to a source. */
 export interface Request<Answer> {
   readonly send: (signal: AbortSignal) => Promise<Answer>
-  /** Gets an answer that came after the deadline. */
+  /** Receives an answer that arrives after the timeout. */
   readonly discard?: (answer: Answer) => void
 }
 
@@ -16,8 +16,8 @@ export interface Pace {
   /**
    * Queues a request, and retries it if the source is busy for a short time.
    *
-   * @param key - Names what is requested. The key with the oldest answer goes first, so a failing key goes last. Null
-   * is for a waiting caller, and goes before all keys.
+   * @param key - Identifies the requested item. The key with the oldest answer goes first, so a failing key goes last.
+   * Null marks a request that a caller waits for, which goes before all others.
    */
   readonly inTurn: <Answer>(key: string | null, request: Request<Answer>) => Promise<Answer>
   /** Sends a request once, bypassing the queue. */
@@ -34,7 +34,10 @@ const PATIENCE_MS = 10_000
 const LONGEST_PAUSE_MS = 3_600_000
 /** The pauses for a busy source that does not say how long to wait. The last is shorter than `PATIENCE_MS`. */
 const OWN_PAUSES_MS = [1_000, 2_000, 4_000] as const
-/** A request that takes longer frees its slot, so that requests that hang do not block the others. */
+/**
+ * A request that takes longer than this no longer counts against the concurrency limit. So hanging requests do not
+ * block the others.
+ */
 const PLACE_MS = 1_000
 /** The first request runs alone for this time, so that a busy source gets one request and not a burst. */
 const FIRST_MS = 200
@@ -42,7 +45,7 @@ const MAX_KEYS = 100_000
 
 interface Turn {
   readonly key: string | null
-  /** Settles the request, or puts it back into the queue. */
+  /** Sends the request, and then resolves it, rejects it, or puts it back into the queue. */
   readonly attempt: () => Promise<void>
   readonly reject: (error: Error) => void
   giveUpAt?: number
@@ -52,9 +55,9 @@ interface Turn {
 export function createPace(width: number, clock: Clock, signal: AbortSignal): Pace {
   /** Requests without a key, in the order of their arrival. */
   let urgent: Turn[] = []
-  /** Sorted so that the next turn is the last. */
+  /** The queued requests, sorted so that the next one is at the end. */
   let queue: Turn[] = []
-  /** Not yet sorted into the queue. */
+  /** New requests that are not sorted into the queue yet. */
   let arrived: Turn[] = []
   let pause: { readonly from: number; readonly until: number; readonly error: Error } | null = null
   let busyCount = 0
@@ -70,7 +73,7 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
   const heed = (error: Error): void => {
     const askedMs = retryAfterOf(error)
     if (askedMs === null) return
-    // The requests of one burst count as one.
+    // Several "busy" answers to one burst of requests count as one.
     if (pauseMs() <= 0) busyCount += 1
     const ms = askedMs > 0 ? Math.min(askedMs, LONGEST_PAUSE_MS) : (OWN_PAUSES_MS[busyCount - 1] ?? OWN_PAUSES_MS[2])
     if (ms > pauseMs()) pause = { from: clock.now(), until: clock.now() + ms, error }
@@ -85,7 +88,7 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
       })
     })
     const sent = send(deadline.signal).then((answer) => ({ answer }))
-    // The wait ends in time, whatever the source does with its signal.
+    // The wait ends at the timeout even if the source ignores its abort signal.
     const first = await Promise.race([over, sent]).catch((error: unknown) => {
       heed(asError(error))
       throw error
@@ -131,7 +134,7 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
   }
 
   const pump = async (): Promise<void> => {
-    // The requests of one round arrive together.
+    // Waits a moment, so that all requests of one polling round are queued together.
     await Promise.resolve()
     for (let isFirst = running === 0; waiting() > 0; ) {
       if (signal.aborted) {

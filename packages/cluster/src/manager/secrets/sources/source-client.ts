@@ -13,14 +13,14 @@ export type Readings = ReadonlyMap<string, Error | Secret>
 
 /** A value from a source. */
 export interface OutsideValue {
-  /** The receiver disposes it. */
+  /** The value. The receiver must dispose of it. */
   readonly value: Secret
   /** Null for a value that does not expire. */
   readonly lease: HeldLease | null
 }
 
 interface Client {
-  /** The same string for spellings of a path that differ in slashes and dots only. */
+  /** Returns the same string for all spellings of a path that differ only in slashes and dots. */
   readonly normalize: (from: string) => string
   readonly locate: (from: string) => Promise<string>
   /** Renews the source's credential until the manager stops. */
@@ -29,7 +29,9 @@ interface Client {
 
 export interface ReadingClient extends Client {
   readonly kind: 'reading'
-  /** Names the paths that change together. No two sources have a group in common. */
+  /**
+   * Returns the name of the path's group. Paths in one group change together. Different sources never share a group.
+   */
   readonly groupOf: (from: string) => string
   /** Reads paths of one group, each once. An urgent read goes first. */
   readonly read: (froms: readonly string[], options: { readonly isUrgent: boolean }) => Promise<Readings>
@@ -43,15 +45,18 @@ export interface LeasingClient extends Client {
   readonly revoke: (id: string) => Promise<void>
 }
 
-/** A source as the manager uses it: each call ends in time, and fails with a coded error. */
+/** The manager's client for one source. Each call has a timeout, and fails with a coded error. */
 export type SourceClient = LeasingClient | ReadingClient
 
 const READS_AT_A_TIME = 32
-/** Leases that were made together are due together. */
+/**
+ * The limit on concurrent lease requests. It is high because leases that were created together must be renewed
+ * together.
+ */
 const LEASES_AT_A_TIME = 256
 /** Ten years. A longer lease is renewed as if it were this long. */
 const LONGEST_LEASE_MS: number = 3650 * 86_400_000
-/** The pauses after failed renewals of a credential grow from the first to the second. */
+/** The shortest and the longest pause after a failed renewal of a source's credential. */
 const ACCESS_PAUSES_MS = [250, 5_000] as const
 
 const PASSED_ON: ReadonlySet<string> = new Set([
@@ -62,7 +67,10 @@ const PASSED_ON: ReadonlySet<string> = new Set([
   'USAGE',
 ])
 
-/** The message of any other error may repeat a value. */
+/**
+ * Converts an error of a source to a coded error. Only known errors keep their message, because other messages may
+ * contain a secret value.
+ */
 function coded(error: unknown): Error {
   if (PASSED_ON.has(codeOf(error) ?? '')) return asError(error)
   if (retryAfterOf(error) !== null) return sourceFailed('the source is busy and has asked for a pause; wait', error)
@@ -93,7 +101,7 @@ function reading(name: string, source: ReadingSource, pace: Pace): Omit<ReadingC
       if (source.readGroup !== undefined && source.groupOf !== undefined)
         return `${name} ${source.groupOf(pathIn(from))}`
     } catch {
-      // The path is read alone, and that read says what is wrong with it.
+      // The path is then read separately, and that read reports the error.
     }
     return `${name}:${pathIn(from)}`
   }
@@ -121,7 +129,7 @@ function reading(name: string, source: ReadingSource, pace: Pace): Omit<ReadingC
 }
 
 function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<LeasingClient, keyof Client> {
-  /** A lifetime counts from the request, since the answer may have been slow. */
+  /** The lifetime is counted from the time of the request, since the answer may have been slow. */
   const held = (id: string, lifetimeMs: number, askedAt: number): HeldLease | null =>
     lifetimeMs > 0 ? heldLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null
   const revoke = async (id: string): Promise<void> => {
@@ -132,7 +140,7 @@ function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<Leasin
   }
   const giveBack = ({ id, value }: { readonly id: string; readonly value: Error | Secret }): void => {
     wipeAll([value])
-    // A lease that cannot be revoked expires.
+    // A failed revocation is ignored, because the lease expires anyway.
     revoke(id).catch(() => undefined)
   }
   return {
@@ -160,7 +168,7 @@ function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<Leasin
   }
 }
 
-/** @param signal - Ends every request. */
+/** @param signal - Aborts every request. */
 export function createSourceClient(
   name: string,
   source: SecretSource,

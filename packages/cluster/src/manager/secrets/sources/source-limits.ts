@@ -14,21 +14,29 @@ export interface Receiver {
   readonly service?: string | undefined
 }
 
-/** Applies to a task that names `SOURCE:PATH` the zones and services of the secrets that follow the same location. */
+/**
+ * Restricts tasks that name a `SOURCE:PATH` directly. Such a task must match the zones and services of the secrets that
+ * read the same location.
+ */
 export interface SourceLimits {
-  /** Resolves paths to their locations. `reachFor` also needs the locations of the limited secrets. */
+  /** Resolves paths to their locations in the source. `reachFor` also needs the locations of the restricted secrets. */
   readonly locate: (froms: readonly string[], options: { readonly withLimited: boolean }) => Promise<void>
   /** Resolves the paths of all secrets again. Never rejects. */
   readonly locateAll: () => Promise<void>
   /**
-   * The limits of the first secret at this location that admits the task; none if no secret there has limits.
+   * Returns the zones and services of the first secret at this location that allows the task. The result is empty if no
+   * secret at this location is restricted.
    *
-   * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no limited secret there admits it.
+   * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no restricted secret at this location allows
+   * the task.
    */
   readonly reachFor: (state: ClusterState, from: string, receiver: Receiver) => Reach
-  /** Returns the error if a limit that was added later forbids a new value for a task's own secret; otherwise null. */
+  /**
+   * Returns the error if a restriction that was added later forbids a new value for a task's own secret; otherwise
+   * null.
+   */
   readonly refusalOf: (state: ClusterState, secret: SourcedSecret) => Error | null
-  /** The other secrets that follow the same stored value. */
+  /** Returns the other secrets that read the same location in the source. */
   readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
 }
 
@@ -39,7 +47,7 @@ export interface LimitsOptions extends Pick<ManagerParts, 'now' | 'store'> {
 
 /** A location is cached for this time, since many tasks may start at once. */
 const LOCATION_MS = 1_000
-/** Longer than the creation of a secret waits for its source. */
+/** An unused location is kept for this time. That is longer than the creation of a secret waits for its source. */
 const UNUSED_MS = 60_000
 
 export function createSourceLimits({ store, now, index, clientOf }: LimitsOptions): SourceLimits {
@@ -51,7 +59,7 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     try {
       locations.set(from, { location: await client.locate(from), at })
     } catch (error) {
-      // Tasks of other sources do not wait for this path again.
+      // A fallback location is cached, so that tasks of other sources do not wait for this path again.
       if (!locations.has(from)) locations.set(from, { location: client.normalize(from), at: -Infinity })
       throw error
     }
@@ -90,7 +98,7 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
       const clients = new Set(froms.map(clientOf))
       const limited = [...(withLimited ? index(store.state()).limited.values() : [])].map(({ from }) => from)
       const own = new Set([...froms, ...limited.filter((from) => clients.has(clientOf(from)))])
-      // The failure of another source refuses no task.
+      // A failure of another source must not cause the task to be refused.
       const others = new Set(limited.filter((from) => !own.has(from) && !locations.has(from)))
       await Promise.all([...[...own].map(locateOne), Promise.allSettled([...others].map(locateOne))])
     },
@@ -113,7 +121,7 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     copiesOf: (state, id) => {
       const { all } = index(state)
       const from = all.get(id)?.from
-      // Each lease has a value of its own.
+      // Each lease has a separate value, so a leased secret has no copies.
       if (from === undefined || clientOf(from)?.kind === 'leasing') return []
       return atLocation(from, all.values()).filter((secret) => secret.id !== id)
     },

@@ -2,16 +2,16 @@ import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
-/** The secrets of a state that come from a source, by id. The maps change with the next call of the index. */
+/** The secrets whose values come from a source, by id. The next call of the index modifies these maps. */
 export interface SourcedSecrets {
   readonly all: ReadonlyMap<string, SourcedSecret>
-  /** The secrets that were not made for a single task. */
+  /** The secrets that were not created for a single task. */
   readonly named: ReadonlyMap<string, SourcedSecret>
-  /** The secrets in `named` that have zones or services. */
+  /** The secrets in `named` that are restricted to zones or services. */
   readonly limited: ReadonlyMap<string, SourcedSecret>
 }
 
-/** The cost of a call depends on the changes since the previous call. */
+/** Returns the secrets that come from a source. The cost of a call depends on the changes since the previous call. */
 export type SourcedIndex = (state: Pick<ClusterState, 'secrets'>) => SourcedSecrets
 
 export function createSourcedIndex(): SourcedIndex {

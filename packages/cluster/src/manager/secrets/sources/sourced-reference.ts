@@ -1,7 +1,9 @@
 import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets'
 import { ClusterError } from '../../../errors.ts'
 
-/** A reference to the value at `SOURCE:PATH`. If `from` is null, it refers to the secret that it names. */
+/**
+ * A task's reference to the value at `SOURCE:PATH`. If `from` is null, it refers to a secret of the cluster by name.
+ */
 export interface SourcedReference extends Reference {
   readonly from: string | null
 }

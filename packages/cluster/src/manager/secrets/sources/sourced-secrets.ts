@@ -3,30 +3,35 @@ import { inspectSecret, reachOf, type SecretSummary } from '@leastwise/secrets'
 import { ClusterError } from '../../../errors.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 
-/** Where the value of a secret comes from, as `SOURCE:PATH`. */
+/** The label that holds the source of a secret's value, as `SOURCE:PATH`. */
 const FROM_LABEL = 'leastwise.from'
-/** A {@link HeldLease} as JSON. A value without this label does not expire at its source. */
+/** The label that holds a {@link HeldLease} as JSON. A value without this label does not expire at its source. */
 const LEASE_LABEL = 'leastwise.lease'
-/** The task that the secret was made for. The secret is removed when the task ends. */
+/**
+ * The label that holds the id of the task for which the secret was created. The secret is removed when that task ends.
+ */
 const TASK_LABEL = 'leastwise.task'
-/** A {@link Failure} as JSON. The secret has this label only while it does not follow its source. */
+/**
+ * The label that holds a {@link Failure} as JSON. A secret has it only while the secret cannot be updated from its
+ * source.
+ */
 const STALE_LABEL = 'leastwise.stale'
 
 type Labels = Readonly<Record<string, string>>
 
-/** The source's id for a value, and until when the value is valid there. */
+/** A lease: the source's id for a value, and the time until which the value is valid at the source. */
 export interface HeldLease {
   readonly id: string
   readonly renewAt: number
   readonly endsAt: number
 }
 
-/** Why a secret does not follow its source. */
+/** The reason why a secret cannot be updated from its source. */
 export interface Failure {
   readonly code: string
-  /** The cause in words. It holds no value. */
+  /** A description of the cause. It never contains a secret value. */
   readonly cause: string
-  /** Epoch milliseconds. */
+  /** The time of the first failure, in epoch milliseconds. */
   readonly since: number
 }
 
@@ -38,7 +43,10 @@ export interface SourcedSecret extends SecretSummary {
   readonly failure: Failure | null
 }
 
-/** The renewal is due at half the lifetime. The other half covers an outage of the source. */
+/**
+ * Creates the record of a lease. The renewal is due at half the lifetime. The other half covers an outage of the
+ * source.
+ */
 export const heldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
   id,
   renewAt: now + Math.round(lifetimeMs / 2),
@@ -61,7 +69,10 @@ export function labelsFrom(
   }
 }
 
-/** An operator may have written the label, so any string is accepted. Invalid JSON gives no fields. */
+/**
+ * Parses a label as JSON. An operator may have written any string into the label, so invalid JSON gives an empty
+ * object.
+ */
 function fieldsIn(text = '{}'): Readonly<Record<string, unknown>> {
   try {
     return { ...(JSON.parse(text) as object) }
@@ -87,7 +98,7 @@ function failureIn(text: string | undefined): Failure | null {
 export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
   const from = secret?.labels[FROM_LABEL]
   if (secret === null || from === undefined) return null
-  // Named one by one: a spread would list the users of a secret.
+  // The fields are copied one by one, because a spread would also compute the list of the secret's users.
   const { id, name, labels, createdAt, updatedAt, version, valueVersion, sizeBytes } = secret
   return {
     id,
@@ -109,7 +120,9 @@ export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | nul
 export const sourcedById = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): SourcedSecret | null =>
   sourcedSecret(inspectSecret(secrets, id))
 
-/** The command that gives a secret another lease or failure; none if the secret has them already. */
+/**
+ * Returns the command that updates a secret's lease or failure label. Returns no command if the labels are unchanged.
+ */
 export function relabel(
   secret: SourcedSecret,
   change: Partial<Pick<SourcedSecret, 'failure' | 'lease'>>,
@@ -131,6 +144,6 @@ export function checkOwnValue({ labels }: Pick<SecretSummary, 'labels'>): void {
     throw new ClusterError('USAGE', `the value of this secret comes from ${from}; change it there`)
 }
 
-/** Whether the secret was made for a task that has ended. */
+/** Whether the secret was created for a task that has ended. */
 export const isOfEndedTask = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
   taskId !== null && inspectSecret(secrets, id)?.users.length === 0

@@ -4,12 +4,12 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import type { SourcedIndex } from './sourced-index.ts'
 import { type Failure, isOfEndedTask, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
 
-/** A secret that does not follow its source now. */
+/** A secret that currently cannot be updated from its source. */
 export interface StaleSecret extends Failure {
   readonly secretId: string
 }
 
-/** How one attempt to follow the source of a secret ended. */
+/** The result of one attempt to update a secret from its source. */
 export interface Outcome {
   readonly id: string
   /** Null if the secret has the value of its source. */
@@ -17,21 +17,21 @@ export interface Outcome {
 }
 
 /**
- * Knows which secrets do not follow their source. A failure is a label of its secret, so every manager knows it, also
- * after a restart. A manager writes the label when its own outcome changes, and not in each round. So a manager that
- * fails beside one that succeeds does not fill the log.
+ * Tracks the secrets that cannot be updated from their source. A failure is stored as a label of the secret, so every
+ * manager knows it, even after a restart. A manager writes the label only when its own result changes. So the log does
+ * not fill up if one manager keeps failing while another succeeds.
  */
 export interface Staleness {
-  /** Never rejects. A failure that cannot be written to the log stays in memory. */
+  /** Records the results, and never rejects. A failure that cannot be written to the log stays in memory. */
   readonly record: (outcomes: readonly Outcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
-  /** Frees the memory of secrets that are gone. */
+  /** Frees the records of secrets that were removed. */
   readonly forgetRemoved: () => void
 }
 
-/** A failure of this manager. */
+/** A failure that this manager has seen itself. */
 interface OwnFailure extends Failure {
-  /** The secret at the last attempt. A later change shows that another manager follows the source. */
+  /** The secret as it was at the last attempt. A later change shows that another manager can read the source. */
   readonly seen: SourcedSecret
   isWritten: boolean
 }
@@ -40,7 +40,7 @@ const MAX_CAUSE_LENGTH = 500
 /** At most this many labels change in one log entry. */
 const LABELS_PER_COMMIT = 100
 
-/** The message of a foreign error may repeat a value. */
+/** Describes an error. The message of an unknown error is not used, because it may contain a secret value. */
 function causeOf(error: Error): string {
   const isOwn = error instanceof ClusterError || error instanceof SecretsError
   const text = isOwn ? error.message : `the attempt to follow the source failed with ${codeOf(error) ?? 'an error'}`
@@ -73,7 +73,7 @@ export function createStaleness(
         const [secret, mine] = [sourcedById(state, id), own.get(id)]
         if (secret === null || (secret.failure === null && Object.keys(secret.labels).length >= MAX_LABELS)) return []
         const failure = mine && { code: mine.code, cause: mine.cause, since: secret.failure?.since ?? mine.since }
-        // A failure is no update of the secret.
+        // A failure does not count as an update of the secret, so the update time stays the same.
         return relabel(secret, { failure: failure ?? null }, secret.updatedAt)
       }),
     )

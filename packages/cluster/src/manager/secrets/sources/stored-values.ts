@@ -12,15 +12,15 @@ import { isOfEndedTask, type SourcedSecret, sourcedById } from './sourced-secret
 
 /** Values that were read at one instant. */
 export interface TakenGroup {
-  /** In the order of the paths. */
+  /** The values, in the order of the requested paths. */
   readonly values: readonly OutsideValue[]
-  /** Whether the secrets that were read together with the values still have the values of that read. */
+  /** Whether the other secrets of this read are still unchanged in `state`. */
   readonly fits: (state: ClusterState) => boolean
 }
 
-/** Values that sources store, as opposed to leases. */
+/** Reads values that a source stores. Leased values are handled elsewhere. */
 export interface StoredValues {
-  /** Reads each followed path of a source once, and commits what has changed. Never rejects. */
+  /** Reads each path that a secret uses once, and commits the changed values. Never rejects. */
   readonly follow: (client: ReadingClient) => Promise<void>
   /**
    * Reads paths of one group at one instant. The secrets in `beside` are read with them. If one of these is out of
@@ -40,16 +40,16 @@ export interface StoredValuesOptions extends CommitOptions, Pick<ManagerParts, '
   readonly clientOf: (from: string) => SourceClient | null
 }
 
-/** How long a round collects answers for one commit. A slower answer goes into a later commit. */
+/** How long a polling round collects answers for one commit. A slower answer goes into a later commit. */
 const GATHER_MS = 1_000
 /** A read is reused for this time, since many tasks may start at once. */
 const REUSE_MS = 1_000
-/** The most reads of a group in one round, if other changes keep overtaking its readings. */
+/** A group is read at most this often in one round, if concurrent changes keep making the result outdated. */
 const MAX_READS = 3
 
 const hasError = (readings: Readings): boolean => [...readings.values()].some((result) => result instanceof Error)
 
-/** Copies of the values, in the order of the paths; all of them or none. */
+/** Returns copies of the values, in the order of the paths. Throws if any value is missing. */
 function valuesOf(readings: Readings, froms: readonly string[]): readonly OutsideValue[] {
   const values = froms.map((from) => {
     const result = readings.get(from) ?? sourceFailed('the source gave no result')
@@ -63,7 +63,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
   const { store, now, sleep, index, clientOf } = options
   const clock: Clock = { now, sleep }
   const commitReadings = createReadingsCommit(options)
-  /** The groups that a round has not finished. */
+  /** The groups that are still being read or committed. */
   const underWay = new Set<string>()
   const recent = new Map<string, { readonly readings: Promise<Readings>; readonly at: number }>()
 
@@ -110,7 +110,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
         answered.set(name, await readGroup(client, secrets))
         open -= 1
         if (open === 0) allAnswered.abort()
-        // The first answer of a batch commits it.
+        // The call that adds the first answer to a batch also commits the batch.
         if (answered.size === 1) await flush()
       }),
     )
@@ -136,7 +136,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
     return readings
   }
 
-  /** Notes now which of the secrets have the value that was read, since the readings are wiped later. */
+  /** Records now which secrets match the values that were read, because those values are wiped later. */
   const fitOf = (readings: Readings, beside: readonly SourcedSecret[]): TakenGroup['fits'] => {
     const versions = beside.flatMap(({ id, from }) => {
       const value = readings.get(from)

@@ -17,7 +17,7 @@ type Labels = Readonly<Record<string, string>>
 /** The data for a secret whose value comes from a source. */
 export interface TakenValue {
   readonly from: string
-  /** Wiped by `settle`. */
+  /** The value. `settle` wipes it. */
   readonly value: Uint8Array
   readonly labels: Labels
 }
@@ -29,11 +29,14 @@ export interface TakenValues {
   readonly settle: (committed: Promise<unknown>) => Promise<void>
 }
 
-/** The secrets that are made for one task. */
+/** The secrets that are created from sources for one task. */
 export interface TaskValues {
-  /** The commands that create them for the task on this node. Throws if a limit refuses the task. */
+  /**
+   * Returns the commands that create the secrets for the task on this node. Throws if a zone or service restriction
+   * refuses the task.
+   */
   readonly creations: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]
-  /** Null for a reference to a secret of the cluster. */
+  /** Returns the new secret for a reference; null if the reference names an existing secret of the cluster. */
   readonly secretOf: (reference: SourcedReference) => { readonly id: string; readonly name: string } | null
 }
 
@@ -43,10 +46,11 @@ export interface TaskValues {
  * Both functions throw `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `SOURCE_FAILED` or `USAGE`.
  */
 export interface Taking {
-  /** Takes nothing if `from` is null. */
+  /** Fetches the value for a new secret. Fetches nothing if `from` is null. */
   readonly takeForSecret: (from: string | null, labels: Labels) => Promise<TakenValues>
   /**
-   * Asks no source for a task that has no node, or that a limit refuses.
+   * Fetches the values for a new task. No source is contacted if no node can take the task, or if a restriction refuses
+   * it.
    *
    * @param commit - Commits the task. It is called again if a secret of the task has changed since the values were
    * read.
@@ -60,7 +64,7 @@ export interface Taking {
 
 interface NewTask extends Pick<Receiver, 'service'> {
   readonly id: string
-  /** Chooses its node. */
+  /** Chooses the node for the task, and returns the node's id. */
   readonly place: (state: ClusterState) => string
 }
 
@@ -73,7 +77,7 @@ export interface TakingOptions extends Pick<ManagerParts, 'now' | 'store'> {
 
 /** A new secret is read together with this many of the newest secrets of its group. Reading all would cost too much. */
 const MAX_BESIDE = 8
-/** The most reads of a task's values while its other secrets keep changing. */
+/** A task's values are read at most this often while its other secrets keep changing. */
 const MAX_ATTEMPTS = 8
 
 export function createTaking({ store, now, clientOf, index, limits, stored }: TakingOptions): Taking {
@@ -138,7 +142,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
       try {
         await committed
       } catch (error) {
-        // A lease that cannot be revoked expires.
+        // A failed revocation is ignored, because the lease expires anyway.
         await revokeUnused(taken).catch(() => undefined)
         throw error
       } finally {
@@ -153,7 +157,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
     return { values: taken.sort((a, b) => a.at - b.at), settle, fits: (state) => checks.every((fits) => fits(state)) }
   }
 
-  /** The secrets that a task names and that follow a source. A fixed version does not follow. */
+  /** Returns the task's secrets that come from a source. References to a pinned version are left out. */
   const namedIn = (references: readonly SourcedReference[]): readonly SourcedSecret[] => {
     const { secrets } = store.state()
     return references.flatMap(({ source, from, version }) =>
@@ -181,7 +185,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
       const creations: TaskValues['creations'] = (state, nodeId) => {
         if (!fits(state)) throw unfit
         return secrets.map(({ id, name, value, labels, from }) => {
-          // The copy keeps the limits, since another task could name it.
+          // The new secret inherits the zone and service restrictions, because another task could refer to it by name.
           const reach = limits.reachFor(state, from, { nodeId, service })
           return { part: 'secrets', command: { type: 'create', id, name, value, labels, ...reach, now: now() } }
         })

@@ -8,25 +8,25 @@ import {
 } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
 
-/** How long a temporary node has been away while a manager could be reached. */
+/** How long a temporary node has been disconnected while a manager was reachable. */
 export interface Absence {
   readonly nodeId: string
-  /** Zero for a node that has just said that it stops. */
+  /** The duration of the absence. It is zero for a node that has just announced its stop. */
   readonly awayMs: number
 }
 
-/** What the managers must remember over a restart in order to remove temporary nodes, and to forget them. */
+/** The durable data that managers need to remove temporary nodes, and to let their evictions expire. */
 export interface Absences {
-  /** By node id. It holds only temporary members, so the limit on nodes bounds it. */
+  /** The absences by node id. Only temporary members have an entry, so the limit on nodes also limits this map. */
   readonly nodes: SharedMap<Absence>
-  /** A time that has certainly passed. Null until the first token for temporary nodes is made. */
+  /** A time that is known to be in the past. Null until the first token for temporary nodes is created. */
   readonly past: number | null
 }
 
 export type AbsenceCommand =
-  /** An absence only grows, until it ends. */
+  /** Records absences. A recorded duration never decreases until the absence ends. */
   | { readonly type: 'note'; readonly absences: readonly Absence[] }
-  /** The node is back, or was removed. */
+  /** Ends an absence, because the node has reconnected or was removed. */
   | { readonly type: 'end'; readonly nodeId: string }
   | { readonly type: 'note-time'; readonly past: number }
 
@@ -35,10 +35,13 @@ export type AbsenceEvent =
   | { readonly type: 'absence-ended'; readonly nodeId: string }
   | { readonly type: 'time-passed'; readonly past: number }
 
-/** The first generation of events that has temporary nodes. */
+/** The first generation (format version) of events that supports temporary nodes. */
 export const TEMPORARY_GENERATION = 3
 
-/** An older manager would ignore `removeAfterMs` of a token or a node, and keep the node for ever. */
+/**
+ * Returns the event generation that a token or a join requires. An older manager would ignore `removeAfterMs`, and
+ * would never remove the node.
+ */
 export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
   removeAfterMs === undefined ? 1 : TEMPORARY_GENERATION
 

@@ -31,13 +31,16 @@ export type TaskCommand =
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   | { readonly type: 'remove'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
-  /** Forgets the oldest ended tasks if there are more than the history holds. */
+  /** Removes the oldest ended tasks if their number exceeds the history limit. */
   | { readonly type: 'trim-history' }
   | { readonly type: 'set-history'; readonly limit: number }
 
 // Limit (Secrets and tasks): command or `spec` of a task, with its templates and variables | $ | `TASK_INVALID`
 const MAX_COMMAND_BYTES = 64 * 1024
-/** Half of the changes that a node accepts in one assignment set. The other half is for secrets. */
+/**
+ * The task limit of one node. It is half of the changes that a node accepts in one assignment set. The other half is
+ * for secrets.
+ */
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
 const MAX_TASKS_OF_NODE = 50_000
 // Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
@@ -117,8 +120,8 @@ function decideReport(
   const task = findTask(tasks, id)
   // A node may report only on its own tasks, and an ended task never changes its state again.
   if (task?.nodeId !== nodeId || hasEnded(task)) return []
-  // A living task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
-  // node can report once that its worker stops.
+  // An active task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
+  // node can report once that its worker is stopping.
   const isFirstStopReport = state === task.state && message === WORKER_STOPS && !isBeingStopped(task)
   if (
     LIVING_STATES.includes(state) &&

@@ -4,7 +4,7 @@ import { emptySharedMap, lookUp, type SharedMap, withEntry, withoutEntry } from 
 export interface EndedTasks {
   readonly places: SharedMap<number>
   readonly ids: SharedMap<string>
-  /** No task has a place before this one. */
+  /** The lowest position that may still hold a task. */
   readonly first: number
   readonly next: number
 }

@@ -1,12 +1,12 @@
 import type { SecretReportState } from '@leastwise/swarm'
 import type { Receipt } from '../../../contract/receipt.ts'
 
-/** A version that a task has. */
+/** A version of a secret that a task holds. */
 export interface HeldVersion {
   readonly version: number
   /** When the manager received the report. */
   readonly heldAt: number
-  /** Absent until the program was notified. */
+  /** When the program was notified of the version. Absent until then. */
   readonly takenAt?: number
 }
 
@@ -18,14 +18,17 @@ export interface Refusal {
   readonly at: number
 }
 
-/** What a task has of one secret. The version numbers only grow, which limits how many reports a node can add. */
+/**
+ * The versions of one secret that a task holds or has refused. The version numbers only increase, which limits how many
+ * reports a node can add.
+ */
 export interface Holding {
   /** The highest version reported so far. An earlier version cannot be added any more. */
   readonly last: number
   /** The newest version that was refused. */
   readonly refused: number
   readonly held: readonly HeldVersion[]
-  /** The refusals that no later report has cleared. Left out if heldVersion are none. */
+  /** The refusals that no later report has cleared. Absent if there are none. */
   readonly refusals?: readonly Refusal[]
 }
 
@@ -36,10 +39,13 @@ export interface TaskHoldings {
   readonly secrets: Readonly<Record<string, Holding>>
 }
 
-/** The former version, the current one, and one that arrives while the former is being wiped. */
+/**
+ * A task holds at most three versions: the former one, the current one, and one that arrives while the former one is
+ * being wiped.
+ */
 const MAX_HELD = 3
 
-/** The current version, and the next one of a rotation. */
+/** At most two refusals are kept: for the current version, and for the next version of a rotation. */
 const MAX_REFUSALS = 2
 
 export const EMPTY_HOLDING: Holding = { last: 0, refused: 0, held: [] }
@@ -53,7 +59,10 @@ export const holdsAnything = ({ secrets }: TaskHoldings): boolean =>
 export const refusesAnything = ({ secrets }: TaskHoldings): boolean =>
   Object.values(secrets).some(({ refusals }) => refusals !== undefined)
 
-/** A refusal is cleared when the task gets that version after all, or takes a later one. */
+/**
+ * Whether a report clears a refusal. That is the case when the task gets the refused version, or starts to use a later
+ * version.
+ */
 const clears = (state: SecretReportState, version: number, refusal: Refusal): boolean =>
   state === 'taken' ? version >= refusal.version : state === 'held' && version === refusal.version
 
@@ -69,7 +78,7 @@ export function isNewReport(
   return heldVersion !== undefined && state !== 'held' && (state === 'wiped' || heldVersion.takenAt === undefined)
 }
 
-/** Returns the holding after a report for which {@link isNewReport} is true. */
+/** Applies a report for which {@link isNewReport} is true, and returns the new record. */
 export function afterReport(
   { refusals = [], ...rest }: Holding,
   state: SecretReportState,

@@ -4,13 +4,13 @@ import type { StatePart } from '../state-part.ts'
 
 export type HostEvent = OwnRecord & { readonly name: string }
 
-/** Carries events that a host's decider has produced already. */
+/** A command that holds events which the application's decider has already produced. */
 export interface HostCommand {
   readonly name: string
   readonly records: readonly OwnRecord[]
 }
 
-/** The states that a host keeps in the cluster's log, by name. No code of the host runs here. */
+/** The application's own states in the cluster's log, by name. No code of the application runs in this module. */
 export type HostStates = ReadonlyMap<string, History>
 
 const NAME = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
@@ -35,8 +35,9 @@ export const hostStates: StatePart<HostStates, HostCommand, HostEvent> = {
   },
 
   kinds: {
-    // The effect of a host's event is unknown here, so it counts as taking.
-    // Release 0.2 would apply an event with a version to a decider of any version, and drop it in its next snapshot.
+    // The effect of an application's event is unknown here, so it is treated as if it revoked a right. An event with a
+    // version needs a newer manager: release 0.2 would apply it to a decider of any version, and would drop the version
+    // in its next snapshot.
     'host-recorded': { effect: 'takes', generation: ({ version }) => (version === undefined ? 2 : 3) },
     'host-kept': { effect: 'snapshot-only' },
   },

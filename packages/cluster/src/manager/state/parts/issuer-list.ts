@@ -3,10 +3,10 @@ import type { StatePart } from '../state-part.ts'
 
 /** An intermediate that was issued to a manager and has not expired. */
 export interface IssuedIntermediate {
-  /** PEM of the request that it answers. */
+  /** The certificate request for this intermediate, in PEM. */
   readonly csr: string
   readonly certificate: string
-  /** Lower-case hexadecimal. */
+  /** The serial number, in lower-case hexadecimal. */
   readonly serial: string
   readonly notAfter: number
 }
@@ -15,19 +15,19 @@ export interface IssuedIntermediate {
 export interface PendingIntermediate {
   readonly csr: string
   readonly proof: Signed
-  /** Epoch milliseconds. */
+  /** The time of the request, in epoch milliseconds. */
   readonly at: number
 }
 
-/** A manager as an issuer. All fields are public data: only that manager has the private key. */
+/** The intermediates of one manager. All fields are public data, and only that manager has the private keys. */
 export interface IssuerRecord {
   readonly managerId: string
   readonly pending: PendingIntermediate | null
-  /** The newest last. */
+  /** The manager's intermediates, the newest last. */
   readonly issued: readonly IssuedIntermediate[]
   /**
-   * The manager no longer issues. Its intermediates are remembered until they expire: the manager may have set this
-   * flag itself and still have their keys.
+   * True if the manager no longer issues certificates. Its intermediates are kept until they expire, because the
+   * manager may have set this flag itself and may still have their keys.
    */
   readonly isGone: boolean
 }
@@ -49,15 +49,15 @@ export type IssuerEvent =
   | { readonly type: 'intermediates-ended'; readonly now: number }
 
 /**
- * A manager normally gets one intermediate in three days, and one more at each change of an unlock key. Their serial
- * numbers are needed until they expire.
+ * The limit on unexpired intermediates of one manager. A manager normally gets one every three days, and one more at
+ * each change of its unlock key. Their serial numbers are needed until they expire.
  */
 // Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
 export const MAX_LIVE_INTERMEDIATES = 64
 
 const EMPTY_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
 
-/** The managers that issue now. */
+/** Returns the managers that currently issue from their own intermediate. */
 export const issuersIn = (list: IssuerList): readonly IssuerRecord[] =>
   [...list.values()].filter(({ isGone }) => !isGone)
 
@@ -148,7 +148,7 @@ export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
   },
 }
 
-/** A statement with its proof. */
+/** A statement with its signature and the signer's certificates. */
 export interface Signed {
   readonly statement: Uint8Array
   readonly signature: Uint8Array

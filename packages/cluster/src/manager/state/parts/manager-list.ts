@@ -3,15 +3,18 @@ import { isUrl } from '../../../system/address.ts'
 import { EVENT_GENERATION } from '../event-generation.ts'
 import type { StatePart } from '../state-part.ts'
 
-/** What a manager announces about itself. */
+/** The data that a manager publishes about itself in the log. */
 export interface ListedManager {
-  /** Where nodes can reach it. */
+  /** The address at which nodes can reach the manager. */
   readonly address: string
-  /** The generation of events that the manager reads. Release 0.1 omits this field, and reads generation 1. */
+  /**
+   * The generation (format version) of events that the manager can read. Release 0.1 omits this field, and reads
+   * generation 1.
+   */
   readonly reads: number
 }
 
-/** By node id. */
+/** The managers by node id. */
 export type Managers = ReadonlyMap<string, ListedManager>
 
 export type ManagerListCommand =
@@ -20,8 +23,8 @@ export type ManagerListCommand =
       readonly nodeId: string
       readonly address: string
       /**
-       * Announces even if the list has this entry. Another manager may have read the entry from a snapshot of release
-       * 0.1, in which `reads` is missing.
+       * If true, the entry is written even if the list already has it. Another manager may have read the entry from a
+       * snapshot of release 0.1, in which `reads` is missing.
        */
       readonly again?: boolean
     }
@@ -31,11 +34,14 @@ export type ManagerListEvent =
   | { readonly type: 'manager-announced'; readonly nodeId: string; readonly address: string; readonly reads?: number }
   | { readonly type: 'manager-withdrawn'; readonly nodeId: string }
 
-/** More managers make a majority slower, not safer. A session message to a node has the same limit. */
+/**
+ * The maximum number of managers. More managers would make a majority slower, not safer. A session message to a node
+ * has the same limit.
+ */
 // Limit (Members): managers | $ | `TOO_MANY_MANAGERS`
 export const MAX_MANAGERS = 64
 
-/** The first generation whose managers keep URLs from nodes that cannot read them. */
+/** The first generation of events whose managers do not send URLs to nodes that cannot parse them. */
 const URL_GENERATION = 3
 
 function checkUrlIsUnderstood(managers: Managers, announcing: string): void {

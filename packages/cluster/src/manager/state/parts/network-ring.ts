@@ -2,16 +2,19 @@ import { Secret } from '@leastwise/secrets'
 import type { NetworkKey } from '@leastwise/swarm'
 import type { StatePart } from '../state-part.ts'
 
-/** Docker's managers use the same interval. */
+/** The interval between two key rotations. Docker's managers use the same interval. */
 const CHANGE_AFTER_MS = 12 * 60 * 60 * 1000
-/** Connected nodes receive the next key in much less time. */
+/** The interval between key rotations after an eviction. Connected nodes receive the next key in much less time. */
 const AFTER_EVICTION_MS = 60_000
 
-/** A key for Docker's control plane, followed by one for its data plane. */
+/**
+ * The size of a network key. Its first half is the key for Docker's control plane, and its second half is the key for
+ * the data plane.
+ */
 export const NETWORK_KEY_BYTES = 32
 const HALF = NETWORK_KEY_BYTES / 2
 
-/** The ring has the former key, the one in use and the next one. */
+/** The key ring has three keys: the former key, the current key and the next key. */
 const RING_SIZE = 3
 
 interface KeyMetadata {
@@ -21,7 +24,7 @@ interface KeyMetadata {
   readonly evictions: number
 }
 
-/** The shared keys with which nodes encrypt what they send each other, the oldest first. */
+/** The shared keys with which nodes encrypt their traffic, the oldest first. */
 export interface NetworkRing {
   readonly keys: readonly (KeyMetadata & { readonly value: Secret })[]
   readonly changedAt: number
@@ -35,7 +38,7 @@ export interface NetworkKeysCommand {
   readonly now: number
 }
 
-/** The whole ring, which the host seals. */
+/** An event that holds the whole key ring. The log stores it encrypted. */
 export interface NetworkKeysEvent {
   readonly type: 'network-keys-changed'
   readonly keys: readonly (KeyMetadata & { readonly value: Uint8Array })[]
@@ -56,7 +59,7 @@ export function isChangeDue(
   return age >= (isKnownToEvictedNode ? AFTER_EVICTION_MS : CHANGE_AFTER_MS)
 }
 
-/** The state is null if the host has not asked for network keys. */
+/** The state is null if the application has not enabled network keys. */
 export const networkRing: StatePart<NetworkRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
   initial: null,
 

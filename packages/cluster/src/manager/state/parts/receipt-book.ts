@@ -15,12 +15,12 @@ import type { TaskEvent } from './task-records.ts'
 
 /** The record of which task got which version of a secret, and of the versions that each task has now. */
 export interface ReceiptBook {
-  /** By their numbers. */
+  /** The receipts by sequence number. */
   readonly receipts: SharedMap<Receipt>
   /** The numbers of the oldest stored receipt and of the next receipt. */
   readonly first: number
   readonly next: number
-  /** The hash of the chain before the oldest stored receipt. */
+  /** The value of the hash chain before the oldest stored receipt. */
   readonly before: string
   readonly tasks: SharedMap<TaskHoldings>
   /** The entries of `tasks` that have a refusal. */
@@ -73,7 +73,7 @@ export type ReceiptEvent =
     }
   | { readonly type: 'holdings-kept'; readonly holdings: TaskHoldings; readonly isGone: boolean }
 
-/** The first generation of events that has receipts. */
+/** The first generation (format version) of events that supports receipts. */
 export const RECEIPTS_GENERATION = 2
 
 /** How many receipts are kept. An operator who needs more must export them. */
@@ -82,10 +82,13 @@ export const MAX_RECEIPTS = 50_000
 /** How many removed tasks are tracked while they have not wiped all their secrets. */
 const MAX_REMOVED_TASKS = 10_000
 const MAX_REASON_CHARS = 200
-/** Receipts in one event of a snapshot. */
+/** The number of receipts in one event of a snapshot. */
 const RECEIPTS_PER_EVENT = 1000
 
-/** A task may have a secret twice: as a pinned version, and as the current version. */
+/**
+ * Returns the key of a secret in a task's record. A task may have a secret twice: as a pinned version, and as the
+ * current version.
+ */
 export const keyOf = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
 
 function withReceipt(book: ReceiptBook, receipt: Receipt): ReceiptBook {
@@ -130,7 +133,10 @@ function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): Rece
   return withTask(book, task)
 }
 
-/** Handles a task that left the task list. Its holdings are kept until its node reports that they were wiped. */
+/**
+ * Handles a task that was removed from the task list. The record of its secret versions is kept until its node reports
+ * that they were wiped.
+ */
 function afterTaskRemoved(book: ReceiptBook, taskId: string): ReceiptBook {
   const holdings = lookUp(book.tasks, taskId)
   if (holdings === null) return book
@@ -140,7 +146,7 @@ function afterTaskRemoved(book: ReceiptBook, taskId: string): ReceiptBook {
   return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
 }
 
-/** Updates the book when tasks leave the task list, or when their node is removed. */
+/** Updates the receipts state when tasks are removed from the task list, or when their node is removed. */
 export function afterTaskEvent(
   book: ReceiptBook,
   event: TaskEvent,
@@ -211,7 +217,7 @@ export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> =
     for (const receipt of receiptsIn(book)) {
       receipts.push(receipt)
       if (receipts.length < RECEIPTS_PER_EVENT && receipt.number < book.next - 1) continue
-      // Only the first of these events starts the chain.
+      // Only the first of these events sets the start of the hash chain.
       yield { type: 'receipts-kept', first, before, receipts }
       receipts = []
     }

@@ -13,9 +13,9 @@ import {
 import type { StatePart } from '../state-part.ts'
 import { jsonBytes } from '../stored-size.ts'
 
-/** The names, ids and timestamps of a secret. */
+/** The estimated size of a secret's names, ids and timestamps in a snapshot. */
 const SECRET_BYTES = 512
-/** The number and the timestamps of one more version of a secret. */
+/** The estimated size of the number and timestamps of one version in a snapshot. */
 const VERSION_BYTES = 512
 
 const sizeOfValue = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)

@@ -20,17 +20,20 @@ import {
 export type { TaskCommand } from './decide-tasks.ts'
 export * from './task-records.ts'
 
-/** Ended tasks that are remembered unless the operator sets another number. */
+/** The number of ended tasks that are kept, unless the operator sets another number. */
 const DEFAULT_HISTORY = 10_000
 
-/** Release 0.1 ignores these fields of a task, and would start the task without what it needs. */
+/** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
 
-/** The reported fields of a task with the longest message, and the frames of its events. */
+/**
+ * The space that is reserved for each task in a snapshot. It covers the reported fields with the longest message, and
+ * the overhead of the task's events.
+ */
 const TASK_BYTES = 4096
 
 /**
- * The fields that change during a task's life. `TASK_BYTES` reserves their room, so a full cluster refuses no report.
+ * The fields that a node's reports change. `TASK_BYTES` reserves space for them, so a full cluster refuses no report.
  */
 const REPORTED = {
   state: undefined,
@@ -40,7 +43,10 @@ const REPORTED = {
   endedAt: undefined,
 } satisfies Partial<Record<keyof TaskRecord, undefined>>
 
-/** Counts every other field, also one that is added later. Secrets and service are stored again in the task's grant. */
+/**
+ * Returns the size of a task in a snapshot. It counts all fields except the reported ones, including fields that later
+ * releases add. Secrets and service count twice, because the task's grant also stores them.
+ */
 const sizeOfTask = (task: TaskRecord): number =>
   TASK_BYTES + jsonBytes([{ ...task, ...REPORTED }, task.secrets, task.service])
 
@@ -66,7 +72,7 @@ function sizeChange(tasks: TaskList, event: TaskEvent): number {
   }
 }
 
-/** Ends the living tasks of a node that was removed. The order is the same on every manager. */
+/** Marks the active tasks of a removed node as orphaned. Every manager ends them in the same order. */
 function withOrphans(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
   const living = [...valuesOf(tasksOn(tasks, nodeId))].filter((task) => !hasEnded(task)).sort(byAge)
   return living.reduce((list, task) => {
@@ -117,7 +123,7 @@ export const taskList: StatePart<TaskList, TaskCommand, TaskEvent> = {
     }
   },
 
-  // Living tasks come first, then the ended tasks in the order in which they ended.
+  // Active tasks come first, then the ended tasks in the order in which they ended.
   *history(tasks) {
     if (tasks.history !== DEFAULT_HISTORY) yield { type: 'history-set', limit: tasks.history }
     for (const task of listTasks(tasks)) if (!hasEnded(task)) yield { type: 'task-created', task }

@@ -11,7 +11,7 @@ import {
 } from '../../../storage/shared-map.ts'
 import { type EndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
 
-/** One secret as a task asked for it; `uid` and `gid` are null when the worker may choose. */
+/** A task's reference to one secret. `uid` and `gid` are null if the worker may choose the file's owner. */
 export interface TaskSecret extends GrantReference {
   readonly name: string
 }
@@ -67,7 +67,7 @@ export interface TaskList {
   /** How many tasks of each node have not ended. */
   readonly living: SharedMap<number>
   readonly ended: EndedTasks
-  /** How many ended tasks are remembered. */
+  /** The number of ended tasks that are kept. */
   readonly history: number
 }
 
@@ -75,19 +75,19 @@ export const findTask = (tasks: TaskList, id: string): TaskRecord | null => look
 
 const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
 
-/** The tasks of one node: the same object for as long as none of them changes. */
+/** Returns the tasks of one node. The result is the same object for as long as none of these tasks changes. */
 export const tasksOn = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
   lookUp(tasks.byNode, nodeId) ?? NO_TASKS
 
-/** How many tasks a node has that have not ended. */
+/** Returns the number of a node's tasks that have not ended. */
 export const livingOn = (tasks: TaskList, nodeId: string): number => lookUp(tasks.living, nodeId) ?? 0
 
-/** The oldest first. */
+/** Sorts tasks with the oldest first. */
 export const byAge = (a: TaskRecord, b: TaskRecord): number => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
 
 export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOf(tasks.byId)].sort(byAge)
 
-/** Returns the counts of living tasks after a task of the node is changed, added or removed. */
+/** Returns the numbers of active tasks after a task of the node is changed, added or removed. */
 function livingAfter(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
   const isLiving = (task: TaskRecord | null): number => (task === null || hasEnded(task) ? 0 : 1)
   const change = isLiving(after) - isLiving(before)
@@ -148,10 +148,10 @@ export const TASK_STATES: readonly TaskState[] = [
   'orphaned',
 ]
 
-/** Ended tasks need nothing any more: no process, no secret. */
+/** Whether a task has ended. An ended task has no process and needs no secret. */
 export const hasEnded = (task: TaskRecord): boolean => !LIVING_STATES.includes(task.state)
 
-/** Whether the node has reported more than accepting and preparing the task. */
+/** Whether the node has reported the state `starting` or a later one, including the ended states. */
 export const hasBegun = ({ state }: TaskRecord): boolean =>
   LIVING_STATES.indexOf(state) >= LIVING_STATES.indexOf('starting') || !LIVING_STATES.includes(state)
 
