@@ -19,8 +19,7 @@ type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends AnyDecider> = Parameters<Decider['decide']>[1]
 
 /** A manager in this process. */
-// oxlint-disable-next-line typescript/no-generated-empty-object-type -- a default with a state name would exclude
-// managers without that state
+// oxlint-disable-next-line typescript/no-generated-empty-object-type -- a default with a state name would exclude managers without that state
 export interface Manager<States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<never, AnyDecider>>>
   extends ManagerCalls,
     AsyncDisposable {
