@@ -1,17 +1,18 @@
 import type { Profile } from './cli/profile.ts'
 import { keepDebuggerShut } from './system/debugger.ts'
 
-/** Those that run until they are stopped. */
+/** The commands that run until they are stopped. */
 const SERVERS: readonly string[] = ['manager', 'worker']
-/** How long one that has stopped waits for somebody who reads what it printed last. */
+/** How long a stopped manager or worker waits until its last output has been read. */
 const LONGEST_READ_MS = 2000
 
-/** Carries out what the command line of this process says. */
+/** Runs the command line of this process. */
 export async function start(command: Profile['command']): Promise<void> {
   keepDebuggerShut()
-  // Whoever waits for a write is told of its failure; a process goes on although nobody reads what it announces.
+  // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
+  // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
-  // Not before: what it brings along takes its time.
+  // The command's code is imported only after the debugger is closed, because the import takes a long time.
   const { run } = await import('./cli/command-line.ts')
   const [, , ...args] = process.argv
   process.exitCode = await run(command, args)

@@ -13,7 +13,7 @@ export function onAbort(signal: AbortSignal): AbortListener {
     if (signal.aborted) listener()
     else signal.addEventListener('abort', listener, { once: true })
   })
-  // The promise may have no waiter when it rejects. That must not be an unhandled rejection.
+  // Prevents an unhandled rejection if no code awaits the promise.
   aborted.catch(() => undefined)
   return {
     aborted,
@@ -59,7 +59,7 @@ export function linkSignals(...parents: readonly AbortSignal[]): LinkedSignal {
   }
 }
 
-/** Yields values until the source ends or the signal aborts, even if the source ignores the signal. */
+/** Yields the source's values until the source ends or the signal aborts, even if the source ignores the signal. */
 export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, void> {
   const iterator = source[Symbol.asyncIterator]()
   let ended = false
@@ -67,7 +67,8 @@ export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): 
     for (;;) {
       // After the abort, another read from the source might never resolve.
       signal.throwIfAborted()
-      // Each read has its own race. One abort promise for the whole stream would keep every value in memory.
+      // Each read waits for the abort separately. One abort promise for the whole stream would keep every value in
+      // memory.
       const next = await within(iterator.next(), signal)
       if (next.done === true) {
         ended = true

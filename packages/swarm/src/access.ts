@@ -5,7 +5,7 @@ import type { NodeRole } from './node-description.ts'
 import type { Clock } from './ports.ts'
 import { toConnectError } from './wire/status.ts'
 
-/** Who may call a method: any caller, or nodes with these roles. */
+/** The callers that may use a method: any caller, or nodes with these roles. */
 export type Access = 'anonymous' | readonly NodeRole[]
 
 const ANY_NODE: Access = ['worker', 'manager']
@@ -13,8 +13,8 @@ const MANAGERS: Access = ['manager']
 const WORKERS: Access = ['worker']
 
 /**
- * Who may call which method. Docker's methods have the same rules as in Docker Swarm. A method that is not listed is
- * refused for all callers.
+ * The callers that may use each method. Docker's methods have the same rules as in Docker Swarm. A method that is not
+ * listed is refused for all callers.
  *
  * Only the calls that a node needs before it has an identity are anonymous.
  */
@@ -97,17 +97,17 @@ export const reachedKey: ContextKey<string | null> = createContextKey<string | n
 })
 
 /**
- * The context key for a function that resets a call whose caller does not read. An error would wait behind the unread
- * answer forever, and both would stay in memory.
+ * The context key for a function that resets a call whose caller has stopped reading. An error message would wait
+ * behind the unread answer forever, and both would stay in memory.
  */
 export const cutKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
   description: 'ends a call whose caller does not read the answer',
 })
 
 /**
- * The context key that says whether the server calls `return` on an answer as soon as the call ends, even while the
- * answer waits for a message. Otherwise the answer must listen to the call's signal, which uses memory until the call
- * ends.
+ * The context key for a flag. It is true if the server stops an answer's iterator as soon as the call ends, even while
+ * the iterator waits for a message. Otherwise the iterator must listen to the call's signal, which uses memory until
+ * the call ends.
  */
 export const returnsKey: ContextKey<boolean> = createContextKey<boolean>(false, {
   description: 'the server calls return on an answer when its call ends',
@@ -146,7 +146,9 @@ export type Gate = (service: string, method: string, caller: PeerIdentity | null
 
 const gates = new WeakMap<Interceptor, Gate>()
 
-/** Returns the gate of an interceptor from {@link accessInterceptor}, or undefined for any other interceptor. */
+/**
+ * Returns the access check of an interceptor from {@link accessInterceptor}, or undefined for any other interceptor.
+ */
 export const gateOf = (interceptor: Interceptor): Gate | undefined => gates.get(interceptor)
 
 /** Creates the interceptor that runs before every handler. It checks access, and converts all errors for the wire. */

@@ -1,27 +1,33 @@
-/** Every code that this package gives; `docs/reference/errors.md` explains each. */
+/** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const SWARM_ERROR_CODES = [
   // The text is not the address of a manager. Cause: The port is missing, or a URL has a user or a query. Remedy: Write `HOST:PORT` or `https://HOST/PATH`.
   'ADDRESS_MALFORMED',
-  // A message about tasks is missing before this one. Cause: It was lost on the way. Remedy: Nothing. The agent opens a new stream.
+  // A message about tasks is missing from the stream. Cause: The message was lost in transit. Remedy: Nothing. The
+  // agent opens a new stream.
   'ASSIGNMENT_GAP',
   // The call needs a certificate of the cluster. Cause: The node has not joined. Remedy: Let it join first.
   'CALLER_ANONYMOUS',
-  // The role of the caller does not allow this call. Cause: A worker calls what is for managers. Remedy: Call from a node of the right role.
+  // The role of the caller does not allow this call. Cause: A worker has called a method that is only for managers.
+  // Remedy: Call from a node of the right role.
   'CALLER_ROLE',
-  // The manager could not issue the certificate. Cause: Its events name the cause. Remedy: Look at the manager's output.
+  // The manager could not issue the certificate. Cause: The manager's events name the cause. Remedy: Look at the
+  // manager's output.
   'CERTIFICATE_FAILED',
   // The certificate that the manager issued is not the one that was asked for. Cause: A fault of the manager. Remedy: Join through another manager.
   'CERTIFICATE_UNACCEPTABLE',
-  // The manager takes no more connections, or none from this peer. Cause: More peers than its limits allow, or one with many connections. Remedy: See whom the event names, or raise `limits`.
+  // The manager accepts no more connections, or no more from this peer. Cause: There are more peers than the limits
+  // allow, or one peer has many connections. Remedy: Check the peer that the event names, or raise `limits`.
   'CONNECTIONS_TOO_MANY',
-  // The join token is only for nodes in FIPS mode. Cause: A cluster of Docker that requires FIPS. Remedy: Start Node with `--force-fips`, or join another cluster.
+  // The join token is only for nodes in FIPS mode. Cause: The Docker cluster requires FIPS. Remedy: Start Node with
+  // `--force-fips`, or join another cluster.
   'FIPS_REQUIRED',
   // The manager does not accept the join token. It gives an anonymous caller no reason. Cause: The token is unknown,
   // expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
   'JOIN_TOKEN_REJECTED',
   // The manager refused the call, or another service answers there. Cause: The manager's output says why. Remedy: Look at its output, or check the address.
   'MANAGER_REFUSED',
-  // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. Remedy: Check these. A node goes on trying.
+  // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. Remedy: Check
+  // these. A node keeps trying.
   'MANAGER_UNREACHABLE',
   // The operators have not signed for this manager. Cause: It is new or has another key, the metadata has expired, or
   // an attacker has the key of the CA. Remedy: See `leastwise trust managers` and [content
@@ -37,25 +43,31 @@ export const SWARM_ERROR_CODES = [
   'NODE_EVICTED',
   // The manager does not know this node. Cause: The manager was restored from an older backup. Remedy: Let the node join again with a new token.
   'NODE_UNKNOWN',
-  // The node does not have the output of the task any more. Cause: The task ended more than an hour ago, the worker was restarted, or other tasks printed much. Remedy: Read the output sooner, or let the task write a file.
+  // The node does not have the output of the task any more. Cause: The task ended more than an hour ago, the worker was
+  // restarted, or other tasks have filled the output buffer. Remedy: Read the output sooner, or let the task write a
+  // file.
   'OUTPUT_FORGOTTEN',
-  // The node does not send the output of the task. Cause: It is not connected, runs an earlier release, or many read already. Remedy: Wait until it is connected, or end other readers.
+  // The node does not send the output of the task. Cause: The node is not connected, runs an earlier release, or has
+  // too many readers. Remedy: Wait until the node is connected, or stop other readers.
   'OUTPUT_UNREACHABLE',
-  // An operator has to approve that this node comes back. Cause: It was away for longer than the grace period, is a manager, or its disk was copied. Remedy: Run `node approve`. The node goes on asking.
+  // An operator has to approve the return of this node. Cause: The node was offline for longer than the grace period,
+  // is a manager, or its disk was copied. Remedy: Run `node approve`. The node keeps asking.
   'RECOVERY_AWAITS_APPROVAL',
   // The cluster has issued a newer certificate to this node. Cause: The disk is an old copy, or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
   'RECOVERY_KEY_SUPERSEDED',
-  // The manager did not accept that this node is the one whose certificate has expired. Cause: The key file is of another node, or the connection is slow. Remedy: The node tries again. If it fails, let it join with a new token.
+  // The manager did not accept the proof that this node owns the expired certificate. Cause: The key file belongs to
+  // another node, or the connection is slow. Remedy: The node tries again. If it fails, let it join with a new token.
   'RECOVERY_REFUSED',
   // The node opened more than three sessions within eight seconds. Cause: Two agents have one identity. Remedy: Run one agent for each identity.
   'REGISTRATION_LIMIT',
   // The manager does not understand the request. Cause: The node runs another version of the protocol. Remedy: Run the same release on both.
   'REQUEST_MALFORMED',
-  // The request is over its limit. Cause: It is a large request for a certificate. Remedy: Send one without attributes.
+  // The request is over its limit. Cause: The certificate request is too large. Remedy: Send a request without
+  // attributes.
   'REQUEST_TOO_LARGE',
   // The join token is for another role. Cause: The token of a worker was used for a manager. Remedy: Use a token of the right role.
   'ROLE_NOT_GRANTED',
-  // The node has opened a newer session. Cause: Two agents have one identity. Remedy: Run one.
+  // The node has opened a newer session. Cause: Two agents have one identity. Remedy: Run one agent for each identity.
   'SESSION_REPLACED',
   // The manager does not know the session. Cause: The node was silent for too long, or the manager was restarted. Remedy: Nothing. The agent opens a new one.
   'SESSION_UNKNOWN',
@@ -67,7 +79,8 @@ export const SWARM_ERROR_CODES = [
   'UPGRADE_MISSING',
   // No WebSocket to the manager's URL was opened. The message names the cause. Cause: A proxy answered with an error page, a login or a redirect, the path is wrong, or the HTTPS certificate is not trusted. Remedy: Do what the message says.
   'UPGRADE_REFUSED',
-  // The host failed to take its tasks, and gave no error code. Cause: A fault in its `applyAssignments`. Remedy: Look at the output of the worker.
+  // The host application failed to apply its tasks, and gave no error code. Cause: A fault in its `applyAssignments`.
+  // Remedy: Look at the output of the worker.
   'WORKER_FAILED',
 ] as const
 

@@ -1,12 +1,12 @@
-/** `worker` runs tasks; `manager` decides which. */
+/** The role of a node. A `worker` runs tasks, and a `manager` assigns them. */
 export type NodeRole = 'manager' | 'worker'
 
-/** Whether new tasks may come to a node. */
+/** Whether a node may get new tasks. */
 export type Availability = 'active' | 'drain' | 'pause'
 
 /**
- * A plugin that an engine reports; real schedulers ask for some (`Network`/`host`, `Volume`/`local`,
- * `Log`/`json-file`).
+ * A plugin that a Docker engine reports. Docker's scheduler requires some plugins: `Network`/`host`, `Volume`/`local`,
+ * `Log`/`json-file`.
  */
 export interface NodePlugin {
   readonly type: string
@@ -14,19 +14,19 @@ export interface NodePlugin {
 }
 
 /**
- * A node's trust root and the issuer of its certificate, as the node claims them. Trust only the certificate that it
- * presents.
+ * A node's trusted roots and the issuer of its certificate, as the node reports them. The report is not verified, so
+ * trust only the certificate that the node presents.
  */
 export interface NodeTlsInfo {
-  /** PEM. */
+  /** The node's trusted root certificates, in PEM. */
   readonly trustRoot: Uint8Array
-  /** DER of the issuer's name, exactly as in the root. */
+  /** The issuer's name in DER, exactly as in the root certificate. */
   readonly issuerSubject: Uint8Array
-  /** SubjectPublicKeyInfo, DER. */
+  /** The issuer's public key, as SubjectPublicKeyInfo in DER. */
   readonly issuerPublicKey: Uint8Array
 }
 
-/** What a node reports about itself when it registers. None of it is verified. */
+/** The description that a node sends when it registers. None of its fields is verified. */
 export interface NodeDescription {
   readonly hostname: string
   readonly architecture: string

@@ -1,12 +1,12 @@
-/** What has become of one version of a secret on a node. */
+/** The state of one version of a secret on a node. */
 export type SecretReportState =
-  /** It is in the task's files. */
+  /** The version is in the task's files. */
   | 'held'
-  /** The program was told of it. */
+  /** The task's program was notified of the version. */
   | 'taken'
-  /** It is gone from the node. */
+  /** The version was removed from the node. */
   | 'wiped'
-  /** The node has not accepted it. */
+  /** The node has refused the version. */
   | 'refused'
 
 /** A node's report about one version of a secret in one of its tasks. */
@@ -16,9 +16,9 @@ export interface SecretReport {
   /** The version of the value: 1, 2, 3 and so on. */
   readonly version: number
   readonly state: SecretReportState
-  /** Epoch milliseconds, of the node's clock. */
+  /** The time on the node's clock, in epoch milliseconds. */
   readonly at: number
-  /** Why it was refused, or `''`. Never put anything of a value here. */
+  /** The reason for a refusal, or `''`. Never put any part of a secret value here. */
   readonly reason: string
 }
 

@@ -1,14 +1,14 @@
 import type { Availability } from './node-description.ts'
 
-/** The state of a node's certificate. `issued`, `failed` and `rotate` end a wait. */
+/** The state of a node's certificate request. A node stops waiting at `issued`, `failed` and `rotate`. */
 export type IssuanceState = 'failed' | 'issued' | 'pending' | 'renew' | 'rotate'
 
-/** A manager that nodes may dial. */
+/** A manager to which nodes may connect. */
 export interface ManagerPeer {
   readonly nodeId: string
-  /** `host:port` */
+  /** The manager's address, as `host:port`. */
   readonly address: string
-  /** Preference among managers; 1 is ordinary. */
+  /** The preference for this manager. The normal value is 1. */
   readonly weight: number
 }
 
@@ -18,23 +18,26 @@ export interface ManagerPeer {
  */
 export type ManagerList = readonly [ManagerPeer, ...ManagerPeer[]]
 
-/** A key of the network layer, passed on to nodes as it is. */
+/** A key for encrypting the traffic between nodes. It is passed to nodes unchanged. */
 export interface NetworkKey {
   readonly subsystem: string
   readonly key: Uint8Array
   readonly lamportTime: bigint
 }
 
-/** What a node receives on its session stream, at the start and again at each change. */
+/** The data that a node receives on its session stream, at the start and again at each change. */
 export interface SessionUpdate {
   /** `rotate` asks the node to renew its certificate now. */
   readonly certificate: IssuanceState
   readonly availability: Availability
   readonly managers: ManagerList
-  /** The cluster's trust bundle, PEM. */
+  /** The cluster's trust bundle, in PEM. */
   readonly trustBundle: Uint8Array
-  /** Left out when the host runs no network layer. */
+  /** The keys for the traffic between nodes. Absent if the application does not use them. */
   readonly networkKeys?: readonly NetworkKey[]
-  /** True after a planned root rotation: open connections under the former root drain. Otherwise a node closes them. */
+  /**
+   * True after a planned root rotation: open connections under the former root may finish their requests. Otherwise a
+   * node closes them at once.
+   */
   readonly formerRootsDrain?: boolean
 }

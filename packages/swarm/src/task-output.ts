@@ -2,12 +2,15 @@
 export interface TaskOutput {
   readonly taskId: string
   readonly stream: 'stderr' | 'stdout'
-  /** Epoch milliseconds, with microsecond precision. Later output of a task always has a later time. */
+  /**
+   * The time of the output, in epoch milliseconds with microsecond precision. Later output of a task always has a later
+   * time.
+   */
   readonly at: number
   readonly data: Uint8Array
   /**
-   * Absent if no output is missing. `some`: the output just before this piece is no longer kept. `all`: the node no
-   * longer knows the task. A piece with `all` comes alone, and is not passed to the host.
+   * Absent if no output is missing. `some` means that the output just before this piece is no longer stored. `all`
+   * means that the node no longer knows the task. A piece with `all` comes alone, and is not passed to the application.
    */
   readonly missed?: 'all' | 'some'
 }
@@ -20,7 +23,7 @@ export interface OutputRange {
   readonly follow: boolean
 }
 
-/** What a manager asks one node to publish. */
+/** A manager's request to one node for the output of tasks. */
 export interface LogSubscription extends OutputRange {
   readonly id: string
   readonly taskIds: readonly string[]
@@ -28,7 +31,7 @@ export interface LogSubscription extends OutputRange {
   readonly close: boolean
 }
 
-/** What a node publishes for one subscription, a part at a time. */
+/** One part of the output that a node sends for a subscription. */
 export interface PublishedLogs {
   readonly subscriptionId: string
   readonly outputs: readonly TaskOutput[]

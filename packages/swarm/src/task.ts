@@ -1,4 +1,4 @@
-/** The state of a task, in the order in which states can follow one another (Docker Swarm's names). */
+/** The state of a task. The states have Docker Swarm's names, and are listed in the order in which they can occur. */
 export type TaskState =
   | 'new'
   | 'pending'
@@ -21,33 +21,33 @@ export interface SecretFile {
   readonly secretName: string
   /** File name under `/run/secrets`. */
   readonly target: string
-  /** Numeric user id as text, as Docker writes it; `''` leaves the choice to the worker. */
+  /** The numeric user id as a string, as Docker writes it. With `''` the worker chooses the owner. */
   readonly uid: string
-  /** Numeric group id as text; `''` leaves the choice to the worker. */
+  /** The numeric group id as a string. With `''` the worker chooses the group. */
   readonly gid: string
   /** Permission bits, for instance `0o400`. */
   readonly mode: number
 }
 
-/** What to run. */
+/** The program that a task runs, with its environment and secrets. */
 export interface ContainerSpec {
-  /** Image reference; a host that starts plain processes leaves it `''`. */
+  /** The image reference. An application that starts plain processes leaves it `''`. */
   readonly image: string
   readonly labels: Readonly<Record<string, string>>
-  /** Replaces the entry point when not empty. */
+  /** The command. If it is not empty, it replaces the image's entry point. */
   readonly command: readonly string[]
   readonly args: readonly string[]
   readonly hostname: string
   /** `NAME=value` pairs. Never put secrets here. */
   readonly env: readonly string[]
   readonly dir: string
-  /** `user[:group]`, or `''`. */
+  /** The user to run as: `user[:group]`, or `''`. */
   readonly user: string
   readonly stopGraceMs: number
   readonly secrets: readonly SecretFile[]
   /**
    * The SwarmKit names of other fields that the manager has set, such as `read_only`, `capability_drop` or `resources`.
-   * Absent if there are none. Refuse such a task: it would otherwise get more rights than intended, or less than it
+   * Absent if there are none. Refuse such a task, because it would get more rights than intended, or fewer than it
    * needs.
    */
   readonly unsupported?: readonly string[]
@@ -57,21 +57,24 @@ export interface ContainerSpec {
 export interface Task {
   readonly id: string
   readonly nodeId: string
-  /** `''` when the task belongs to no service. */
+  /** The id of the task's service; `''` if the task belongs to no service. */
   readonly serviceId: string
   readonly serviceName: string
-  /** `1` and up for a replica, `0` when there is none. */
+  /** The number of the replica, from `1`; `0` if the task is not a replica. */
   readonly slot: number
   readonly container: ContainerSpec
   /** The last state that the manager knows. */
   readonly state: TaskState
-  /** What the manager wants; a node starts it at `running` and stops it at `shutdown` and beyond. */
+  /**
+   * The state that the manager wants. A node starts the task at `running`, and stops it at `shutdown` or any later
+   * state.
+   */
   readonly desiredState: TaskState
-  /** Networks by name and id that the task attaches to; stock engines need one (`host` works everywhere). */
+  /** The networks that the task attaches to. Docker engines need at least one, and `host` works everywhere. */
   readonly networks: readonly TaskNetwork[]
 }
 
-/** A network as a task sees it. */
+/** A network to which a task is attached. */
 export interface TaskNetwork {
   readonly id: string
   readonly name: string
@@ -87,7 +90,7 @@ export interface AssignedSecret {
   readonly value: Uint8Array
 }
 
-/** Something that an assignment set puts on the node or changes there. */
+/** A task or a secret that an assignment set adds to a node, or changes there. */
 export type AssignedItem =
   | { readonly kind: 'secret'; readonly secret: AssignedSecret }
   | { readonly kind: 'task'; readonly task: Task }
@@ -98,11 +101,11 @@ export type AssignmentChange =
   | { readonly action: 'remove'; readonly item: { readonly kind: 'secret' | 'task'; readonly id: string } }
 
 /**
- * What a node has to hold and to run: all of it (`complete`) or the difference to the set before (`incremental`).
+ * The tasks and secrets of a node: all of them (`complete`), or the changes since the previous set (`incremental`).
  *
- * The first set of a stream is complete with `appliesTo` `''`; each later one names in `appliesTo` the `resultsIn` of
- * the one before. New secrets come before the tasks that need them, and removed secrets after those tasks. An agent
- * restores this order if a manager sends another.
+ * The first set of a stream is complete, and its `appliesTo` is `''`. The `appliesTo` of each later set equals the
+ * `resultsIn` of the previous set. New secrets come before the tasks that need them, and removed secrets after those
+ * tasks. An agent restores this order if a manager sends another.
  */
 export interface AssignmentSet {
   readonly kind: 'complete' | 'incremental'
@@ -116,7 +119,7 @@ export interface AssignmentSet {
   readonly unreadable?: readonly UnreadableItem[]
 }
 
-/** A task or a secret that a manager sent and this package cannot read: it has no container, for example. */
+/** A task or a secret from a manager that this package cannot read, for example a task without a container. */
 export interface UnreadableItem {
   readonly kind: 'secret' | 'task'
   /** The id as it was sent. It may be invalid. */
@@ -128,12 +131,12 @@ export interface UnreadableItem {
 export interface TaskStatusUpdate {
   readonly taskId: string
   readonly state: TaskState
-  /** Epoch milliseconds. */
+  /** The time of the status, in epoch milliseconds. */
   readonly at: number
   readonly message: string
-  /** Set when the task failed or was rejected; never put secrets here. */
+  /** The error message if the task failed or was rejected. Never put secrets here. */
   readonly error: string
-  /** `null` while it runs or when it never ran. */
+  /** The exit code; `null` while the task runs, or if it never ran. */
   readonly exitCode: number | null
   /** Process id, or 0. */
   readonly pid: number

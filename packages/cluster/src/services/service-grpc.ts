@@ -8,7 +8,7 @@ export interface GrpcService extends Pick<ServiceTls, 'serveGrpc'> {
   readonly peerOf: (call: GrpcCall) => Peer | null
 }
 
-/** gRPC on connections that `tls` has secured and admitted. */
+/** Serves gRPC on connections that `tls` has secured and admitted. */
 export function createGrpcService(
   tls: Pick<ServiceTls, 'serverOptions'> & {
     readonly serve: (server: Server, options: Admission) => HotTls
@@ -16,7 +16,8 @@ export function createGrpcService(
   },
 ): GrpcService {
   /**
-   * The open connections, by the fingerprint of the peer's certificate. gRPC handlers see nothing else of a connection.
+   * The open connections, by the fingerprint of the peer's certificate. A gRPC handler can identify its connection only
+   * by that certificate.
    */
   const connections = new Map<string, Set<TLSSocket>>()
   const remember = (socket: TLSSocket): void => {

@@ -24,7 +24,7 @@ export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'reche
 
 const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
 
-/** The servers that {@link ServiceTls.serve} has opened, under any identity. */
+/** The servers for which {@link ServiceTls.serve} was called, by any node or manager of this process. */
 const openServers = new WeakSet<Server>()
 const warnedServers = new WeakSet<Server>()
 
@@ -101,7 +101,7 @@ export function createServiceTls(
       const leave = guarded.serve(server)
       openServers.add(server)
       const failed = (error: Error, socket: TLSSocket): void => {
-        // A reset is not reported, because a port check closes the connection in this way.
+        // A connection reset is not reported, because port scans and health checks close connections in this way.
         if (codeOf(error) !== 'ECONNRESET') refused(handshakeFailure(error), socket.remoteAddress ?? '', null)
       }
       server.on('tlsClientError', failed)

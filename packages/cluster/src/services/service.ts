@@ -6,7 +6,7 @@ import type { AnnounceNode } from '../contract/events.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { ServiceTls } from './service-types.ts'
 
-/** Each request in progress uses one connection. */
+/** The connection limits of this endpoint. Each request in progress uses one connection. */
 const CONNECTIONS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }
 
 function answer(response: ServerResponse, status: number, body: unknown): void {
@@ -15,7 +15,7 @@ function answer(response: ServerResponse, status: number, body: unknown): void {
 }
 
 /**
- * Serves a minimal endpoint that tells other nodes their own id and role. A host runs its own services instead.
+ * Serves a minimal endpoint that tells other nodes their own id and role. An application runs its own services instead.
  *
  * @returns a function that stops the server.
  */

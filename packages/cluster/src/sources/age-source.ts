@@ -11,11 +11,11 @@ import { sourceFailed } from './source-failed.ts'
 /** Options of {@link ageSource}. */
 export interface AgeSourceOptions {
   readonly directory: string
-  /** A file from `age-keygen`. It is read again for each request. */
+  /** The path of a key file from `age-keygen`. The file is read again for each request. */
   readonly identityFile: string
 }
 
-/** The largest value with its header and its armor. */
+/** The size limit for an encrypted file: the largest value, plus the header and the ASCII encoding of `age`. */
 const MAX_FILE_BYTES: number = 2 * MAX_SECRET_BYTES
 
 const ARMOR = /^\s*-----BEGIN AGE ENCRYPTED FILE-----\s*([A-Za-z0-9+/=\s]+?)\s*-----END AGE ENCRYPTED FILE-----\s*$/

@@ -22,10 +22,13 @@ export type BoundedRequest = (
   },
 ) => Promise<Answer>
 
-/** Active connections have no limit here, because hanging requests would use it up. The manager limits its requests. */
+/**
+ * The limit on idle connections. Active connections have no limit here, because hanging requests would use up such a
+ * limit. The manager itself limits its requests.
+ */
 const MAX_IDLE_CONNECTIONS = 4
 
-/** @param serverRoots - In PEM. The default is the roots that Node trusts. */
+/** @param serverRoots - The trusted root certificates, in PEM. The default is the roots that Node trusts. */
 export function boundedRequest(serverRoots: string | undefined): BoundedRequest {
   const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
   const plain = new PlainAgent(pool)

@@ -3,7 +3,7 @@ import { ClusterError } from '../errors.ts'
 import { secretBytesAt, unreadable } from '../system/read-file.ts'
 import { decodeText } from '../system/typed-text.ts'
 
-/** Tokens and identities are far smaller. */
+/** The size limit for a credential file. Tokens and identities are far smaller. */
 const MAX_BYTES = 64 * 1024
 
 /**

@@ -11,7 +11,7 @@ import { sourceFailed } from './source-failed.ts'
 const MAX_NAME_BYTES = 255
 /** Linux follows at most this many links in one path. */
 const MAX_LINKS = 40
-/** How many files are open at a time. */
+/** The maximum number of files that are open at the same time. */
 const OPEN_FILES = 32
 /** A file that still changes after this many attempts is used as it is, so that it does not delay the others. */
 const CAREFUL_ATTEMPTS = 4
@@ -58,7 +58,7 @@ const isInside = (path: string): boolean =>
   path !== '' &&
   !/[\0\p{Surrogate}]/u.test(path) &&
   path.split('/').every((name) => Buffer.byteLength(name) <= MAX_NAME_BYTES) &&
-  // This also keeps out the kubelet's own directories, such as `..data`.
+  // This check also excludes the internal directories of Kubernetes volumes, such as `..data`.
   !normalize(path).startsWith('..') &&
   !isAbsolute(path)
 

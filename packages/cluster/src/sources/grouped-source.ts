@@ -10,8 +10,8 @@ export function wipeAll(results: Iterable<Error | Secret>): void {
 }
 
 /**
- * A source that reads groups of paths. A host may copy it with another `read`, such as `{ ...source, read }`. The copy
- * then reads each path by that function.
+ * Creates a source that reads groups of paths. An application may copy the source with another `read`, as in
+ * `{ ...source, read }`. The copy then reads each path with that function.
  */
 export function groupedSource(
   groupOf: (path: string) => string,

@@ -2,9 +2,9 @@ import type { Secret, SecretReader } from '@leastwise/secrets'
 
 /** A value that expires at its source unless it is renewed there. */
 export interface Lease {
-  /** 1 to 4,096 bytes of plain text. It is stored in the manager's log, and must not be secret. */
+  /** The lease's id: 1 to 4,096 bytes of plain text. It is stored in the manager's log, and must not be secret. */
   readonly id: string
-  /** The receiver disposes it. */
+  /** The leased value. The receiver must dispose of it. */
   readonly value: Secret
   /** The remaining lifetime, in milliseconds. */
   readonly lifetimeMs: number
@@ -14,7 +14,8 @@ export interface Lease {
 export interface SourceOffers {
   /**
    * Returns the location of a value, such as the real path of a file. All spellings of a path give the same string,
-   * even in different sources. The limits of a secret apply to every path with the same location.
+   * even in different sources. The zone and service restrictions of a secret apply to every path with the same
+   * location.
    */
   readonly locate?: (path: string, options: { readonly signal: AbortSignal }) => Promise<string>
   /**
@@ -24,9 +25,12 @@ export interface SourceOffers {
   readonly renewAccess?: (options: { readonly signal: AbortSignal; readonly now: () => number }) => Promise<number>
 }
 
-/** A place outside of the cluster that stores values. */
+/** An external store from which a manager reads values. */
 export interface ReadingSource extends SecretReader, SourceOffers {
-  /** Names the group of paths that change together, such as the fields of one secret in Vault. It needs `readGroup`. */
+  /**
+   * Returns the name of the path's group. Paths in one group change together, such as the fields of one secret in
+   * Vault. This method needs `readGroup`.
+   */
   readonly groupOf?: (path: string) => string
   /**
    * Reads paths of one group as they were at one instant. It returns one result for each path, in order: the value, or
@@ -39,11 +43,11 @@ export interface ReadingSource extends SecretReader, SourceOffers {
 }
 
 /**
- * A place outside of the cluster that creates a value for each request, such as a database account, and can revoke it.
+ * An external service that creates a new value for each request, such as a database account, and can revoke that value.
  *
- * Each lease is renewed at half of its lifetime, and again after a failure. When the source gives it no more time, the
- * secret gets a new lease while the old one is still valid. A lease is revoked when its secret is removed, or within 30
- * seconds after the end of its task.
+ * Each lease is renewed at half of its lifetime, and again after a failure. When the source no longer extends the
+ * lease, the secret gets a new lease while the old one is still valid. A lease is revoked when its secret is removed,
+ * or within 30 seconds after the end of its task.
  */
 export interface LeasingSource extends SourceOffers {
   /** Creates a lease. Throws the same errors as `read` of a {@link SecretSource}. */
@@ -55,7 +59,7 @@ export interface LeasingSource extends SourceOffers {
 }
 
 /**
- * A place outside of the cluster that provides the values of secrets.
+ * An external store or service that provides the values of secrets.
  *
  * `read` throws `SECRET_UNKNOWN` if there is nothing at the path, `SECRET_NOT_GRANTED` if this manager may not read it,
  * and any other error if the source does not answer.
@@ -66,8 +70,8 @@ export interface LeasingSource extends SourceOffers {
  * Optional members:
  *
  * - `groupOf`, `readGroup`: read paths that change together at one instant.
- * - `locate`: give all spellings of a path one name, for the limits. Without it, paths that differ only in `.`, `..`
- *   and slashes count as one.
+ * - `locate`: give all spellings of a path one name, so that restrictions apply to all of them. Without it, paths that
+ *   differ only in `.`, `..` and slashes count as one.
  * - `renewAccess`: renew the source's own credential.
  * - `retryAfterMs` on an error: ask for a pause.
  *
@@ -76,17 +80,17 @@ export interface LeasingSource extends SourceOffers {
  *
  * How the manager commits changes:
  *
- * - Other changes of the same source join the step of a path if the source answers them within a second. Keep values
- *   that belong together in one path or one volume.
+ * - Changes of different paths share one commit if the source answers for them within a second. Keep values that belong
+ *   together in one path or one volume.
  * - A field or file that cannot be read keeps its last value, and the others change.
  * - A change that exceeds one entry of the log is committed in several steps.
  * - Tasks that name the same paths within a second share one read.
  *
  * How the zones and services of a secret apply to its source:
  *
- * - If several limited secrets follow one path, one of them has to admit the task.
- * - Another secret that follows the same path has its own limits.
- * - A task that named the path before the limit existed keeps its value and gets no new one.
+ * - If several restricted secrets read one path, one of them must allow the task.
+ * - Another secret that reads the same path has its own restrictions.
+ * - A task that named the path before the restriction existed keeps its value and gets no new one.
  * - One Vault under two host names counts as two, and a hard link counts as another file.
  */
 export type SecretSource = LeasingSource | ReadingSource

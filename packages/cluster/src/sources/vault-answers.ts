@@ -4,12 +4,12 @@ import { sourceFailed } from './source-failed.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** An answer from Vault. No message quotes it, since it may hold a value. */
+/** An answer from Vault. Error messages never quote it, since it may hold a secret value. */
 export interface VaultAnswer {
   readonly status: number
   /** Null if the body is not a JSON object. */
   readonly json: Fields | null
-  /** From `Retry-After`; null without a valid one. */
+  /** The value of the header `Retry-After`; null if that header is missing or invalid. */
   readonly retryAfterMs: number | null
 }
 
@@ -28,7 +28,7 @@ export const fieldAt = (value: unknown, ...names: readonly string[]): unknown =>
   names.reduce((at, name) => (isObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), value)
 
 function parseRetryAfter({ 'retry-after': after = '', date = '' }: Answer['headers']): number | null {
-  // A date counts from the server's own time, so the two clocks need not agree.
+  // A date is compared with the server's own time, so the two clocks need not agree.
   const ms = /^\d+(?:\.\d+)?$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date)
   return Number.isNaN(ms) ? null : Math.max(ms, 0)
 }
@@ -39,7 +39,7 @@ export function vaultAnswer({ status, headers, body }: Answer): VaultAnswer {
   try {
     json = JSON.parse(body.toString())
   } catch {
-    // The parser's message may repeat a value.
+    // The parser's error is dropped, because its message may contain a secret value.
   }
   body.fill(0)
   return { status, json: isObject(json) ? json : null, retryAfterMs: parseRetryAfter(headers) }
@@ -54,7 +54,7 @@ export const isRefusal = ({ status }: VaultAnswer): boolean => status === 401 ||
 
 const isTokenInvalid = (answer: VaultAnswer): boolean => isRefusal(answer) && hasErrorWith(answer, 'invalid token')
 
-/** Whether an engine of version 1 would answer a read in this way. */
+/** Whether the answer could come from a key-value engine of version 1. */
 export const mayBeOfOtherEngine = (answer: VaultAnswer): boolean =>
   answer.status === 404 ? fieldAt(answer.json, 'data') === undefined : isRefusal(answer) && !isTokenInvalid(answer)
 
@@ -66,14 +66,14 @@ const version1Error = (): Error =>
 const otherEngineError = (): Error =>
   sourceFailed('the mount is not a key-value engine of version 2; name another mount')
 
-/** What is wrong with the mount that an answer describes; null for a key-value engine of version 2. */
+/** Returns an error if the mount in the answer is not a key-value engine of version 2; otherwise null. */
 export function engineFault({ json }: VaultAnswer): Error | null {
   const type = fieldAt(json, 'data', 'type')
   if (type === undefined || fieldAt(json, 'data', 'options', 'version') === '2') return null
   return type === 'kv' || type === 'generic' ? version1Error() : otherEngineError()
 }
 
-/** The error for a status that says nothing about the path. */
+/** Returns the error for an HTTP status that concerns the server, not the requested path. */
 export function serverFault(answer: VaultAnswer): Error {
   const { status, retryAfterMs } = answer
   if (status >= 300 && status < 400)
@@ -92,7 +92,7 @@ export function serverFault(answer: VaultAnswer): Error {
   return status === 503 && retryAfterMs !== null ? Object.assign(fault, { retryAfterMs }) : fault
 }
 
-/** Why the newest version has no data; null if the answer does not say. */
+/** Returns the reason why the newest version has no data; null if the answer gives none. */
 function deletionReason({ json }: VaultAnswer): string | null {
   const metadata = fieldAt(json, 'data', 'metadata')
   if (fieldAt(metadata, 'destroyed') === true)

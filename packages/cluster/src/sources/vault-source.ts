@@ -28,11 +28,14 @@ export interface VaultSourceOptions {
   readonly serverRoots?: string
   /** The Vault token. A manager renews it for as long as Vault allows. */
   readonly token?: string
-  /** Instead of `token`: a file that holds only the token. A change of the file takes effect at once. */
+  /** An alternative to `token`: a file that holds only the token. A change of the file takes effect at once. */
   readonly tokenFile?: string
 }
 
-/** Room for a value of the largest size, which JSON may escape to six times its size, and for other fields. */
+/**
+ * The size limit for an answer. It fits a value of the largest size, which JSON may escape to six times its size, and
+ * the other fields.
+ */
 const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 
 /** The only hosts to which a token may be sent without TLS. */
@@ -58,7 +61,7 @@ function encodePath(path: string): string | null {
   return parts.map(encodeURIComponent).join('/')
 }
 
-/** The part of `PATH#FIELD` before the field; empty if there is no field. */
+/** Returns the `PATH` of `PATH#FIELD`; an empty string if there is no field. */
 const secretPathOf = (path: string): string => path.slice(0, Math.max(path.lastIndexOf('#'), 0))
 
 /**
@@ -119,13 +122,16 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const get = async (path: string, signal: AbortSignal): Promise<VaultAnswer> => {
     const first = await access.current()
     const answer = await ask('GET', path, { token: first, signal })
-    // An agent may have replaced the token while the request was under way.
+    // A Vault Agent may have replaced the token while the request was in progress.
     const second = isRefusal(answer) ? await access.current() : first
     return second === first ? answer : await ask('GET', path, { token: second, signal })
   }
 
   let isVersion2 = false
-  /** An engine of version 1 answers as if the secret were missing or forbidden. Only its mount shows the difference. */
+  /**
+   * Checks the engine's version. An engine of version 1 answers as if the secret were missing or forbidden, so only the
+   * mount's description shows the real cause.
+   */
   const checkEngine = async (signal: AbortSignal): Promise<void> => {
     const answer = await get(`sys/internal/ui/mounts/${engine}`, signal).catch(() => null)
     signal.throwIfAborted()

@@ -10,13 +10,13 @@ export interface VaultToken {
   readonly renew: NonNullable<SourceOffers['renewAccess']>
 }
 
-/** The characters that an HTTP header can hold. */
+/** Matches a token that is valid in an HTTP header. */
 const TOKEN = /^[\x21-\x7e]+$/
 
 /** How often a token file is read. A new token in it may have a short lifetime. */
 const POLL_MS = 1_000
 const SHORTEST_PAUSE_MS = 250
-/** A refused renewal is retried, because a changed policy may allow it. */
+/** The pause after Vault has refused a renewal. The renewal is retried, because a changed policy may allow it. */
 const REFUSED_PAUSE_MS = 30_000
 const LONGEST_PAUSE_MS = 3_600_000
 

@@ -1,7 +1,7 @@
 /** Returns the names of the followers that a change affects; null for all. */
 export type Concerned<State> = (before: State, after: State) => Iterable<string> | null
 
-/** A follower of a state. There may be thousands, and each wants only the changes that affect it. */
+/** A subscriber to changes of a state. There may be thousands, and each gets only the changes that affect it. */
 export interface Follower<State, Value> {
   /** The name by which {@link Concerned} refers to this follower. */
   readonly name: string
@@ -14,7 +14,8 @@ export interface Follower<State, Value> {
 
 /**
  * Yields a follower's values: at the start, and after each change that affects it. `concerned` is called once per
- * change, and only the followers that it names are woken. For that, all of them must pass the same function.
+ * change, and only the followers that it names are woken. For that, all followers must pass the same `concerned`
+ * function.
  *
  * @param begin - Is awaited before the first `look`.
  */
@@ -67,7 +68,10 @@ class FollowerGroup<State> {
 
 const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-/** While it waits, an iterator is one object with one promise, and references no state. */
+/**
+ * The iterator of one follower. To save memory, a waiting iterator is one object with one promise, and references no
+ * state.
+ */
 class Following<State, Value> implements AsyncIterableIterator<Value, void, void> {
   readonly #group: FollowerGroup<State>
   /** Null after the iteration has ended. */

@@ -8,8 +8,9 @@ import { decodePlain, encodePlain, readList, writeList } from './plain-data.ts'
 //   events in a snapshot, it is `#2` and then the list of records. Release 0.2 refuses that form with
 //   `JOURNAL_UNREADABLE`.
 
-// A journal has two forms. In the first, an entry is a list of events, and a snapshot is the state. The second holds
-// what the first cannot: it is `#2` and a list of records. No JSON begins with `#`.
+// The prefix of the second journal format. In the first format, an entry is a list of events, and a snapshot is the
+// state. The second format is `#2` and a list of records, and is used for data that the first cannot hold. No JSON
+// begins with `#`.
 const SECOND_FORM = Buffer.from('#2')
 
 const isSecondForm = (bytes: Uint8Array): boolean => SECOND_FORM.equals(bytes.subarray(0, SECOND_FORM.length))

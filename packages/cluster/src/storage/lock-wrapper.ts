@@ -3,16 +3,17 @@ import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/raftlog'
 import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 
-// The one-shot function is used because a hash object keeps its last block until it is garbage collected.
+// Uses the one-shot `hash` function, because a hash object would keep its last block of input in memory until garbage
+// collection.
 const sha512 = (data: Uint8Array): Uint8Array => hash('sha512', data, 'buffer')
 
-/** Returns a wrapper that uses the unlock key until `forget` is called. */
+/** Returns a key wrapper that uses the unlock key until `forget` is called. */
 export const lockWith = (key: UnlockKey): DerivedKeyWrapper =>
   key.expose((bytes) => derivedKeyWrapper(bytes, systemRandom, sha512))
 
 /**
- * Returns the wrapper for an unlock key as the operator types it: one line, with surrounding spaces ignored. The input
- * bytes are wiped.
+ * Returns the key wrapper for an unlock key as the operator types it: one line, with surrounding spaces ignored. The
+ * input bytes are wiped.
  */
 export function wrapperOf(unlockKey: Uint8Array): DerivedKeyWrapper {
   let text: string

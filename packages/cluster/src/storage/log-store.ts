@@ -5,7 +5,7 @@ import { createWaker, createWatch } from '../system/sleepers.ts'
 import { createFollow, type Follow } from './follow.ts'
 import { encodePlain } from './plain-data.ts'
 
-/** One step of a durable state. */
+/** One change of a durable state. */
 export interface Change<State, Event> {
   readonly before: State
   readonly after: State
@@ -13,7 +13,7 @@ export interface Change<State, Event> {
   readonly events: readonly Event[] | null
 }
 
-/** A state whose changes are stored in a sealed log. Each change is decided, made durable, and then published. */
+/** A state whose changes are stored in an encrypted log. Each change is validated, made durable, and then published. */
 export interface LogStore<State, Command, Event = unknown> {
   /** Returns the durable state. */
   readonly state: () => State
@@ -21,13 +21,13 @@ export interface LogStore<State, Command, Event = unknown> {
   readonly upToDate: () => Promise<void>
   /**
    * Decides the commands from `plan` on the newest state, and resolves when their events are durable. All events go
-   * into one log entry, so a crash leaves all or none. The result is a state that includes them. If the decider
-   * refuses, the call rejects with its coded error and nothing has changed.
+   * into one log entry, so after a crash the log has all of them or none. The result is a state that includes them. If
+   * the decider refuses, the call rejects with its coded error and nothing has changed.
    */
   readonly commit: (plan: (state: State) => readonly Command[]) => Promise<State>
   /** Yields the durable state at once and after changes. Short-lived states may be skipped. */
   readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
-  /** For thousands of watchers, each of which wants only the changes that affect it. */
+  /** Like `watch`, for thousands of watchers. Each watcher gets only the changes that affect it. */
   readonly follow: Follow<State>
   /** Calls the listener with each later change, in order and without a gap, once `state` includes it. */
   readonly onChange: (listener: (change: Change<State, Event>) => void) => void
@@ -42,11 +42,11 @@ export interface StoreRules<State, Command, Event> {
   readonly evolve: (state: State, event: Event) => State
   /** Encodes the events of one commit as an entry. The default is a plain list. */
   readonly encode?: (events: readonly Event[]) => Uint8Array
-  /** The state after such an entry. */
+  /** Applies an encoded entry, and returns the new state. */
   readonly replay: (state: State, entry: Uint8Array) => State
   readonly restore: (snapshot: Uint8Array) => State
   readonly snapshotOf: (state: State, index: bigint, term: bigint) => Promise<Snapshot>
-  /** How many bytes of a snapshot belong to data that can be removed again. */
+  /** Returns how many bytes of a snapshot belong to data that can be removed again. */
   readonly sizeOf: (state: State) => number
 }
 
@@ -161,7 +161,7 @@ export async function openLogStore<State, Command, Event>(
       await Promise.resolve()
     },
     snapshot: async (atLeast) => {
-      // The log has an entry a moment before it is applied here.
+      // The log has an entry shortly before this store applies it, so wait for the last write.
       if (durableIndex < atLeast) await lastWrite
       return await snapshotNow()
     },
@@ -181,7 +181,7 @@ export async function openLogStore<State, Command, Event>(
         ahead = events.reduce(evolve, ahead)
         const reached = ahead
         const written = log.append([entry], { term: TERM })
-        // If an earlier write fails, this promise is never awaited.
+        // Prevents an unhandled rejection. If an earlier write fails, this promise is never awaited.
         written.catch(() => undefined)
         const previous = lastWrite
         lastWrite = (async () => {

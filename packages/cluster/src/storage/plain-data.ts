@@ -3,8 +3,8 @@ import { plainClassOf } from '@leastwise/base'
 import { asError, ClusterError } from '../errors.ts'
 
 /**
- * The encoding of events and states of packages and hosts. It is JSON in which bytes, maps, sets, dates and big
- * integers carry a tag.
+ * The encoding of the events and states of this package and of applications. It is JSON in which bytes, maps, sets,
+ * dates and big integers carry a type tag.
  *
  * Every shape is validated when it is decoded, even though bytes from the sealed log are authenticated.
  */
@@ -117,8 +117,8 @@ export function checkPlain(call: string, value: unknown): void {
 export function decodePlain(bytes: Uint8Array): unknown {
   try {
     const value = fromJson(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as Json)
-    // Each value has one encoding. Padding, repeated keys and the like would be accepted here and lost in the next
-    // snapshot.
+    // Only the canonical encoding of a value is accepted. Padding or repeated keys would otherwise be accepted here,
+    // and be lost in the next snapshot.
     if (Buffer.compare(encodePlain(value), bytes) === 0) return value
   } catch {
     // The error does not repeat the content, which may hold secrets.

@@ -16,7 +16,7 @@ export const emptySharedMap = <Value>(): SharedMap<Value> => ({ size: 0, tree: n
 
 const isLeaf = <Value>(tree: Tree<Value>): tree is ReadonlyMap<string, Value> => tree instanceof Map
 
-/** FNV-1a with a final mix, so that ids that differ in few letters are also spread evenly. */
+/** Hashes a key with FNV-1a and a final mixing step, so that similar ids are also spread evenly. */
 function hashOf(key: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193)
@@ -80,7 +80,7 @@ function* walk<Value>(tree: Tree<Value> | null): Generator<Value, void, void> {
 /** Yields the values in no particular order. */
 export const valuesOf = <Value>(map: SharedMap<Value>): Generator<Value, void, void> => walk(map.tree)
 
-/** An entry that differs between two maps: null where a map has none. */
+/** An entry that differs between two maps. A side is null if that map has no such entry. */
 export interface Difference<Value> {
   readonly key: string
   readonly before: Value | null

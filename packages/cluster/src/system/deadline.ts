@@ -7,8 +7,8 @@ export interface Deadline extends Disposable {
 }
 
 /**
- * `AbortSignal.any` with `AbortSignal.timeout` would be shorter, but may never abort. Nothing references the timeout
- * signal, so Node may collect it together with its timer.
+ * Creates a deadline. `AbortSignal.any` with `AbortSignal.timeout` would be simpler, but may never abort: nothing
+ * references the timeout signal, so Node may garbage-collect it together with its timer.
  */
 export function deadlineOf(signal: AbortSignal, waitMs: number, clock: Clock = systemClock): Deadline {
   const over = new AbortController()

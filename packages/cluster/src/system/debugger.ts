@@ -1,7 +1,13 @@
-/** A signal that arrived before this program's first line opens the debugger a moment later. */
+/**
+ * The debugger is closed again after this time. A signal that arrived before this program started can open the debugger
+ * a moment later.
+ */
 const SECOND_LOOK_MS = 500
 
-/** A user who types one of these options wants its effect. Options from NODE_OPTIONS do not appear in `execArgv`. */
+/**
+ * Matches the debugging options that stay in effect if the user typed them. Options from NODE_OPTIONS do not appear in
+ * `execArgv`.
+ */
 const WANTED = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
 
 /**

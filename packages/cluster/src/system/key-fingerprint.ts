@@ -4,7 +4,7 @@ import { systemDigest } from '@leastwise/identity/node'
 export const isFingerprint = (text: string): boolean => /^[0-9a-f]{64}$/i.test(text)
 
 /**
- * The fingerprint for which operators sign a manager: SHA-256 of its public key, in lower-case hex.
+ * Returns the SHA-256 of a public key, in lower-case hex. Operators sign this fingerprint to approve a manager.
  *
  * @param publicKey - SubjectPublicKeyInfo, DER.
  */

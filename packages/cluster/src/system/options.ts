@@ -52,7 +52,7 @@ function isTemplate(value: unknown): boolean {
   )
 }
 
-/** The checks for values. Each key is the wording that the error message uses. */
+/** The type checks for option values. Each key is the wording that the error message uses. */
 const WANTED = {
   anything: () => true,
   'a function': (value) => typeof value === 'function',

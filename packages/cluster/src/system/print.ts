@@ -20,7 +20,7 @@ export const onOneLine = (text: string): string => text.replaceAll(ACTING, escap
 /** Like `onOneLine`, but keeps line feeds and tabs: for PEM, indented JSON, and the output of tasks. */
 const onItsLines = (text: string): string => text.replaceAll(ACTING_ON_LINES, escapeCode)
 
-/** JSON that parses back to the same value and cannot control a terminal. */
+/** Returns JSON that parses back to the same value and contains no terminal control characters. */
 export const json = (value: unknown, indent = 0): string => onItsLines(JSON.stringify(value, null, indent))
 
 /**

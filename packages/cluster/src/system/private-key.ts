@@ -3,7 +3,7 @@ import { IdentityError, pemInFile } from '@leastwise/identity'
 import { ClusterError } from '../errors.ts'
 
 /**
- * The private key in a file, as PKCS #8 DER.
+ * Parses the private key in a file's content, and returns it as PKCS #8 DER.
  *
  * @throws ClusterError with `code` if there is none, or several, or one with a passphrase.
  */
@@ -28,7 +28,7 @@ export function privateKeyIn(
   }
 }
 
-/** PEM of a key in PKCS #8 DER. */
+/** Converts a key from PKCS #8 DER to PEM. */
 export const formatPrivateKey = (pkcs8: Uint8Array): string =>
   createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' })
     .export({ format: 'pem', type: 'pkcs8' })

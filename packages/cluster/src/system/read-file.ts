@@ -4,7 +4,7 @@ import { ClusterError, codeOf } from '../errors.ts'
 import { decodeText } from './typed-text.ts'
 import { acceptMountedKey } from './volumes/mounted-key.ts'
 
-/** PEM files and keys are far smaller. */
+/** The default size limit. PEM files and keys are far smaller. */
 const MAX_FILE_BYTES = 64 * 1024
 
 const REASONS: Readonly<Record<string, string>> = {

@@ -1,6 +1,9 @@
 import { setMaxListeners } from 'node:events'
 
-/** A controller whose signal any number of waits may share. Node warns of a leak at the eleventh listener otherwise. */
+/**
+ * Creates a controller whose signal may have any number of listeners. By default, Node warns of a leak at the eleventh
+ * listener.
+ */
 export function createSharedAbort(): AbortController {
   const controller = new AbortController()
   setMaxListeners(0, controller.signal)

@@ -1,6 +1,6 @@
 /**
- * Waits until a waker calls the function that this adds to `sleepers`, or until the signal fires. It leaves nothing
- * behind in the set or on the signal.
+ * Adds a callback to `sleepers`, and waits until it is called or the signal aborts. The callback and the abort listener
+ * are then removed.
  */
 export async function sleepUntilWoken(
   sleepers: Set<() => void>,
@@ -22,7 +22,10 @@ export async function sleepUntilWoken(
   })
 }
 
-/** Returns a function that wakes all sleepers once per tick, for example for a thousand commands that share a write. */
+/**
+ * Returns a function that calls all callbacks in `sleepers`, at most once per tick. A thousand commands that share a
+ * write thus cause one call.
+ */
 export function createWaker(sleepers: ReadonlySet<() => void>): () => void {
   let isDue = false
   return () => {
@@ -47,7 +50,7 @@ export function createWatch<State>(
       yield seen
       const hasChanged = (): boolean => {
         const before = seen
-        // A sleeping watcher must not keep an old state in memory.
+        // A waiting watcher must not keep an old state in memory.
         seen = state()
         return before !== seen
       }

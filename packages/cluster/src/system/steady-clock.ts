@@ -1,8 +1,11 @@
 import type { Clock } from '@leastwise/identity'
 
-/** A clock that may promise more than the system's clock does. */
+/** A clock that can declare that it never jumps. */
 export interface SteadyClock extends Clock {
-  /** True if `now` is never set and the process is never paused, as in a testbed. A sleep may still end late. */
+  /**
+   * True if the time is never changed from outside and the process is never paused, as in a testbed. A sleep may still
+   * end late.
+   */
   readonly isSteady?: boolean
 }
 

@@ -3,7 +3,8 @@ import { holdSocket } from './listen-alone.ts'
 import { workerSocket } from './socket-paths.ts'
 
 /**
- * Keeps a second worker out of a data directory. It would use the same identity and delete the first worker's files.
+ * Locks a data directory against a second worker. That worker would use the same identity and delete the first worker's
+ * files.
  *
  * @param shown - The directory's name in error messages.
  * @returns a function that releases the directory.

@@ -14,7 +14,7 @@ import { memoryFiles } from './memory-files.ts'
 /** The state of a manager that has no data directory. */
 export interface ManagerMemory {
   readonly isLocked: () => Promise<boolean>
-  /** @param unlockKey - Null without a lock. */
+  /** @param unlockKey - Null if the manager is not locked. */
   readonly open: (unlockKey: Uint8Array | null) => Promise<Opened>
 }
 

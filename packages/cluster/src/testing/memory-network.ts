@@ -12,7 +12,7 @@ export interface NodeConnections extends Required<LinkOptions> {
 
 /** A network in memory. It finds a manager by its port alone, or by its URL. */
 export interface MemoryNetwork {
-  /** The manager is also reached at the port of `advertise`, and at `url`. */
+  /** Returns a listener for a manager. Nodes also reach that manager at the port of `advertise`, and at `url`. */
   readonly listenerFor: (advertise: Address | null, url: string | undefined) => OpenNodeDoor
   readonly connectNode: () => NodeConnections
 }

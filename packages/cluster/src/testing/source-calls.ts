@@ -3,8 +3,8 @@ import type { Sources } from '../manager/secrets/sources/outside.ts'
 import type { SecretSource } from '../sources/secret-source.ts'
 
 /**
- * The calls that managers of a testbed make to their sources. A source answers in real time, so the test clock waits
- * for it. A step of the clock would otherwise end the call by its deadline.
+ * Tracks the calls that managers of a testbed make to their sources. A source answers in real time, so the test clock
+ * waits for it. Advancing the clock would otherwise make the call time out.
  */
 export interface SourceCalls {
   /** Wraps the sources, so that their calls are tracked. */
@@ -13,7 +13,7 @@ export interface SourceCalls {
   readonly settled: () => Promise<void>
 }
 
-/** How long to wait for a call, in real time. A slower call hangs, or waits for the test clock. */
+/** How long to wait for a call, in real time. A slower call is assumed to hang, or to wait for the test clock. */
 const MAX_WAIT_MS = 2000
 /** The waiting time for a call whose previous attempt with the same arguments was too slow. */
 const SHORT_WAIT_MS = 20

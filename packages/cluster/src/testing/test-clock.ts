@@ -5,15 +5,17 @@ import type { SteadyClock } from '../system/steady-clock.ts'
 
 /** The system clock, with an offset that a test can increase. */
 export interface TestClock extends SteadyClock {
-  /** `sleep` for the program under test. It ends exactly at its time, and keeps no process alive. */
+  /**
+   * The `sleep` function for the program under test. It ends exactly at its time, and does not keep the process alive.
+   */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
-  /** Moves the clock forward. Every wait that is due on the way ends, the earliest first. */
+  /** Moves the clock forward. All waits that become due are ended, the earliest first. */
   readonly advance: (ms: number, stops: Stops) => Promise<void>
 }
 
-/** Work that takes real time at known instants, such as the renewal of a certificate. */
+/** Work that starts at known times and takes real time, such as the renewal of a certificate. */
 export interface Stops {
-  /** The next of these instants after `now`; infinite if there is none. */
+  /** Returns the next start time after `now`; infinity if there is none. */
   readonly next: (now: number) => number
   /** Resolves when the work that became due between the two instants is done. */
   readonly done: (from: number, to: number) => Promise<void>
@@ -27,18 +29,18 @@ interface Sleeper {
   timer?: NodeJS.Timeout
 }
 
-/** Shorter waits are heartbeats, polls and pauses before a retry. */
+/** A wait of at least this duration counts as long. Shorter waits are heartbeats, polls and pauses before a retry. */
 const LONG_MS = 20_000
-/** One `advance` stops exactly at this many long waits. */
+/** One call of `advance` ends at most this many long waits at their exact time. */
 const EXACT_STOPS = 100
 /**
- * A year has six million heartbeats, so the clock cannot stop at each wait. One step may skip this fraction of the time
- * advanced so far. The waits in a step end in order, but all heartbeats come first. Otherwise the manager would report
- * them as missing.
+ * One step of the clock may skip this fraction of the time that was advanced so far. The clock cannot stop at each
+ * wait, because a year has six million heartbeats. The waits within a step end in order, but all heartbeats come first.
+ * Otherwise the manager would report them as missing.
  */
 const STRIDE = 1 / 4
 
-/** Heartbeats have longer pauses, except for the first one of a session. */
+/** The shortest pause between two heartbeats. Only the first heartbeat of a session can come sooner. */
 const LEAST_BEAT_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
 
 /** The longest timer that Node supports. No test runs that long. */
@@ -89,17 +91,17 @@ export function createTestClock(): TestClock {
     [...sleepers].reduce((next, one) => (one.kind === kind ? Math.min(next, one.dueAt) : next), Infinity)
 
   const stepTo = async (at: number): Promise<void> => {
-    // Instants are whole milliseconds, although steps and waits may have fractions.
+    // Timestamps are whole milliseconds, although steps and waits may have fractions.
     aheadMs = Math.max(aheadMs, Math.ceil(at - systemClock.now()))
     const due = [...sleepers].filter(({ dueAt }) => dueAt <= now()).sort(inOrder)
     for (const { timer } of due) clearTimeout(timer)
     for (const sleeper of due) {
       if (!sleepers.has(sleeper)) continue
       sleeper.wake()
-      // The code that was waiting runs up to its next wait.
+      // Lets the woken code run until it waits again.
       await (sleeper.kind === 'program' ? pause(1) : turn())
     }
-    // The remaining waits are shorter now.
+    // The clock has moved, so the timers of the remaining waits are set again.
     sleepers.forEach(setTimer)
   }
 
@@ -113,7 +115,7 @@ export function createTestClock(): TestClock {
       await sleep(ms, signal, 'program')
     },
     advance: async (ms, stops) => {
-      // Calls that were made just before begin their waits first.
+      // Lets calls that were made just before this one register their waits first.
       await turn()
       const began = now()
       const until = began + ms

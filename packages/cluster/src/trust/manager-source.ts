@@ -3,7 +3,7 @@ import { type LinkOptions, type ManagerLink, openManagerLink, readMetadata } fro
 import { type MetadataSource, TrustError } from '@leastwise/trust'
 import { asError } from '../errors.ts'
 
-/** What a node needs to ask its managers for what its operators have signed. */
+/** The options with which a node fetches the operators' signed metadata from its managers. */
 export interface AskManagers extends LinkOptions {
   /** Returns the node's credentials. The node joins first if it has none. */
   readonly credentials: () => Promise<NodeCredentials>
@@ -12,13 +12,15 @@ export interface AskManagers extends LinkOptions {
 
 /** A source of signed metadata that reads from the managers. */
 export interface ManagerSource extends MetadataSource {
-  /** Closes the connection. The next read asks the next manager, so that no manager can withhold updates for long. */
+  /**
+   * Closes the connection. The next read uses the next manager, so that one manager cannot withhold updates for long.
+   */
   readonly turn: () => void
 }
 
 /**
- * Reads from any manager that the CA has certified, even one that the operators have not signed. A node with expired
- * metadata trusts no manager, and still needs the update.
+ * Creates a source that reads from any manager that the CA has certified, even if the operators have not signed that
+ * manager. A node with expired metadata trusts no manager, but still needs the update.
  */
 export function managerSource(
   { credentials, managers, openLink = openManagerLink }: AskManagers,

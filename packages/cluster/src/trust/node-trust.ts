@@ -7,11 +7,11 @@ import { isFingerprint } from '../system/key-fingerprint.ts'
 import { type AskManagers, managerSource } from './manager-source.ts'
 import type { TrustMark } from './trust-mark.ts'
 
-/** The operators that a node trusts, and where it reads what they have signed. */
+/** The operators that a node trusts, and the source of the metadata that they have signed. */
 export interface NodeTrust extends Omit<TrustParts, 'source'> {
   /**
-   * The source of the signed metadata. The default is the node's managers. They need the option `trustPublic`, and do
-   * not have to be trusted.
+   * The source of the signed metadata. The default is the node's managers, which then need the option `trustPublic`.
+   * The source does not have to be trusted.
    */
   readonly source?: TrustParts['source']
   /**
@@ -19,26 +19,26 @@ export interface NodeTrust extends Omit<TrustParts, 'source'> {
    * has verified metadata with it.
    */
   readonly root: Uint8Array | string
-  /** The node's zone, for work that the operators allow only in certain zones. */
+  /** The node's zone. It is used for tasks that the operators allow only in certain zones. */
   readonly zone?: string
 }
 
-/** What the operators of a node have signed. */
+/** The policy that a node's operators have signed, kept up to date. */
 export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
   /** The metadata that was verified last; null before the first verification. */
   readonly repository: () => Repository | null
   /** Fetches newly published metadata. It waits only a short time for a source that does not answer. */
   readonly refresh: () => Promise<void>
-  /** Why the last refresh failed, as a suffix for a refusal; empty if it succeeded. */
+  /** Returns why the last refresh failed, as text to append to an error message; empty if it succeeded. */
   readonly failure: () => string
   /** Registers a function to call after each refresh, and when the source has not answered in time. */
   readonly follow: (look: () => void) => void
 }
 
-/** Adds the function that waits between two polls of the source. */
+/** The trust options, with the function that waits between two polls of the source. */
 type PolledTrust = NodeTrust & Partial<Pick<Clock, 'sleep'>>
 
-/** This wait keeps no process alive. */
+/** A sleep that does not keep the process alive. */
 const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
@@ -50,10 +50,10 @@ const MAX_WAIT_MS = 5_000
 const POLL_MS = 5 * 60_000
 
 /**
- * Starts or resumes trusting the operators.
+ * Opens the signed policy of a node, for the first time or after a restart.
  *
  * @param trust - Undefined for a node that trusts its managers fully.
- * @param signal - Fires when the node stops. Nothing is saved after that.
+ * @param signal - Aborts when the node stops. Nothing is saved after that.
  * @param managers - Used if `trust` has no source.
  * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
  */
@@ -73,7 +73,8 @@ export async function beginTrust(
 }
 
 /**
- * Makes the node join before anything is verified, since managers answer only peers with a certificate.
+ * Opens the policy with the managers as its source. The node joins before anything is verified, since managers answer
+ * only peers with a certificate.
  *
  * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified any metadata, and cannot now.
  */
@@ -103,7 +104,7 @@ async function openPolicy(
   refreshed: () => void = () => undefined,
 ): Promise<SignedPolicy> {
   const save = async (bytes: Uint8Array): Promise<void> => {
-    // A late answer must not overwrite what the next node in this directory has saved.
+    // A late answer must not overwrite data that a later node in this directory has saved.
     signal.throwIfAborted()
     await given.memory.save(bytes)
   }
@@ -142,7 +143,7 @@ async function openPolicy(
     }
     // All callers share one wait for a slow source.
     await limitedWait
-    // Followers are called even without an answer, since the last verified metadata may have expired.
+    // The listeners are called even without an answer, since the last verified metadata may have expired.
     for (const look of followers) look()
   }
   const look = async (): Promise<void> => {
@@ -165,7 +166,7 @@ async function openPolicy(
 
 const isSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
 
-/** Validates `trust` before the node joins and spends its token. JavaScript callers can pass any value. */
+/** Validates `trust` before the node joins and uses up its token. JavaScript callers can pass any value. */
 export const isTrust = (trust: Partial<NodeTrust> | null): boolean => {
   const { root, memory, source } = trust ?? {}
   const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))

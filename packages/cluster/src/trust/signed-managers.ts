@@ -35,7 +35,7 @@ export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptio
       }
   })
   const openSigned: typeof open = (address, trust) => {
-    // An unverified connection only fetches the roots, whose digest is known.
+    // An unverified connection only fetches the root certificates, whose digest the node already knows.
     if (trust.kind === 'unverified') return open(address, trust)
     let judge = (): void => undefined
     const opened = open(address, {

@@ -13,7 +13,7 @@ export interface TrustMark {
   readonly set: () => Promise<void>
 }
 
-/** The mark of a node in its data directory. */
+/** Opens the marker file in a node's data directory. */
 export function trustMarkIn(dataDirectory: string): TrustMark {
   const path = join(dataDirectory, 'trust-begun')
   return {

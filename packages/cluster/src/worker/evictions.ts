@@ -7,7 +7,7 @@ import type { AnnounceNode } from '../contract/events.ts'
 
 const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions')
 
-/** Opens the evictions that this node has received. They are stored beside its key. */
+/** Opens the list of evicted nodes that this node has received. The list is stored next to the node's key file. */
 export async function openEvictions(
   dataDirectory: string,
   credentials: NodeCredentials,
@@ -16,7 +16,8 @@ export async function openEvictions(
   const clusterId = parseClusterId(credentials.clusterId)
   const file = await openEvictionFile(pathIn(dataDirectory), { clusterId })
   const kept = await file.load().catch((error: unknown) => {
-    // A damaged file must not stop the node. Until the next list arrives it admits no peer, like a new node.
+    // A damaged file must not stop the node. Until the next list arrives, the node refuses every peer, as a new node
+    // does.
     if (!(error instanceof IdentityError) || error.code !== 'EVICTION_FILE_MALFORMED') throw error
     announce({ event: 'evictions-lost', code: error.code })
     return null

@@ -3,15 +3,15 @@ import type { NetworkKey } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
 /**
- * The shared keys of all nodes, for what they send each other.
+ * The keys that all nodes share to encrypt their traffic.
  *
  * - **Changes.** The loop gets the present keys at once, and the next ones at each change. Three keys are valid: the
- *   former, the current and the next one. They move on every 12 hours. After an eviction they move on each minute,
+ *   former, the current and the next one. The keys rotate every 12 hours. After an eviction they rotate every minute,
  *   until the removed node knows none of the three.
  * - **Use.** A key has 32 bytes, with the strength of 128 bits. All senders have the same keys, and AES-GCM needs a
  *   nonce that no other sender uses. So derive a key for each sender, by HKDF with its node ID.
- * - **Docker engines** get keys in their own form. They look for each other at the addresses of the managers, port
- *   7946. If no engine runs there, overlay networks do not connect.
+ * - **Docker engines** get keys in their own form. The engines discover each other at the addresses of the managers,
+ *   port 7946. If no engine runs there, overlay networks do not connect.
  */
 export interface NetworkKeys {
   /** The key for encrypting. Send its number with each message, so that the receiver finds the key. */
@@ -21,13 +21,16 @@ export interface NetworkKeys {
 }
 
 /**
- * Docker engines use the same keys in another way. Using one key for both purposes could reveal it, so a separate key
- * is derived.
+ * The label for deriving the application's keys. Docker engines use the same network keys in another way. Using one key
+ * for both purposes could reveal it, so a separate key is derived.
  */
 const PURPOSE = 'leastwise data plane'
 const KEY_BYTES = 32
 
-/** As in Docker engines, the second oldest key is the current one. Every node has had it since it was the next key. */
+/**
+ * Derives the application's keys. As in Docker engines, the second oldest key is the current one. Every node received
+ * that key one rotation earlier.
+ */
 function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
   const keys = new Map(
     sent
@@ -45,7 +48,7 @@ function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
 /** Holds the network keys that a node has received. */
 export interface NetworkKeyBoard {
   readonly take: (sent: readonly NetworkKey[]) => void
-  /** Yields the current ring, and each later one until the signal fires. */
+  /** Yields the current keys, and then the keys after each change, until the signal aborts. */
   readonly read: (signal: AbortSignal) => AsyncGenerator<NetworkKeys, void, void>
 }
 

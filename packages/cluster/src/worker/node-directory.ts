@@ -34,7 +34,7 @@ function knownManagers(path: string, given: readonly [string, ...string[]]): rea
         ...kept.filter((address): address is string => typeof address === 'string' && !given.includes(address)),
       ]
   } catch {
-    // Not written yet, or damaged.
+    // The file does not exist yet, or is damaged.
   }
   return given
 }
@@ -66,7 +66,7 @@ async function loadOrJoin(
   if (kept !== null) return { credentials: kept, save, forget }
   const token = ask()
   // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
-  // that does not sign now, and a retry must not spend a single-use token again.
+  // that is unavailable, and a retry must not use a single-use token a second time.
   const joiningPath = join(dataDirectory, 'joining.key')
   const joining = await openKey(joiningPath)
   const key = (await loadRecoveryKey(joining)) ?? (await createPendingKey())
@@ -111,8 +111,8 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
   const directory = dataDirectoryIn(settings.directory)
   let undo = prepareDataDirectory(directory, 'node')
   try {
-    // The directory is held open. A task of the same user could otherwise rename a parent directory and so get the next
-    // key.
+    // The directory is accessed through an open handle. Otherwise a task of the same user could rename a parent
+    // directory, and so obtain the node's next key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
     const removeDirectory = undo
     const leave = await waitForDirectory(settings, async () => await takeDirectory(home.path, directory))
@@ -120,7 +120,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
       leave()
       removeDirectory()
     }
-    // A directory that is not in memory is refused before a join token is spent.
+    // A secrets directory that is not in memory is refused now, before a join token is used up.
     const early = secrets === null ? null : openMount('chosen', resolve(secrets))
     const managersFile = join(home.path, 'managers.json')
     const managersNow = (): readonly [string, ...string[]] => knownManagers(managersFile, addressesOf(managers))

@@ -14,16 +14,16 @@ import { SwarmError } from '../errors.ts'
 import type { NodeRole } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 
-/** What a node expects of the certificate that it is given. */
+/** The properties that a node expects of its new certificate. */
 export interface CertificateExpectation {
-  /** The CSR's key: SubjectPublicKeyInfo, DER. */
+  /** The public key of the certificate request, as SubjectPublicKeyInfo in DER. */
   readonly publicKey: Uint8Array
   readonly nodeId: string
   readonly bundle: TrustBundle
   /** `null` accepts any cluster. A joining node learns its cluster from the first certificate. */
   readonly clusterId: string | null
   readonly role: NodeRole | null
-  /** Epoch milliseconds. */
+  /** The current time, in epoch milliseconds. */
   readonly now: number
   readonly verifier: SignatureVerifier
 }
@@ -72,8 +72,8 @@ export async function acceptCertificate(
 }
 
 /**
- * Validates a trust bundle that a manager pushes. Every root must be valid, and the node's own certificate must chain
- * to one of them. A push can thus add roots, but cannot replace them with unrelated ones.
+ * Validates a trust bundle that a manager has sent. Every root must be valid, and the node's own certificate must chain
+ * to one of them. A manager can thus add roots, but cannot replace them with unrelated ones.
  *
  * @throws {@link SwarmError} `TRUST_BUNDLE_UNRELATED`
  */

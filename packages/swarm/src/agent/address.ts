@@ -1,9 +1,10 @@
 import { SwarmError } from '../errors.ts'
 
-/** Where a manager listens. */
+/** The host and port at which a manager listens. */
 export interface ManagerAddress {
   /**
-   * Host name, IPv4 address, or IPv6 address without brackets; a link-local one with its zone, as in `fe80::1%eth0`.
+   * A host name, an IPv4 address, or an IPv6 address without brackets. A link-local address includes its zone, as in
+   * `fe80::1%eth0`.
    */
   readonly host: string
   readonly port: number
@@ -17,7 +18,7 @@ const SHAPE =
   /^(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):([1-9][0-9]{0,4})$/u
 
 /**
- * Reads `host:port` or `[ipv6]:port`.
+ * Parses `host:port` or `[ipv6]:port`.
  *
  * @throws {@link SwarmError} `ADDRESS_MALFORMED` for anything else.
  */
@@ -34,7 +35,7 @@ export function parseManagerAddress(text: string): ManagerAddress {
   return { host, port }
 }
 
-/** Writes an address as {@link parseManagerAddress} reads it. */
+/** Formats an address in the form that {@link parseManagerAddress} accepts. */
 export function formatManagerAddress({ host, port }: ManagerAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -1,4 +1,4 @@
-/** Passes events from the agent's loops to the caller that iterates. */
+/** Passes events from the agent's background loops to the caller that iterates over them. */
 export interface EventQueue<T> {
   readonly push: (event: T) => void
   /** Ends the iteration after all pushed events have been read. If a failure is given, the iteration then throws it. */
@@ -6,7 +6,7 @@ export interface EventQueue<T> {
   readonly drain: () => AsyncGenerator<T, void, void>
 }
 
-/** An empty queue for one reader. */
+/** Creates an empty queue for one reader. */
 export function createEventQueue<T>(): EventQueue<T> {
   const waiting: T[] = []
   let ended: { readonly failure: { readonly error: unknown } | null } | null = null

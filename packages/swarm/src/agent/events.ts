@@ -11,23 +11,23 @@ export interface NodeCredentials {
   readonly nodeId: string
   readonly clusterId: string
   readonly role: NodeRole
-  /** PKCS#8, DER. Never leaves the node. */
+  /** The private key, as PKCS #8 in DER. It never leaves the node. */
   readonly privateKey: Uint8Array
-  /** PEM, leaf first. */
+  /** The certificate chain in PEM, with the node's own certificate first. */
   readonly certificateChain: string
-  /** PEM, exactly the bytes received from the manager. */
+  /** The trusted roots in PEM, exactly as received from the manager. */
   readonly trustBundle: Uint8Array
-  /** Epoch milliseconds, of the leaf. */
+  /** The start of the validity of the node's certificate, in epoch milliseconds. */
   readonly notBefore: number
   readonly notAfter: number
 }
 
-/** What an agent does with its assignments; the host implements it. */
+/** Runs the tasks that an agent receives. The host application implements this interface. */
 export interface Worker {
   /**
-   * Applies one set. Its changes are in the order in which to apply them: new secrets, then tasks, then removed
-   * secrets. Sets arrive in order and one at a time. The next set waits for this promise. If it rejects, the agent
-   * opens a new stream, which begins with a complete set.
+   * Applies one assignment set. Its changes are in the order in which to apply them: new secrets, then tasks, then
+   * removed secrets. Sets arrive in order and one at a time. The next set waits for this promise. If it rejects, the
+   * agent opens a new stream, which begins with a complete set.
    *
    * A set may have been delayed for a long time. `confirm` asks the manager whether the session is still alive. It
    * rejects if the session or the stream of this set has ended. Call it before a task starts, without delaying the next
@@ -56,8 +56,8 @@ export interface Worker {
     options: OutputRange & { readonly signal: AbortSignal },
   ) => AsyncIterable<readonly TaskOutput[]> | null
   /**
-   * The agent sends these reports in order, and again after a lost connection. Only managers that support them get
-   * them.
+   * The queue of reports about secrets. The agent sends them in order, and again after a lost connection. Only managers
+   * that support these reports get them.
    */
   readonly secretReports?: SecretReportQueue
   /**
@@ -67,27 +67,30 @@ export interface Worker {
   readonly onSession?: (askForSecrets: AskForSecrets) => void
 }
 
-/** The events that an agent reports to its host. */
+/** The events that an agent reports to the host application. */
 export type AgentEvent =
   /** The node has a session with this manager. */
   | { readonly type: 'session'; readonly sessionId: string; readonly address: string }
   /** The session has ended. The node tries again, also with other managers. */
   | { readonly type: 'disconnected'; readonly code: string; readonly address: string; readonly retryInMs: number }
-  /** The node was removed from the cluster. It ends its tasks and forgets its identity. */
+  /** The node was removed from the cluster. It stops its tasks and deletes its identity. */
   | { readonly type: 'evicted' }
   /** The managers of the cluster have changed. */
   | { readonly type: 'managers'; readonly managers: ManagerList }
   /** The node will renew its certificate at this time. */
   | { readonly type: 'renewal-scheduled'; readonly at: number }
-  /** The node has a new certificate. `recovered`: after the one before had expired. */
+  /** The node has a new certificate. The reason is `recovered` if the previous certificate had expired. */
   | { readonly type: 'renewed'; readonly credentials: NodeCredentials; readonly reason: 'asked' | 'due' | 'recovered' }
   /** The certificate could not be renewed. */
   | { readonly type: 'renewal-failed'; readonly code: string; readonly retryAt: number }
-  /** The certificate expired too long ago. An operator has to approve the node, which asks again. */
+  /** The certificate expired too long ago. An operator has to approve the node. The node keeps asking until then. */
   | { readonly type: 'recovery-waits'; readonly code: 'RECOVERY_AWAITS_APPROVAL'; readonly retryInMs: number }
-  /** The manager's clock is ahead of the clock of this machine, by `leastMs` to `mostMs`. `skewed`: the difference is more than five minutes. Set one of the clocks. */
+  /**
+   * The manager's clock is ahead of this machine's clock, by between `leastMs` and `mostMs`. `skewed` means that the
+   * difference is more than five minutes. Correct one of the clocks.
+   */
   | { readonly type: 'clock-skew'; readonly leastMs: number; readonly mostMs: number; readonly skewed: boolean }
-  /** The node now trusts other roots. */
+  /** The node has a new set of trusted root certificates. */
   | { readonly type: 'trust-bundle'; readonly credentials: NodeCredentials }
   /** The manager sent roots under which this node's certificate is not valid. The node keeps the roots that it has. */
   | { readonly type: 'trust-bundle-refused'; readonly code: string }
@@ -98,18 +101,21 @@ export type AgentEvent =
       readonly code: string
       readonly retryInMs: number
     }
-  /** The node has got a valid list of evicted nodes. `evictions` says how many it knows. The list is valid until `validUntil`. */
+  /**
+   * The node has received a valid list of evicted nodes. `evictions` is the number of evictions that it knows. The list
+   * is valid until `validUntil`.
+   */
   | {
       readonly type: 'evictions'
       readonly sequence: number
       readonly evictions: number
       readonly validUntil: number
     }
-  /** A list of evicted nodes was not valid, could not be saved, or did not come. */
+  /** A list of evicted nodes was not valid, could not be saved, or did not arrive. */
   | { readonly type: 'evictions-refused'; readonly code: string; readonly retryInMs: number }
-  /** This manager sends no lists of evicted nodes. Managers of Docker never do. */
+  /** This manager sends no lists of evicted nodes. Docker's managers never send them. */
   | { readonly type: 'evictions-unavailable'; readonly address: string }
-  /** No list of evicted nodes came in time. Until one comes, services of this node refuse all callers. */
+  /** No list of evicted nodes arrived in time. Until one arrives, the services of this node refuse all callers. */
   | { readonly type: 'evictions-stale'; readonly since: number }
   /** The node has applied a set of changes to its tasks and secrets. */
   | {
@@ -118,9 +124,11 @@ export type AgentEvent =
       readonly resultsIn: string
       readonly changes: number
     }
-  /** A set of changes could not be applied. The node asks for a complete one. */
+  /** A set of changes to tasks and secrets could not be applied. The node asks for a complete set. */
   | { readonly type: 'assignments-failed'; readonly code: string; readonly retryInMs: number }
-  /** The manager sent a task or a secret that this node cannot read. Such a task is rejected. All others go on. */
+  /**
+   * The manager sent a task or a secret that this node cannot read. Such a task is rejected. The other tasks continue.
+   */
   | {
       readonly type: 'assignment-unreadable'
       readonly kind: 'secret' | 'task'
@@ -130,14 +138,14 @@ export type AgentEvent =
   /** The manager refused a report about a task. The node does not send it again. */
   | { readonly type: 'report-refused'; readonly taskId: string; readonly code: string }
 
-/** What an agent needs from its host, apart from a clock and a random source. */
+/** The options that the host application gives an agent, apart from a clock and a random source. */
 export interface AgentOptions {
   readonly credentials: NodeCredentials
-  /** The first addresses of managers, as `host:port`. A session supplies more. */
+  /** The initial addresses of managers, as `host:port`. The agent learns more addresses in its session. */
   readonly managers: readonly [string, ...string[]]
   /** Called for more addresses before each new attempt. Managers may have moved while this node was not connected. */
   readonly findManagers?: () => readonly string[]
-  /** With `tls: null`, the agent fills in its own trust bundle and issuer. */
+  /** The node's description for the manager. With `tls: null`, the agent fills in its own trust bundle and issuer. */
   readonly description: NodeDescription
   readonly worker: Worker
   /**
@@ -145,11 +153,11 @@ export interface AgentOptions {
    * agent requests no lists.
    */
   readonly evictions?: HeldEvictions
-  /** Must be durable when the promise resolves; only then are the new credentials used. */
+  /** Saves new credentials. They must be durable when the promise resolves, and are used only after that. */
   readonly saveCredentials: (credentials: NodeCredentials) => Promise<void>
   /** Called with the keys of the network layer, for each message that contains some. */
   readonly onNetworkKeys?: (keys: readonly NetworkKey[]) => void
-  /** Keeps the list of managers for the next start. */
+  /** Saves the list of managers for the next start. */
   readonly saveManagers: (managers: readonly ManagerPeer[]) => Promise<void>
   readonly signal: AbortSignal
 }

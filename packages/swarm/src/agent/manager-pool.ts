@@ -7,17 +7,17 @@ import type { ManagerPeer } from '../session-update.ts'
 const FULL_SCORE = 10
 
 /**
- * The highest score of an address that the managers no longer list. It is tried after the listed ones have failed
- * twice.
+ * The highest score of an address that the managers no longer list. Such an address is tried after the listed ones have
+ * failed twice.
  */
 const UNNAMED_SCORE = -3
 
 /** The managers that a node knows, with a score for each. */
 export interface ManagerPool {
-  /** Returns the address to try next. `unit`, in [0, 1), chooses among equal scores. */
+  /** Returns the address to try next. `unit` is a random number in [0, 1) that chooses among equal scores. */
   readonly pick: (unit: number) => string
   readonly observe: (address: string, outcome: 'bad' | 'good') => void
-  /** Adds addresses that are never forgotten. */
+  /** Adds addresses that stay in the pool permanently. */
   readonly add: (addresses: readonly string[]) => void
   /** Replaces the list of managers. Returns false, and changes nothing, if the new list is empty or unchanged. */
   readonly replace: (managers: readonly ManagerPeer[]) => boolean

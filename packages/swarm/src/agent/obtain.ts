@@ -20,7 +20,7 @@ export interface IssuingManager {
 
 /** Options of {@link obtainCertificate}. */
 export interface ObtainOptions {
-  /** The CSR as it is sent, PEM bytes. */
+  /** The certificate signing request (CSR) in PEM, exactly as it is sent. */
   readonly csr: Uint8Array
   readonly clock: Clock
   readonly random: RandomSource
@@ -69,5 +69,5 @@ export async function obtainCertificate(
   }
 }
 
-/** From this poll on, a timeout counts as an unreachable manager. Each poll waits some seconds. */
+/** The limit on polls. From this poll on, a timeout counts as an unreachable manager. Each poll waits some seconds. */
 const MAX_POLLS = 24

@@ -1,10 +1,13 @@
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../manager/sessions.ts'
 
-/** The times of a node's recent registrations, in epoch milliseconds of its own clock. */
+/** Tracks when a node has recently opened sessions, in epoch milliseconds of its own clock. */
 export interface RegistrationPace {
   /** Records a registration that a manager has accepted. Call it when the answer arrives. */
   readonly note: (now: number) => void
-  /** How long to wait until a manager accepts the next one, in milliseconds, at most {@link REGISTRATION_WINDOW_MS}. */
+  /**
+   * Returns how many milliseconds to wait until a manager accepts the next registration, at most
+   * {@link REGISTRATION_WINDOW_MS}.
+   */
   readonly pauseMs: (now: number) => number
 }
 

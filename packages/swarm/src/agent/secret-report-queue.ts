@@ -7,7 +7,7 @@ export const MAX_WAITING_REPORTS = 10_000
 
 /** Holds a node's secret reports, in order, until a manager has received them. */
 export interface SecretReportQueue {
-  /** Called by the worker. */
+  /** Adds reports. The worker calls this method. */
   readonly add: (reports: readonly SecretReport[]) => void
   /** Called by the agent. Waits for reports, and returns as many as fit into one message. */
   readonly take: (options: { readonly signal: AbortSignal }) => Promise<readonly SecretReport[]>
@@ -15,7 +15,7 @@ export interface SecretReportQueue {
   readonly giveBack: (reports: readonly SecretReport[]) => void
 }
 
-/** An empty queue; it outlives the sessions of the agent that reads it. */
+/** Creates an empty queue. It keeps its reports across the sessions of the agent that reads it. */
 export function createSecretReportQueue(): SecretReportQueue {
   const waiting: SecretReport[] = []
   const reportsAdded = createTrigger()

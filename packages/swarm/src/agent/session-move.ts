@@ -11,29 +11,31 @@ import { isSameReport, tlsReportOf } from './tls-report.ts'
 //   before the certificate that the manager has shown expires. They connect first, and then wait 15 s for the answer.
 //   The manager cuts the connection of a former certificate 30 s after the node has used the next one.
 
-/** After a renewal, a session continues for one to two times this long. Managers allow half a minute. */
+/**
+ * After a renewal, a session stays on its old connection for one to two times this long. Managers allow half a minute.
+ */
 const MOVE_MS = 7000
 
 /** Options of {@link planMove}. */
 export interface MoveOptions {
   readonly current: () => NodeCredentials
-  /** Wakes when the node trusts other roots, or has another issuer. */
+  /** Fires when the node has new trusted roots, or another issuer. */
   readonly trustChanged: Trigger
-  /** Wakes when the node has a new certificate. */
+  /** Fires when the node has a new certificate. */
   readonly certified: Trigger
   readonly registrations: RegistrationPace
   readonly clock: Clock
   readonly random: RandomSource
 }
 
-/** When a session has to move to a new connection. */
+/** Decides when a session must move to a new connection. */
 export interface Move {
   readonly due: (signal: AbortSignal) => Promise<void>
-  /** Makes the move due now. */
+  /** Requests the move to a new connection now. */
   readonly request: () => void
 }
 
-/** Plans the move of a session that begins now, with the present credentials. */
+/** Plans when a session that begins now, with the current credentials, must move to a new connection. */
 export function planMove({ current, trustChanged, certified, registrations, clock, random }: MoveOptions): Move {
   const initial = current()
   const reported = tlsReportOf(initial)

@@ -6,7 +6,7 @@ const MAX_TIMEOUT_MS = 60_000
 
 /**
  * How long a node waits for a manager that is known to respond, in milliseconds. It applies to the handshake of a
- * renewal, and to a session that replaces a live one. The manager keeps a session that long without a heartbeat.
+ * renewal, and to a session that replaces a running one. The manager keeps a session that long without a heartbeat.
  */
 export const KNOWN_MANAGER_MS = 15_000
 
@@ -19,9 +19,9 @@ export interface SessionTimeout {
 }
 
 /**
- * Creates a timeout that doubles with each failed attempt. A node thus leaves a hanging manager soon. But when
- * thousands of nodes reconnect at once, they do not retry constantly, which would cost the manager more than answering
- * them.
+ * Creates a timeout that doubles with each failed attempt. A node thus soon gives up on a manager that hangs. But when
+ * thousands of nodes reconnect at once, they do not retry constantly. Constant retries would cost the manager more than
+ * answering the nodes.
  */
 export function createSessionTimeout(): SessionTimeout {
   let nextMs = FIRST_TIMEOUT_MS

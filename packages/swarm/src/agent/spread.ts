@@ -2,8 +2,8 @@ import type { RandomSource } from '../ports.ts'
 import { randomFraction } from './backoff.ts'
 
 /**
- * An agent whose trust has changed registers again at a random moment within this time, in milliseconds. A new bundle
- * reaches all nodes at once.
+ * An agent whose trust bundle has changed registers again at a random moment within this time, in milliseconds. That
+ * spreads the load, because a new bundle reaches all nodes at once.
  */
 export const REGISTRATION_SPREAD_MS = 2000
 

@@ -1,11 +1,11 @@
 import { linkSignals } from '../abortable.ts'
 
-/** One of several sessions that follow each other. */
+/** A session that is prepared to replace the previous session. */
 export interface Successor {
   /**
    * Runs the session until it fails. After it has started, it must await `takeOver`, which ends the previous session.
-   * Only then may it use what both sessions share. `formerEnd` resolves when the previous session has ended. It is null
-   * for the first session.
+   * Only then may it use the resources that both sessions share. `formerEnd` resolves when the previous session has
+   * ended. It is null for the first session.
    */
   readonly run: (options: {
     readonly signal: AbortSignal

@@ -3,7 +3,7 @@ import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 
-/** Whether two reports say the same. */
+/** Whether two TLS reports are equal. */
 export function isSameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): boolean {
   if (a === null || b === null) return a === b
   return (
@@ -14,7 +14,7 @@ export function isSameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): bool
 }
 
 /**
- * Returns what a node reports about its trust: its bundle, and the issuer of its certificate. A manager uses it to
+ * Returns the TLS report of a node: its trust bundle, and the issuer of its certificate. A manager uses the report to
  * track the progress of a root rotation.
  *
  * @returns `null` when the issuer is neither in the chain nor in the bundle.

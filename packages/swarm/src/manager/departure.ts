@@ -3,7 +3,7 @@ import { callerOf } from '../access.ts'
 import type { Departure } from '../gen/leastwise/v1/departure_pb.ts'
 import type { SwarmManager } from './port.ts'
 
-/** Passes a node's departure to the host. The node's id comes from its certificate. */
+/** Passes a node's stop or departure to the host application. The node's id comes from its certificate. */
 export const departureService = (port: NonNullable<SwarmManager['departure']>): ServiceImpl<typeof Departure> => ({
   leave: async (_request, context) => {
     await port.leave(callerOf(context).nodeId)

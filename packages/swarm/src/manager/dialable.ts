@@ -9,14 +9,14 @@ import type { ManagerList, ManagerPeer } from '../session-update.ts'
 
 const UNDIALABLE = /^(.*):(\d+)$/
 
-/** Whether an address cannot be dialed, because it stands for all interfaces or has port 0. */
+/** Whether a node cannot connect to an address, because it is a wildcard address or has port 0. */
 export function isUndialable(address: string): boolean {
   const [, host = '', port = ''] = UNDIALABLE.exec(address) ?? []
   return Number(port) === 0 || classifyAddress(host.replace(/^\[(.*)\]$/, '$1')) === 'unspecified'
 }
 
 /**
- * Returns the managers with addresses that a node can dial.
+ * Returns the managers, with addresses to which a node can connect.
  *
  * @param reached - The address on which the node's connection arrived. It replaces addresses that cannot be dialed.
  * A node behind a proxy can dial only URLs. Docker's engines and older nodes cannot read them.

@@ -29,10 +29,13 @@ import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
 // Limit (Connections to a manager): complete sets of assignments for a node | one a second | the next one waits
 const COMPLETE_SET_PAUSE_MS = 1000
 
-/** How often a session is checked while a second holder of the identity may claim it, in milliseconds. */
+/** How often a session is checked while a second process may be using the node's identity, in milliseconds. */
 const RIVAL_CHECK_MS = 250
 
-/** These functions are at module level, so that a stream which keeps them does not keep its request in memory. */
+/**
+ * The encoders are defined at module level, so that a stream which keeps an encoder does not also keep its request in
+ * memory.
+ */
 const createUpdateEncoder =
   ({ nodeId, sessionId }: Session, reached: string | null) =>
   (update: SessionUpdate): readonly SessionMessage[] => [
@@ -45,14 +48,15 @@ function* encodeWhole(set: AssignmentSet): Generator<AssignmentsMessage, void, v
   for (const part of partsOf(set, false)) yield encodeAssignmentSet(part)
 }
 
-/** What the dispatcher's handlers share. */
+/** The dependencies that all handlers of the dispatcher service share. */
 export interface DispatchOptions {
   readonly clock: Clock
   readonly sessions: SessionRegistry
 }
 
 /**
- * The size of the cache of heartbeat answers. Periods are whole milliseconds, so some thousand are in use at a time.
+ * The size of the cache of heartbeat answers. Periods are whole milliseconds, so a few thousand different answers are
+ * in use at a time.
  */
 const MAX_PERIODS = 4096
 
@@ -71,7 +75,7 @@ function createHeartbeatAnswerCache(): (periodMs: number) => HeartbeatAnswer {
   }
 }
 
-/** Session, heartbeats, assignments, task statuses. */
+/** Implements the gRPC service `Dispatcher`: sessions, heartbeats, assignments and task statuses. */
 export function dispatcherService(
   manager: SwarmManager,
   { clock, sessions }: DispatchOptions,
@@ -123,7 +127,7 @@ export function dispatcherService(
     new ServerStream(context, async (stream) => {
       const live = known(sessionOf(context, sessionId))
       stream.replace(assignmentStreams, live.nodeId)
-      // Send nothing while the identity may have a second holder.
+      // Nothing is sent while a second process may be using the node's identity.
       while (live.rival?.(clock.now()) === 'possible') await clock.sleep(RIVAL_CHECK_MS, stream)
       const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_SET_PAUSE_MS
       const wait = Math.min(earliest - clock.now(), COMPLETE_SET_PAUSE_MS)

@@ -38,7 +38,7 @@ function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
       'REQUEST_TOO_LARGE',
       `certificate request has more than ${MAX_CSR_BYTES} bytes, send a plain one`,
     )
-  // A token of the wrong length is simply not a token of this cluster, and gets the same answer as any other.
+  // A token that is too long gets the same answer as any other invalid token.
   if (token.length > MAX_TOKEN_CHARS)
     throw new SwarmError(
       'JOIN_TOKEN_REJECTED',
@@ -46,7 +46,7 @@ function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
     )
 }
 
-/** Trust bundle and unlock key. */
+/** Implements the gRPC service `CA`: the calls for the trust bundle and the unlock key. */
 export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
   return {
     getRootCACertificate: (_request, { requestHeader }) => {
@@ -54,13 +54,13 @@ export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
       return { certificate: manager.trustBundle(wanted !== null && DIGEST.test(wanted) ? wanted : null) }
     },
     getUnlockKey: () => {
-      // Only the operator has the key. Stock Docker nodes read this error as "no key".
+      // Only the operator has the unlock key. Docker engines read this error as "no key".
       throw new SwarmError('UNLOCK_KEY_NOT_KEPT', 'the unlock key is not kept in the cluster, ask its operator')
     },
   }
 }
 
-/** Issuing and waiting for certificates. */
+/** Implements the gRPC service `NodeCA`: the calls that request a certificate and wait for it. */
 export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<typeof NodeCA> {
   const renew = async (request: IssueNodeCertificateRequest, context: HandlerContext): Promise<string> => {
     const caller = context.values.get(callerKey)
@@ -76,7 +76,7 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
       )
       return nodeId
     }
-    // The certificate alone decides: a token beside it changes nothing.
+    // The caller's certificate alone authorizes a renewal. A token in the same request is ignored.
     try {
       return (await manager.renew({ caller, csr: request.csr.slice() }, { signal: context.signal })).nodeId
     } catch (error) {

@@ -15,7 +15,7 @@ import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
 const encodeList = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
 
-/** Pushes the signed lists of evictions. */
+/** Implements the gRPC service that streams the signed lists of evicted nodes. */
 export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof Evictions> {
   const streams = new OneStreamPerNode('evictions')
   return {

@@ -8,7 +8,8 @@ import type { Session, SessionRegistry } from './sessions.ts'
 //   over 10,000 nodes. After three periods without one the session ends with NOT_FOUND.
 
 /**
- * The shortest pause between two checks of all sessions, in milliseconds. It matters when many nodes go down in a row.
+ * The shortest pause between two checks of all sessions, in milliseconds. It limits the work when many nodes fail in
+ * quick succession.
  */
 const SHORTEST_SLEEP_MS = 100
 
@@ -46,7 +47,8 @@ export function createConnectedNodes(
       try {
         until = Math.max(until, expireSessions(now) + 1)
       } catch {
-        // The host's `presence` callback threw for one node. The other sessions are checked after the shortest pause.
+        // The application's `presence` callback threw for one node. The other sessions are checked after the shortest
+        // pause.
       }
       if (connected.size === 0) break
       const stop = new AbortController()

@@ -87,10 +87,10 @@ class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
   }
 }
 
-/** One subscription, from its request to the last part of its answer. */
+/** The state of one log subscription, from its request to the last part of its answer. */
 interface Reading {
   readonly nodeId: string
-  /** Can be called once. It settles when the reader has finished. */
+  /** Passes the node's output to the reader. It can be called once, and settles when the reader has finished. */
   take: ((logs: AsyncIterable<PublishedLogs>) => Promise<void>) | null
 }
 
@@ -101,7 +101,9 @@ async function* prepend<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<T, 
   for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value
 }
 
-/** Creates a log broker. The host reads output with it, and `createSwarmRoutes` serves it to the nodes. */
+/**
+ * Creates a log broker. The host application reads task output with it, and `createSwarmRoutes` serves it to the nodes.
+ */
 export function createLogBroker({
   clock,
   random,

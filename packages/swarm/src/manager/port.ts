@@ -14,46 +14,51 @@ export interface Waiting {
   readonly signal: AbortSignal
 }
 
-/** A node without an identity asks to join. */
+/** The request with which a node without an identity asks to join. */
 export interface EnrollRequest {
-  /** PEM, exactly as received; echo these bytes unchanged in {@link CertificateStatus.csr}. */
+  /**
+   * The certificate request in PEM, exactly as received. Return these bytes unchanged in {@link CertificateStatus.csr}.
+   */
   readonly csr: Uint8Array
-  /** Untrusted text; at most {@link MAX_TOKEN_CHARS} characters. */
+  /** The join token, which is not verified yet. It has at most {@link MAX_TOKEN_CHARS} characters. */
   readonly token: string
   /**
-   * The role that the caller asked for. The token decides; a request for more than the token grants must be refused
-   * with
-   * `ROLE_NOT_GRANTED`. Docker's own nodes leave the field at its zero value, which reads as `worker`.
+   * The role that the caller asked for. The token decides the role. A request for a higher role than the token grants
+   * must be refused with `ROLE_NOT_GRANTED`. Docker's own nodes leave the field at its zero value, which means
+   * `worker`.
    */
   readonly requestedRole: NodeRole
   readonly availability: Availability
 }
 
-/** A node with a valid, admitted certificate asks for the next one. */
+/** The request with which a node with a valid, authorized certificate asks for its next certificate. */
 export interface RenewRequest {
   readonly caller: PeerIdentity
-  /** PEM, exactly as received. */
+  /** The certificate request in PEM, exactly as received. */
   readonly csr: Uint8Array
 }
 
-/** A node whose certificate has expired asks for the next one. No field is verified yet. */
+/**
+ * The request with which a node with an expired certificate asks for its next certificate. No field is verified yet.
+ */
 export interface RecoverRequest {
   readonly nodeId: string
   /** The serial number of the expired certificate, as the caller claims it. */
   readonly serial: string
-  /** PEM, exactly as received. */
+  /** The certificate request in PEM, exactly as received. */
   readonly csr: Uint8Array
   readonly challenge: Uint8Array
   readonly signature: Uint8Array
 }
 
 /**
- * What a host implements to recover the identity of expired nodes. `createRecoveryChallenges`, `proveRecovery` and
- * `planRecovery` of
- * `@leastwise/identity` do the work.
+ * The interface that a host application implements to give nodes with expired certificates their identity back.
+ * `createRecoveryChallenges`, `proveRecovery` and `planRecovery` of `@leastwise/identity` do the work.
  */
 export interface RecoveryPort {
-  /** Returns a new challenge. Any caller can ask for one, so it must use no lasting resources. */
+  /**
+   * Returns a new challenge. Any caller can ask for one, so a challenge must not use memory or storage after the call.
+   */
   readonly challenge: () => Uint8Array
   /**
    * Verifies the proof and starts issuing. Must be idempotent for the same CSR, because answers can get lost. Reject
@@ -63,7 +68,8 @@ export interface RecoveryPort {
 }
 
 /**
- * What a host implements to push evictions to its nodes. `createEvictionPublisher` of `@leastwise/identity` does so.
+ * The interface that a host application implements to send eviction lists to its nodes. `createEvictionPublisher` of
+ * `@leastwise/identity` implements it.
  */
 export interface EvictionsPort {
   /**
@@ -74,7 +80,7 @@ export interface EvictionsPort {
   readonly lists: (known: number, options: Waiting) => AsyncIterable<Uint8Array>
 }
 
-/** What a host implements to serve operator-signed metadata to its nodes. */
+/** The interface that a host application implements to serve operator-signed metadata to its nodes. */
 export interface MetadataPort {
   /** Yields a file in parts, or nothing if the file does not exist. The name comes from a node and is not trusted. */
   readonly read: (name: string, options: Waiting) => AsyncIterable<Uint8Array>
@@ -90,9 +96,12 @@ export type SecretReportsPort = (nodeId: string, reports: readonly SecretReport[
 export interface CertificateStatus {
   readonly state: IssuanceState
   readonly role: NodeRole
-  /** The CSR as the node sent it, byte for byte: a node accepts a certificate only with its own CSR beside it. */
+  /**
+   * The certificate request (CSR) as the node sent it, byte for byte. A node accepts a certificate only together with
+   * its own CSR.
+   */
   readonly csr: Uint8Array
-  /** The chain as PEM, leaf first; `null` until issued. */
+  /** The certificate chain in PEM, with the node's certificate first; `null` until it is issued. */
   readonly certificate: Uint8Array | null
   /** The reason for the state `failed`, otherwise `null`. It must contain nothing sensitive. */
   readonly error: string | null
@@ -104,11 +113,15 @@ export interface NodeSession {
   readonly sessionId: string
 }
 
-/** `ready` with a session, `disconnected` after it has ended, `down` when heartbeats stopped. */
+/**
+ * The connection state of a node: `ready` during a session, `disconnected` after the session has ended, and `down` if
+ * its heartbeats have stopped.
+ */
 export type NodePresence = 'disconnected' | 'down' | 'ready'
 
 /**
- * What a host implements to serve the node protocol; {@link createSwarmRoutes} does the rest.
+ * The interface that a host application implements to serve the node protocol. {@link createSwarmRoutes} turns it into
+ * gRPC routes.
  *
  * Values are plain domain data. A method refuses by throwing an error with a string `code`: the codes of
  * `@leastwise/tokens`,
@@ -125,13 +138,13 @@ export interface SwarmManager {
    */
   readonly trustBundle: (wanted?: string | null) => Uint8Array
   /**
-   * Admits a node and starts issuing. Must be idempotent for the same token and CSR key: answers get lost.
-   * Reject with any token code, or `JOIN_TOKEN_REJECTED`, or `ROLE_NOT_GRANTED`.
+   * Admits a node, and starts to issue its certificate. Must be idempotent for the same token and CSR key, because
+   * answers can get lost. Reject with any token code, or `JOIN_TOKEN_REJECTED`, or `ROLE_NOT_GRANTED`.
    */
   readonly enroll: (request: EnrollRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
-   * Starts a renewal. The role comes from the host's record, never from the request. Do not refuse a renewal that is
-   * due, because a stock Docker engine repeats it without a pause. Leave it pending, or answer slowly.
+   * Starts a renewal. The role must come from the application's own record, never from the request. Do not refuse a
+   * renewal that is due, because a stock Docker engine repeats it without a pause. Leave it pending, or answer slowly.
    */
   readonly renew: (request: RenewRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
   /**
@@ -147,15 +160,15 @@ export interface SwarmManager {
     options: Waiting,
   ) => Promise<CertificateStatus | null>
   /**
-   * The updates for one registered node: the first at once, then at each change. Ending the iteration ends the stream.
-   * Called after the registration has been accepted.
+   * Yields the session updates for one registered node: the first at once, and then one at each change. Ending the
+   * iteration ends the stream. It is called after the registration has been accepted.
    */
   readonly session: (
     session: NodeSession,
     description: NodeDescription,
     options: Waiting,
   ) => AsyncIterable<SessionUpdate>
-  /** Sets for one registered node: one complete, then incremental ones. */
+  /** Yields the assignment sets for one registered node: first a complete set, and then incremental sets. */
   readonly assignments: (session: NodeSession, options: Waiting) => AsyncIterable<AssignmentSet>
   /**
    * Called, with the node's error code, when a node could not apply its assignments and requests them again. Must not
@@ -164,23 +177,31 @@ export interface SwarmManager {
   readonly assignmentsFailed?: (nodeId: string, code: string) => void
   /** Receives a node's task statuses. Ignore updates for tasks of other nodes. */
   readonly taskStatus: (session: NodeSession, updates: readonly TaskStatusUpdate[], options: Waiting) => Promise<void>
-  /** Without it, a node whose certificate has expired must join again with a token. */
+  /** Recovers expired identities. Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
-  /** Without it, a node cannot remove itself. The id is always that of the caller. Stock Docker engines do not use it. */
+  /**
+   * Handles nodes that stop or leave. Without it, a node cannot remove itself. The id is always that of the caller.
+   * Docker engines do not use it.
+   */
   readonly departure?: {
     /** Removes the node from the cluster. Must be idempotent. */
     readonly leave: (nodeId: string) => Promise<void>
-    /** Notes that the node stops on purpose. It stays a member. */
+    /** Records that the node is stopping on purpose. The node stays a member. */
     readonly stop: (nodeId: string) => Promise<void>
   }
   /**
-   * Without it, nodes receive no eviction lists and do not refuse evicted peers. Stock Docker engines do not use it.
+   * Provides the eviction lists. Without it, nodes receive no lists and do not refuse evicted peers. Docker engines do
+   * not use it.
    */
   readonly evictions?: EvictionsPort
-  /** Without it, nodes need another source of operator-signed metadata. Stock Docker engines do not use it. */
+  /**
+   * Provides operator-signed metadata. Without it, nodes need another source for that metadata. Docker engines do not
+   * use it.
+   */
   readonly metadata?: MetadataPort
   /**
-   * Without it, the host does not learn which task has which version of a secret. Stock Docker engines do not use it.
+   * Receives the reports about secrets. Without it, the application does not learn which task has which version of a
+   * secret. Docker engines do not use it.
    */
   readonly secretReports?: SecretReportsPort
   /**
@@ -193,10 +214,14 @@ export interface SwarmManager {
     options: Waiting,
   ) => Promise<readonly string[]>
   /**
-   * Called when two live holders of one node's identity connect in turns, for example after a disk was cloned. Give
-   * neither of them anything new until an operator has decided. It is called again for each heartbeat of their session.
+   * Called when two running processes with one node's identity connect in turns, for example after a disk was cloned.
+   * Give neither of them anything new until an operator has decided. It is called again for each heartbeat of their
+   * session.
    */
   readonly rival?: (nodeId: string) => Promise<void>
-  /** Called when a node's presence changes. For `down`, `heardAt` is the time of the last heartbeat. Must not throw. */
+  /**
+   * Called when a node's connection state changes. For `down`, `heardAt` is the time of the last heartbeat. Must not
+   * throw.
+   */
   readonly presence?: (nodeId: string, presence: NodePresence, heardAt?: number) => void
 }

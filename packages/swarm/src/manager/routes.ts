@@ -25,7 +25,7 @@ import { secretReportsService } from './secret-reports.ts'
 import { ServerStream } from './server-stream.ts'
 import type { SessionRegistry } from './sessions.ts'
 
-/** What the routes need besides the manager. */
+/** The options of {@link createSwarmRoutes}. */
 export interface SwarmRoutesOptions {
   readonly clock: Clock
   readonly sessions: SessionRegistry
@@ -47,7 +47,8 @@ const SILENCE: AsyncIterable<never> = {
   [Symbol.asyncIterator]: () => ({ next: async () => await new Promise(() => undefined) }),
 }
 
-// A stock engine gives up its whole session when this stream ends with an error, so it stays open and silent.
+// Returns a stream that stays open and sends nothing. A Docker engine would close its whole session if this stream
+// ended with an error.
 const idle = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
   new ServerStream(context, () => ({ values: SILENCE, encode: () => [] }))
 

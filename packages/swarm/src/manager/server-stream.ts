@@ -4,14 +4,14 @@ import { cutKey, returnsKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
 
-/** The content of a stream. Each value of the host becomes one or more messages. */
+/** The content of a stream. Each value from the host application is encoded as one or more messages. */
 export interface Content<Value, Message> {
   readonly values: AsyncIterable<Value>
   /** Encodes a value. The stream keeps this function until it ends, so it should not refer to the request. */
   readonly encode: (value: Value) => Iterable<Message>
 }
 
-/** Called when the first message is requested, and released after that. */
+/** Starts a stream. It is called when the first message is requested, and its reference is released after that. */
 type Begin<Value, Message> = (
   stream: Pick<ServerStream<unknown, unknown>, 'options' | 'replace' | 'signal'>,
 ) => Content<Value, Message> | Promise<Content<Value, Message>>
@@ -19,7 +19,7 @@ type Begin<Value, Message> = (
 const OVER = new DOMException('the call is over', 'AbortError')
 const END: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-/** Stops the host's iterator without waiting, because a blocked host would also block the caller. */
+/** Stops the application's iterator without waiting, because a blocked iterator would also block the caller. */
 const stopIterator = (values: AsyncIterator<unknown>): void => {
   const ending = async (): Promise<void> => {
     await values.return?.()
@@ -28,7 +28,8 @@ const stopIterator = (values: AsyncIterator<unknown>): void => {
 }
 
 /**
- * The answer of a streaming call. It ends when the call or the host's values end, or by {@link ServerStream.end}.
+ * The answer of a streaming call. It ends when the call ends, when the application's values end, or by
+ * {@link ServerStream.end}.
  *
  * A manager has several of these streams for each node, and they are idle most of the time. To save memory, each is one
  * object with one pending promise. It keeps no signal, listener, generator or part of the request.
@@ -69,7 +70,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     return this.#controller.signal
   }
 
-  /** Returns the options for the host, which may destructure them. */
+  /** Returns the options for the application's callback, which may destructure them. */
   options(): Waiting {
     const signal = (): AbortSignal => this.signal
     return {
@@ -133,7 +134,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#settle()
   }
 
-  /** Delivers the next unsent message, or requests the next value from the host. */
+  /** Delivers the next unsent message, or requests the next value from the application. */
   #advance(): void {
     if (this.#isOver) return
     try {

@@ -5,10 +5,13 @@ import type { RandomSource } from '../ports.ts'
 /** The time between two heartbeats, in milliseconds, as in Docker's dispatcher. */
 export const HEARTBEAT_PERIOD_MS = 5000
 
-/** Above this number of nodes the period grows, so that the manager's total work for heartbeats stays the same. */
+/**
+ * Above this number of nodes the heartbeat period grows, so that the manager's total work for heartbeats stays the
+ * same.
+ */
 const NODES_IN_PERIOD = 10_000
 
-/** The manager spreads heartbeats by up to this much either way, in milliseconds. */
+/** The manager makes each heartbeat period up to this much shorter or longer, in milliseconds. */
 export const HEARTBEAT_SPREAD_MS = 500
 
 /** A node is down after this many periods without a heartbeat. */
@@ -22,12 +25,12 @@ export const MAX_REGISTRATIONS = 3
 export const REGISTRATION_WINDOW_MS = 8000
 
 /**
- * How long a node waits for its assignments if it registers while its last session still seems alive, in milliseconds.
- * If that session has another holder, that holder reconnects within this time.
+ * How long a node waits for its assignments if it registers while its last session still seems active, in milliseconds.
+ * If another process with the same identity has that session, that process reconnects within this time.
  */
 export const RIVAL_WAIT_MS = 5000
 
-/** The live registration of one node. */
+/** The active session of one node. */
 export interface Session {
   readonly nodeId: string
   readonly sessionId: string
@@ -36,8 +39,9 @@ export interface Session {
   /** The time of the last heartbeat. */
   readonly heardAt?: () => number
   /**
-   * Whether a second process uses the node's identity. It is `certain` once two holders have connected in turns. It is
-   * `possible` for {@link RIVAL_WAIT_MS} if this session replaced a live session that its holder did not know.
+   * Whether a second process uses the node's identity. The result is `certain` after two processes have connected in
+   * turns. It is `possible` for {@link RIVAL_WAIT_MS} if this session replaced an active session that the connecting
+   * process did not know.
    */
   readonly rival?: (now: number) => 'certain' | 'possible' | null
 }
@@ -55,27 +59,27 @@ export interface SessionRegistry {
   /**
    * Opens a session and ends the node's previous one.
    *
-   * @param last - The last session that the node knows. It distinguishes a reconnecting node from a second holder of
+   * @param last - The last session that the node knows. It distinguishes a reconnecting node from a second process with
    * its identity.
    * @throws {@link SwarmError} `REGISTRATION_LIMIT` when the node has just registered too often.
    */
   readonly register: (nodeId: string, now: number, last?: string) => Session
   /**
-   * Notes a heartbeat.
+   * Records a heartbeat.
    *
    * @returns When to send the next one, in milliseconds from now.
    * @throws {@link SwarmError} `SESSION_UNKNOWN`
    */
   readonly beat: (nodeId: string, sessionId: string, now: number) => number
   /**
-   * The live session of that id.
+   * Returns the active session with this id.
    *
    * @throws {@link SwarmError} `SESSION_UNKNOWN` when the node has none or another one.
    */
   readonly find: (nodeId: string, sessionId: string) => Session
   /** Returns the time at which the session expires without a heartbeat, or `null` if it has ended. */
   readonly deadline: (session: Session) => number | null
-  /** Ends a session, with the error that its streams shall end with. Returns whether it was still live. */
+  /** Ends a session. Its streams end with the error `reason`. Returns whether the session was still active. */
   readonly end: (session: Session, reason: SwarmError) => boolean
   readonly list: () => readonly SessionRow[]
 }
@@ -99,13 +103,13 @@ class Registration implements Session {
   readonly registeredAt: number
   lastHeartbeatAt: number
   periodMs: number
-  /** The position of the next period within its range, from 0 to 65,535. */
+  /** A pseudo-random number from 0 to 65,535 that selects the next heartbeat period within its range. */
   spread: number
-  /** The ids of the earlier sessions that were replaced, in a chain that leads to this one. */
+  /** The ids of the earlier sessions that this session has replaced, directly or indirectly. */
   readonly replaced: readonly string[]
-  /** True after the first heartbeat, which shows that the holder is alive and knows this session. */
+  /** True after the first heartbeat, which shows that the node's process is running and knows this session. */
   hasHeartbeat = false
-  /** True if the holder's earlier session was replaced by another live holder. */
+  /** True if the earlier session of this process was replaced by another running process with the same identity. */
   readonly isReturn: boolean
   readonly rivalPossibleUntil: number
   endListeners: readonly EndListener[] = NO_LISTENERS
@@ -151,7 +155,10 @@ class Registration implements Session {
 
 const NO_LISTENERS: readonly EndListener[] = []
 
-/** Calls back when a session ends. It uses the session's signal only if the host has supplied its own registry. */
+/**
+ * Calls the listener when a session ends. The session's signal is used only if the application has supplied its own
+ * registry.
+ */
 export function onSessionEnd(session: Session, listener: EndListener): void {
   if (session instanceof Registration) session.endListeners = [...session.endListeners, listener]
   else
@@ -165,24 +172,25 @@ interface Attempts {
   count: number
 }
 
-/** The number of replaced sessions that the live session remembers. */
+/** The number of replaced sessions whose ids an active session keeps. */
 const MAX_REPLACED = 8
 
 /** Creates an empty registry. It has no clock and starts no timers. */
 export function createSessionRegistry(options: SessionRegistryOptions): SessionRegistry {
   const { random, periodMs = HEARTBEAT_PERIOD_MS, spreadMs = HEARTBEAT_SPREAD_MS } = options
   const entries = new Map<string, Registration>()
-  /** The oldest window first. */
+  /** The registration attempts of each node, with the oldest time window first. */
   const attempts = new Map<string, Attempts>()
 
   /**
-   * Called once for each session. System randomness for each heartbeat would double the work that is done for it here.
+   * Draws a random start value once for each session. Using system randomness for each heartbeat would double the work
+   * for a heartbeat.
    */
   const randomSpread = (): number => {
     const [high = 0, low = 0] = random.bytes(2)
     return (high << 8) | low
   }
-  /** Visits all 65,536 values before it repeats one. */
+  /** Returns the next pseudo-random value. The sequence visits all 65,536 values before it repeats one. */
   const nextSpread = (spread: number): number => (spread * 40_501 + 12_345) & 0xffff
 
   const admit = (nodeId: string, now: number): void => {

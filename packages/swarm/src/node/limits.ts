@@ -11,13 +11,13 @@
 /** The limits that one server applies to its callers. Each limit can be changed, but not switched off. */
 export interface ServerLimits {
   /**
-   * Open calls on one connection, and of one node over all its connections. A node needs four streams and a few unary
-   * calls.
+   * The limit on open calls for one connection, and for one node over all its connections. A node needs four streams
+   * and a few unary calls.
    */
   readonly maxStreamsPerConnection: number
-  /** The total number of connections. */
+  /** The limit on the total number of connections. */
   readonly maxConnections: number
-  /** Connections from one address whose peers are not known yet; nodes are not counted. */
+  /** The limit on unauthenticated connections from one address. Connections of nodes are not counted. */
   readonly maxConnectionsPerAddress: number
   /** Time from the arrival of a connection to the end of its TLS handshake, in milliseconds. */
   readonly handshakeTimeoutMs: number
@@ -28,9 +28,9 @@ export interface ServerLimits {
    * s. Only requests and answers reset this time. Pings do not.
    */
   readonly anonymousIdleMs: number
-  /** The size of the header list of one call, in bytes. */
+  /** The size limit for the header list of one call, in bytes. */
   readonly maxHeaderBytes: number
-  /** Longest time that a caller may ask the server to work on a call, in milliseconds. */
+  /** The longest timeout that a caller may set for a call, in milliseconds. */
   readonly maxCallMs: number
 }
 

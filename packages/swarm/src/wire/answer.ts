@@ -3,9 +3,10 @@ import { isError } from '@leastwise/base'
 import { SwarmError, type SwarmErrorCode, TunnelError } from '../errors.ts'
 import { CODE_TRAILER, codeOf } from './status.ts'
 
-// The message of Docker's manager for a wrong token. It has no machine-readable code for that.
+// The error message of Docker's manager for a wrong token. Docker has no machine-readable code for that case.
 const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
-// It has no code for a removed node either. Without this check, the node would keep its data and retry forever.
+// The error message of Docker's manager for a removed node, which has no code either. Without a check for it, the node
+// would keep its data and retry forever.
 const DOCKER_REMOVED_TEXT = ' was removed from swarm'
 
 const REMOVED = 'this node was removed from the cluster; let it join again with a new token'
@@ -47,7 +48,7 @@ const NODE_CODES: Readonly<Record<string, SwarmErrorCode>> = {
 const UNTRUSTED =
   /^(?:ERR_TLS_CERT_ALTNAME_INVALID|CERT_.*|.*SELF_SIGNED_CERT.*|UNABLE_TO_.*|INVALID_CA|.*_ISSUER_CERT.*|PEER_(?!DISCONNECTED).*)$/
 
-/** The codes for a certificate that fails only because of the time. */
+/** The codes for a certificate that is expired or not valid yet. */
 const WRONG_TIME = /^(?:CERT_NOT_YET_VALID|CERT_HAS_EXPIRED|PEER_NOT_YET_VALID|PEER_EXPIRED)$/
 
 /** Yields the chain of causes. The error of a connection is nested several levels deep. */
@@ -78,7 +79,7 @@ function isOtherProtocol(error: ConnectError): boolean {
   return false
 }
 
-/** Whether a manager's certificate was refused only because of the time. */
+/** Whether a manager's certificate was refused only because it is expired or not valid yet. */
 export const isWrongTime = (error: unknown): boolean =>
   error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => WRONG_TIME.test(code))
 
@@ -137,7 +138,7 @@ export function toNodeError(error: unknown): Error {
     return new SwarmError(NODE_CODES[sentCode] ?? (sentCode as SwarmErrorCode), REFUSALS[sentCode] ?? '', {
       cause: error,
     })
-  // The host's own `authorize` callback refused the manager. Keep its error.
+  // The application's own `authorize` callback refused the manager. Its error is returned unchanged.
   for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   // The error of a tunnel names its cause, such as the answer of a proxy.
   for (const at of causes(error.cause)) if (at instanceof TunnelError) return at

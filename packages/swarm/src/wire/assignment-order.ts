@@ -5,7 +5,10 @@ const idOf = (change: AssignmentChange): string => {
   return change.item.kind === 'task' ? change.item.task.id : change.item.secret.id
 }
 
-/** New secrets come before tasks, which may need them. Removed secrets come after tasks. */
+/**
+ * Returns the sort order of a change. New secrets come before tasks, which may need them. Removed secrets come after
+ * tasks.
+ */
 const rankOf = ({ action, item }: AssignmentChange): number => (item.kind === 'task' ? 1 : action === 'update' ? 0 : 2)
 
 /**

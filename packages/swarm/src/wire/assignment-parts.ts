@@ -20,10 +20,13 @@ const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
 export const failureIn = (header: string | null): string | null =>
   header !== null && CODE.test(header) ? header : null
 
-/** A part exceeds this size by at most one change. Heartbeats and other nodes are served between two parts. */
+/**
+ * The size of one part, which it exceeds by at most one change. Heartbeats and other nodes are served between two
+ * parts.
+ */
 const PART_SIZE = 1024 * 1024
 
-/** An allowance for the numbers and field tags of one change. */
+/** The estimated size of the numbers and field tags of one change. */
 const CHANGE_SIZE = 64
 
 /** Estimates the size of a value on the wire, in bytes. */
@@ -72,7 +75,10 @@ export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<Ass
   if (part !== null) yield { ...part, kind: set.kind, resultsIn: set.resultsIn }
 }
 
-/** Reassembles the messages of one stream. The result returns null while parts of a complete set are missing. */
+/**
+ * Returns a function that reassembles the messages of one stream. That function returns null while parts of a complete
+ * set are missing.
+ */
 export function joinParts(): (message: AssignmentSet) => AssignmentSet | null {
   let parts: AssignmentChange[] | null = []
   return (message) => {

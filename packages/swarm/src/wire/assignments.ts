@@ -30,7 +30,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 function encodeChange(change: AssignmentChange): WireChange {
   if (change.action === 'remove') {
     const { kind, id } = change.item
-    // A removal carries only the id, so no value is sent to a node that must give it up.
+    // A removal carries only the id, so no secret value is sent to a node that must delete it.
     return create(AssignmentChangeSchema, {
       action: AssignmentAction.REMOVE,
       assignment: { item: { case: kind, value: { id } } },
@@ -43,7 +43,7 @@ function encodeChange(change: AssignmentChange): WireChange {
   return create(AssignmentChangeSchema, { action: AssignmentAction.UPDATE, assignment: { item } })
 }
 
-/** Writes one assignment set, order kept. */
+/** Encodes one assignment set, and keeps the order of its changes. */
 export function encodeAssignmentSet(set: AssignmentSet): AssignmentsMessage {
   return create(AssignmentsMessageSchema, {
     type: set.kind === 'complete' ? AssignmentsType.COMPLETE : AssignmentsType.INCREMENTAL,
@@ -55,7 +55,7 @@ export function encodeAssignmentSet(set: AssignmentSet): AssignmentsMessage {
 
 function decodeChange({ assignment, action }: WireChange): AssignmentChange | null {
   const item = assignment?.item
-  // This package does not know configs and volumes, so it skips them.
+  // This package does not support configs and volumes, so it skips them.
   if (item?.case === undefined) return null
   if (action === AssignmentAction.REMOVE)
     return { action: 'remove', item: { kind: item.case, id: idField(item.value.id, 'manager', 'removed id') } }

@@ -33,20 +33,23 @@ function codebook<Word extends string, Wire extends number>(
   }
 }
 
-/** Roles. */
+/** Converts node roles to and from their wire numbers. */
 export const roles: Codebook<NodeRole, WireRole> = codebook('role', {
   worker: WireRole.WORKER,
   manager: WireRole.MANAGER,
 })
 
-/** Availabilities. */
+/** Converts node availabilities to and from their wire numbers. */
 export const availabilities: Codebook<Availability, WireAvailability> = codebook('availability', {
   active: WireAvailability.ACTIVE,
   pause: WireAvailability.PAUSE,
   drain: WireAvailability.DRAIN,
 })
 
-/** Certificate states; the wire's "unknown" is read as pending, since both mean "not yet". */
+/**
+ * Converts certificate states to and from their wire numbers. The wire's "unknown" is decoded as `pending`, since both
+ * mean "not issued yet".
+ */
 export const issuanceStates: Codebook<IssuanceState, WireIssuanceState> = codebook('certificate state', {
   renew: WireIssuanceState.RENEW,
   pending: WireIssuanceState.PENDING,
@@ -55,7 +58,7 @@ export const issuanceStates: Codebook<IssuanceState, WireIssuanceState> = codebo
   rotate: WireIssuanceState.ROTATE,
 })
 
-/** Task states. */
+/** Converts task states to and from their wire numbers. */
 export const taskStates: Codebook<TaskState, WireTaskState> = codebook('task state', {
   new: WireTaskState.NEW,
   pending: WireTaskState.PENDING,
@@ -73,7 +76,7 @@ export const taskStates: Codebook<TaskState, WireTaskState> = codebook('task sta
   orphaned: WireTaskState.ORPHANED,
 })
 
-/** What has become of a version of a secret. */
+/** Converts the states of secret reports to and from their wire numbers. */
 export const secretReportStates: Codebook<SecretReportState, WireSecretState> = codebook('state of a secret', {
   held: WireSecretState.HELD,
   taken: WireSecretState.TAKEN,

@@ -4,7 +4,7 @@ import type { NodeDescription } from '../node-description.ts'
 import { malformed, safeNumber, textField } from './fields.ts'
 import { MAX_DESCRIPTION_ITEMS, MAX_TRUST_INFO_BYTES } from './limits.ts'
 
-/** Writes a node's description. */
+/** Encodes a node's description. */
 export function encodeDescription(description: NodeDescription): WireDescription {
   const { hostname, architecture, os, nanoCpus, memoryBytes, engineVersion, labels, plugins, tls } = description
   return create(NodeDescriptionSchema, {
@@ -33,7 +33,7 @@ function decodeLabels(labels: Readonly<Record<string, string>>): Readonly<Record
 }
 
 /**
- * Reads a node's description. A missing description is read as an empty one.
+ * Decodes a node's description. A missing description gives an empty one.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when a string or a list is too long, or a number too large.
  */

@@ -1,6 +1,6 @@
 import { malformed, type Sender } from './fields.ts'
 
-/** Seconds and nanoseconds, the shape of the wire's durations and timestamps. */
+/** Seconds and nanoseconds, the form of durations and timestamps in protocol messages. */
 interface SecondsAndNanos {
   readonly seconds: bigint
   readonly nanos: number

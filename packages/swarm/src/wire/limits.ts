@@ -11,14 +11,15 @@ export const MAX_TRUST_INFO_BYTES = 65_536
 // Limit (Node protocol): join token | $ characters | `JOIN_TOKEN_REJECTED`
 export const MAX_TOKEN_CHARS = 256
 
-/** Longest signature of a recovery, in bytes. P-384 has 104 at most. */
+/** The longest signature in a recovery request, in bytes. A P-384 signature has at most 104. */
 export const MAX_SIGNATURE_BYTES = 1024
 
-/** Longest challenge of a recovery, in bytes. Ours have 40. */
+/** The longest challenge in a recovery request, in bytes. Leastwise managers send 40. */
 export const MAX_CHALLENGE_BYTES = 256
 
 /**
- * Longest id (node, session, task, secret, service), in characters. Docker's have 25, task-bound secret ids twice that.
+ * The longest id of a node, session, task, secret or service, in characters. Docker's ids have 25, and the ids of
+ * secrets that are bound to a task have twice as many.
  */
 // Limit (Node protocol): id | $ characters | `REQUEST_MALFORMED`
 export const MAX_ID_CHARS = 128
@@ -27,7 +28,10 @@ export const MAX_ID_CHARS = 128
 // Limit (Node protocol): name, message or label | $ characters | `REQUEST_MALFORMED`
 export const MAX_TEXT_CHARS = 4096
 
-/** Most labels or plugins in a node's description; the message limit alone would allow a hundred thousand. */
+/**
+ * The maximum number of labels or plugins in a node's description. The size limit of a message alone would allow a
+ * hundred thousand.
+ */
 export const MAX_DESCRIPTION_ITEMS = 1024
 
 /**
@@ -36,7 +40,7 @@ export const MAX_DESCRIPTION_ITEMS = 1024
  */
 export const MAX_STATUS_UPDATES = 10_000
 
-/** Most reports on secrets in one message. The agent sends no more at once. */
+/** The maximum number of secret reports in one message. The agent never sends more at once. */
 // Limit (Node protocol): reports on secrets in a message | $ | `REQUEST_MALFORMED`
 export const MAX_SECRET_REPORTS = 1000
 
@@ -44,14 +48,16 @@ export const MAX_SECRET_REPORTS = 1000
 // Limit (Node protocol): names in a request for secrets | $ | `REQUEST_MALFORMED`
 export const MAX_REQUESTED_SECRETS = 100
 
-/** Most managers in a session message. Raft groups are small. */
+/** The maximum number of managers in a session message. Real clusters have far fewer. */
 // Limit (Node protocol): managers in a message | $ | `MESSAGE_MALFORMED`
 export const MAX_MANAGERS = 128
 
-/** Most keys in a session message. There are three for each of two subsystems. */
+/**
+ * The maximum number of network keys in a session message. Normally there are three keys for each of two subsystems.
+ */
 export const MAX_NETWORK_KEYS = 64
 
-/** Largest message that a manager reads, in bytes: status updates of ten thousand tasks fit. */
+/** The largest message that a manager reads, in bytes. The status updates of ten thousand tasks fit into it. */
 // Limit (Node protocol): message to a manager | $ | the call fails
 export const MAX_REQUEST_BYTES = 4_194_304
 
@@ -68,6 +74,9 @@ export const MAX_ANSWER_BYTES = 2_147_483_647
  */
 export const MAX_METADATA_PART_BYTES = 131_072
 
-/** Largest answer read before the peer is verified, in bytes: a trust bundle and nothing more. */
+/**
+ * The largest answer that a node reads before the manager is verified, in bytes. Such an answer holds only a trust
+ * bundle.
+ */
 // Limit (Node protocol): answer before the node has verified the manager | $ | the call fails
 export const MAX_BOOTSTRAP_ANSWER_BYTES = 131_072

@@ -8,7 +8,7 @@ import { idField, malformed, safeNumber, textField } from './fields.ts'
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 
 /**
- * Writes one session message.
+ * Encodes one session message.
  *
  * The node is always described as a worker. A stock Docker engine that is described as a manager would look for a Raft
  * service, which does not exist. The node's CSR and certificate are omitted, because it needs neither.
@@ -44,7 +44,7 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
   })
 }
 
-/** What an agent reads from a session message; an absent part means "unchanged". */
+/** The decoded content of a session message. An absent field means "unchanged". */
 export interface SessionNotice {
   readonly sessionId: string
   readonly certificate: IssuanceState | null
@@ -68,7 +68,7 @@ export function decodeSessionMessage(message: SessionMessage): SessionNotice {
   const availability = message.node?.spec?.availability
   return {
     sessionId: idField(message.sessionId, 'manager', 'session id'),
-    // State 0 is the wire's "unknown": nothing is asked of the node.
+    // State 0 is "unknown" in the protocol, and requires no action from the node.
     certificate: state === undefined || state === 0 ? null : issuanceStates.decode(state, 'manager'),
     availability: availability === undefined ? null : availabilities.decode(availability, 'manager'),
     managers: message.managers.flatMap(({ peer, weight }) =>

@@ -3,16 +3,17 @@ import { Code, ConnectError } from '@connectrpc/connect'
 /** The trailer that carries the machine-readable code of a refusal. Docker's own nodes ignore it. */
 export const CODE_TRAILER = 'leastwise-code'
 
-/** How one refusal looks on the wire. */
+/** The gRPC status, message and code with which a refusal is sent. */
 export interface WireStatus {
   readonly status: Code
   /** A fixed message. No part of the error's own message is sent. */
   readonly message: string
-  /** The code that travels in {@link CODE_TRAILER}. */
+  /** The code that is sent in {@link CODE_TRAILER}. */
   readonly code: string
 }
 
-// Docker's engines show these two sentences to their operators as they are, and tools look for them.
+// These two messages must match Docker's wording. Docker engines show them to operators unchanged, and tools search for
+// them.
 const TOKEN_TEXT = 'A valid join token is necessary to join this cluster'
 const roleText = (detail: string): string =>
   `Permission denied: unauthorized peer role: rpc error: code = PermissionDenied desc = ${detail}`
@@ -60,7 +61,7 @@ const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
   KEY_FILE_LOCKED: [Code.Unavailable, 'manager is locked and needs its unlock key'],
 }
 
-/** The codes that are sent as another code. */
+/** The error codes that are replaced with another code before they are sent. */
 const SENT_AS: Readonly<Record<string, string>> = {
   // All token errors look the same, so the holder of an invalid token learns nothing about its history.
   TOKEN_MALFORMED: 'JOIN_TOKEN_REJECTED',
@@ -81,7 +82,7 @@ const INTERNAL: WireStatus = {
   message: 'manager could not answer, look into its own log',
 }
 
-/** The `code` of any coded error, or `null`. */
+/** Returns the `code` of an error, or `null` if it has none. */
 export function codeOf(error: unknown): string | null {
   if (typeof error !== 'object' || error === null || !('code' in error)) return null
   return typeof error.code === 'string' ? error.code : null
@@ -91,8 +92,8 @@ export function codeOf(error: unknown): string | null {
 export const eventCodeOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
 
 /**
- * Converts a host's error for a caller. An error without a code, or with an internal code, becomes `INTERNAL` with a
- * fixed message. No message, path or value of the manager is sent.
+ * Converts an error of the application to the status for a caller. An error without a code, or with an internal code,
+ * becomes `INTERNAL` with a fixed message. No message, path or value of the manager is sent.
  */
 export function wireStatusOf(error: unknown): WireStatus {
   const own = codeOf(error) ?? ''

@@ -32,7 +32,7 @@ function millisecondsOf(instant: { readonly seconds: bigint; readonly nanos: num
   return (seconds * MICROS_PER_SECOND + Math.trunc(instant.nanos / 1000)) / 1000
 }
 
-/** Writes a piece of output of one of this node's tasks. */
+/** Encodes a piece of output of one of this node's tasks. */
 export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed }: TaskOutput): LogMessage =>
   create(LogMessageSchema, {
     context: { nodeId, taskId },
@@ -62,7 +62,7 @@ export function decodeOutput(nodeId: string, { context, timestamp, stream, data,
 }
 
 /**
- * Reads what a node publishes.
+ * Decodes a message with task output from a node.
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED`, also for the output of another node.
  */

@@ -12,10 +12,11 @@ import { MAX_REQUEST_BYTES, MAX_STATUS_UPDATES, MAX_TEXT_CHARS } from './limits.
 
 const isInt32 = (value: number): boolean => value === (value | 0)
 
-/** Writes the status of one task. An exit code or process id that does not fit into 32 bits is left out. */
+/** Encodes the status of one task. An exit code or process id that does not fit into 32 bits is left out. */
 export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequest_TaskStatusUpdate {
   const { taskId, state, at, message, error } = update
-  // A report that cannot be encoded would end each session of the node. Beside a process id, a missing code reads as 0.
+  // A report that cannot be encoded would end every session of the node. If a process id is sent, the manager reads a
+  // missing exit code as 0.
   const isCodeLost = update.exitCode !== null && !isInt32(update.exitCode)
   const exitCode = isCodeLost ? null : update.exitCode
   const pid = isCodeLost || !isInt32(update.pid) ? 0 : update.pid
@@ -54,7 +55,7 @@ export function* statusBatches(
   if (batch.length > 0) yield batch
 }
 
-/** An exit code means something only for a task that has ended. */
+/** The states of a task that has ended. Only in these states is the exit code meaningful. */
 const ENDED: ReadonlySet<string> = new Set(['complete', 'failed', 'shutdown'])
 
 function decodeTaskStatus(update: UpdateTaskStatusRequest_TaskStatusUpdate): TaskStatusUpdate {

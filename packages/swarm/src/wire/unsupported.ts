@@ -1,8 +1,8 @@
 import type { UnknownField } from '@bufbuild/protobuf'
 
 /**
- * Field numbers of SwarmKit's ContainerSpec that this package does not pass on, and that change what a task may do or
- * needs.
+ * The field numbers of SwarmKit's ContainerSpec that this package does not support, and that change a task's rights or
+ * requirements.
  */
 const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
   [8, 'mounts'],
@@ -26,13 +26,16 @@ const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
   [30, 'oom_score_adj'],
 ])
 
-/** The same for SwarmKit's TaskSpec. */
+/**
+ * The field numbers of SwarmKit's TaskSpec that this package does not support, and that change a task's rights or
+ * requirements.
+ */
 const TASK_SPEC_FIELDS: ReadonlyMap<number, string> = new Map([[2, 'resources']])
 
-/** These fields concern only the manager, or the pulling of images. */
+/** The field numbers that are ignored, because they concern only the manager or the pulling of images. */
 const NOT_FOR_THE_TASK = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
 
-/** The fields that are messages. Docker's manager writes them even if they are empty. */
+/** The fields whose type is a message. Docker's manager sends them even if they are empty. */
 const MESSAGES: ReadonlySet<string> = new Set(['dns_config', 'healthcheck', 'init', 'privileges', 'resources'])
 
 /** Whether an encoded message has no fields, or only empty messages as fields. The first byte is its length. */

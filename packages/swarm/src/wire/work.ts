@@ -13,18 +13,19 @@ import { idField, present, safeNumber, textField } from './fields.ts'
 import { durationMs, durationOf } from './instant.ts'
 import { unsupportedOf } from './unsupported.ts'
 
-/** Writes a secret with its value. */
+/** Encodes a secret with its value. */
 export function encodeSecret({ id, name, labels, value }: AssignedSecret): WireSecret {
   return create(SecretSchema, { id, spec: { annotations: { name, labels: { ...labels } }, data: value } })
 }
 
-/** The field of SwarmKit's SecretSpec that says in which language the value is a template. */
+/** The number of the field of SwarmKit's SecretSpec that marks the value as a template. */
 const TEMPLATING = 3
 
-/** Reads a secret; the value is a copy. */
+/** Decodes a secret. The returned value is a copy of the received bytes. */
 export function decodeSecret(wire: WireSecret): AssignedSecret {
   const spec = present(wire.spec, 'manager', 'secret')
-  // This node would deliver a template unexpanded. A stock Docker engine fills in its placeholders.
+  // A templated secret is refused, because this node would deliver it without filling in its placeholders as a Docker
+  // engine does.
   if (spec.$unknown?.some(({ no }) => no === TEMPLATING) === true)
     throw new SwarmError(
       'MESSAGE_MALFORMED',
@@ -55,7 +56,7 @@ const encodeContainer = (container: ContainerSpec) => ({
   })),
 })
 
-/** Writes a task. Like Docker's manager, it lists each network twice: as requested, and as attached. */
+/** Encodes a task. Like Docker's manager, it lists each network twice: as requested, and as attached. */
 export function encodeTask(task: Task): WireTask {
   return create(TaskSchema, {
     id: task.id,
@@ -76,7 +77,7 @@ export function encodeTask(task: Task): WireTask {
   })
 }
 
-/** The grace period of a task that names none, as in Docker. */
+/** The grace period of a task that does not set one, as in Docker. */
 const DOCKER_GRACE_MS = 10_000
 
 /** The permission bits: the only part of Go's file mode that this package uses. */

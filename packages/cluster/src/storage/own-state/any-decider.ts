@@ -1,7 +1,7 @@
 import type { Versioned } from './rules.ts'
 
 /**
- * A decider with any commands, events and state.
+ * A decider (a state machine with `initial`, `decide` and `evolve`) with any commands, events and state.
  *
  * The result of each fault:
  *
@@ -17,16 +17,16 @@ import type { Versioned } from './rules.ts'
  * A state of up to 4 KiB is small. `decide`, `commit` and `state` give copies of it, and a change to a copy has no
  * effect.
  *
- * A large state is not copied for each call, so a commit costs the same however large the state is. Only read what you
- * get of it:
+ * A large state is not copied for each call, so a commit costs the same however large the state is. Treat a large state
+ * as read-only:
  *
  * - A change to it never reaches the log, a snapshot or another manager. Later calls in this process can show it until
  *   the next copy is made. Code that is found to change a large state gets a copy each time from then on, which is
  *   slow.
- * - If `evolve` works in place, later events can change what you got. Read them right after the `await`, or keep a
- *   `structuredClone`.
- * - A process holds up to four copies of it, and a journal two. They are rebuilt after `evolve` has thrown, and
- *   after another manager was faster with the same state.
+ * - If `evolve` works in place, later events can change the objects that you got. Read those objects right after the
+ *   `await`, or keep a `structuredClone`.
+ * - A process holds up to four copies of it, and a journal two. They are rebuilt after `evolve` has thrown, and after
+ *   another manager has committed to the same state first.
  */
 export interface AnyDecider extends Pick<Versioned, 'migrate' | 'previous' | 'version'> {
   /** See {@link Versioned.recover}. */

@@ -1,9 +1,9 @@
 import { isMap, isSet } from 'node:util/types'
 import { plainClassOf } from '@leastwise/base'
 
-/** A record with more fields counts as a table and is not copied. Even listing its fields would be expensive. */
+/** An object with more fields is not copied, because even listing its fields would be expensive. */
 const MAX_FIELDS = 64
-/** A copy of this many entries takes a few hundredths of a millisecond. */
+/** At most this many entries are copied. That takes a few hundredths of a millisecond. */
 const MAX_ENTRIES = 2048
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>

@@ -8,10 +8,13 @@ import { decodeState, encodeState, type StateText } from './state-text.ts'
 /** The default version of a decider. Records of this version have no `version` field. */
 export const FIRST_VERSION = 1
 
-/** A record of a host's own state in the log. */
+/** A log record of one of the application's own states. */
 export type OwnRecord =
   | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
-  /** In snapshots only. `exact` holds the encoding of `state-text.ts` if `state` has lost details. */
+  /**
+   * A checkpoint of the state, which occurs only in snapshots. If `state` has lost details, `exact` holds the encoding
+   * of `state-text.ts`.
+   */
   | { readonly type: 'host-kept'; readonly state: unknown; readonly version?: number; readonly exact?: string }
 
 /** The overhead of a record in a snapshot, in addition to its event or state. */
@@ -21,8 +24,9 @@ export const versionField = (version: number): { readonly version?: number } =>
   version === FIRST_VERSION ? {} : { version }
 
 /**
- * A host's own state at one point of the log: a checkpoint, and the events after it. It holds strings only, so no code
- * of the host can change it. It needs no decider, so a manager without one loses nothing.
+ * One of the application's states at one position of the log: a checkpoint, and the events after it. It holds only
+ * strings, so the application's code cannot change it. It needs no decider, so a manager without the decider loses no
+ * data.
  */
 export class History {
   static readonly EMPTY: History = new History(null, '', FIRST_VERSION)
@@ -46,7 +50,7 @@ export class History {
     this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(event) + RECORD_BYTES
   }
 
-  /** Null for the empty history, and at a checkpoint. */
+  /** The history before the last event. Null for the empty history, and at a checkpoint. */
   get before(): History | null {
     return this.#before
   }
@@ -60,7 +64,10 @@ export class History {
     return this.#bytes
   }
 
-  /** Returns the same object for the same event, so a state that was computed before the write stays valid after it. */
+  /**
+   * Returns the history after one more record. The same event gives the same object, so a state that was computed
+   * before the write stays valid after it.
+   */
   after(record: OwnRecord): History {
     const { version = FIRST_VERSION } = record
     if (record.type === 'host-kept') {
@@ -85,8 +92,8 @@ export class History {
   }
 
   /**
-   * Goes back to the nearest history that `isStart` accepts, or to a checkpoint. Returns it and the later steps, oldest
-   * first.
+   * Searches backwards for the nearest history that `isStart` accepts, or for a checkpoint. Returns that history and
+   * the later ones, oldest first.
    */
   since(isStart: (at: History, next: History | undefined) => boolean): { start: History; steps: readonly History[] } {
     const steps: History[] = []

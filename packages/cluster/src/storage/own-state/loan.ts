@@ -4,31 +4,31 @@ import { type StateText, textOrNull } from './state-text.ts'
 
 /** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
 export const SMALL_BYTES = 4096
-/** A larger state is copied only while there is credit. This is the initial and the maximum credit. */
+/** A larger state is copied only while a budget of bytes lasts. This is the initial and the maximum budget. */
 const MAX_CREDIT_BYTES = 1024 * 1024
 const CREDIT_PER_USE_BYTES = 64
 
-/** Provides exact copies of the state to a loan. */
+/** Provides the encoded state, from which exact copies are made. */
 export interface Lender {
   /** The size of the state when it was last measured. */
   readonly size: () => number
-  /** Returns null if the state at this history cannot be encoded, or would need a replay. */
+  /** Returns the encoded state at this history; null if it cannot be encoded, or would need a replay. */
   readonly encodedAt: (history: History) => StateText | null
 }
 
 /**
- * A replica for host code that should only read the state: `decide`, or a caller. A change to it affects no other
- * replica and no snapshot.
+ * A copy of the state for application code that should only read it: `decide`, or a caller. A change to this copy
+ * affects no other copy and no snapshot.
  *
  * Copying for each use would cost time in proportion to the state's size. So a large state is reused, and is checked
- * for changes only from time to time. After a borrower has changed it once, it is checked at every use.
+ * for changes only from time to time. After the application has changed the copy once, it is checked at every use.
  */
 export class Loan {
   readonly #replica: Replica
   readonly #lender: Lender
   #credit = MAX_CREDIT_BYTES
   #wasChanged = false
-  /** The last value that was lent as an exact copy. */
+  /** The last value that was returned as an exact copy. */
   #copy: { readonly value: unknown; readonly text: string } | null = null
 
   constructor(replica: Replica, lender: Lender) {
@@ -36,7 +36,7 @@ export class Loan {
     this.#lender = lender
   }
 
-  /** Whether `evolve` will change the last value that was lent. */
+  /** Whether `evolve` will later change the last value that was returned. */
   get isShared(): boolean {
     return this.#copy === null && !this.#wasChanged
   }

@@ -6,7 +6,10 @@ import { type Origin, Replica } from './replica.ts'
 import type { Rules } from './rules.ts'
 import { encodeState, type StateText } from './state-text.ts'
 
-/** A snapshot holds 1 GiB. Secrets and tasks take up to 640 MiB of it, and the members of the cluster the rest. */
+/**
+ * The size limit for all states of the application. A snapshot holds 1 GiB. Secrets and tasks take up to 640 MiB of it,
+ * and the members of the cluster take the rest.
+ */
 // Limit (The log): all states of a host in a manager, or the state of a journal | $ | `STATE_TOO_LARGE`
 export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 
@@ -22,13 +25,15 @@ const MAX_REMEMBERED = 1024
 /** Options of {@link OwnState}. */
 export interface OwnStateOptions {
   readonly rules: Rules
-  /** Names the state in messages. */
+  /** The name of the state, for error messages. */
   readonly name: string
   /** Called when a checkpoint could not be stored. The events are kept instead. */
   readonly onNotKept?: () => void
 }
 
-/** An event as every later replay will see it. Getters and proxies are read here, and never again. */
+/**
+ * Converts an event to the form in which every later replay will see it. Getters and proxies are read only once, here.
+ */
 function storedForm(call: string, event: unknown): unknown {
   try {
     const stored = (decodePlain(encodePlain({ event })) as { readonly event?: unknown }).event
@@ -42,10 +47,11 @@ function storedForm(call: string, event: unknown): unknown {
 }
 
 /**
- * Computes a host's own state from its {@link History}, for a manager or a journal.
+ * Computes one of the application's states from its {@link History}, for a manager or a journal.
  *
- * Only `evolve` sees the main replica. New events are tried on it, and checkpoints are made from it. All other host
- * code gets a {@link Loan}. A checkpoint keeps every detail, so its timing affects only the cost, never a result.
+ * Only `evolve` sees the main replica (the live copy of the state). New events are tested on that replica, and
+ * checkpoints are made from it. All other application code gets a {@link Loan}. A checkpoint keeps every detail, so its
+ * timing affects only the cost, never a result.
  */
 export class OwnState {
   readonly #origin: Origin
@@ -63,12 +69,15 @@ export class OwnState {
     this.#last = { size: rules.current.initial.bytes, historyBytes: 0, tookMs: 0 }
   }
 
-  /** @throws TypeError while `evolve` runs. It runs several times for one event, so it must not call back. */
+  /**
+   * @throws TypeError while `evolve` runs. `evolve` runs several times for one event, so it must not call the journal
+   * or the manager.
+   */
   checkNotEvolving(call: string): void {
     if (this.#isEvolving) throw new TypeError(`${call}: evolve cannot use its own state; only return the next state`)
   }
 
-  /** Returns a function that provides the state after a history, for one kind of borrower. */
+  /** Returns a function that gives the state at a history, for read-only use by one kind of caller. */
   lend(call: string): (history: History) => { readonly value: unknown; readonly isShared: boolean } {
     const loan = new Loan(new Replica(this.#origin), {
       size: () => this.#last.size,
@@ -78,7 +87,7 @@ export class OwnState {
   }
 
   /**
-   * Tries new events, and returns their records.
+   * Applies new events as a test, and returns their records.
    *
    * @param room - The maximum size of the resulting history in a snapshot, in bytes.
    * @throws the errors of `evolve`; TypeError for a value that cannot be stored; ClusterError `STATE_TOO_LARGE`.
@@ -112,7 +121,8 @@ export class OwnState {
           'STATE_TOO_LARGE',
           `${this.#origin.name} would take more than ${room} bytes in the log; remove data from it first`,
         )
-      // In a large state an earlier event may have caused the flaw. This event is not refused in that case.
+      // In a large state, an earlier event may have added the value that cannot be stored. The new event is not refused
+      // in that case.
       if (flaw !== null && wasStorable) throw new TypeError(`${call}: in the next state, ${flaw}`)
       if (flaw !== null) this.#onNotKept()
       return { records, after }
@@ -211,10 +221,11 @@ export class OwnState {
       const state = encodeState(value)
       size = state.bytes
       flaw = state.flaw ?? (size > room ? `more than ${room} bytes cannot be kept; remove data from it` : null)
-      // A lower version may still write, and could not read this checkpoint.
+      // A manager with an older decider may still be running, and cannot read this checkpoint.
       if (flaw === null && history.version === this.#origin.rules.current.version) history.fold(state)
       else this.#remember(history, state)
-      // `evolve` may have returned a constant of the host, which the next event must not change.
+      // `evolve` may have returned an object that the application also keeps, such as a constant. The next event must
+      // not change that object.
       if (size <= SMALL_BYTES) replica.forget()
     } catch (error) {
       flaw = asError(error).message

@@ -3,10 +3,10 @@ import type { History } from './history.ts'
 import type { Rule, Rules } from './rules.ts'
 import { decodeState, type StateText } from './state-text.ts'
 
-/** What the replicas of one state have in common. */
+/** The data that all copies of one state share. */
 export interface Origin {
   readonly rules: Rules
-  /** Names the state in messages. */
+  /** The name of the state, for error messages. */
   readonly name: string
   /** Recent encoded states, oldest first. They are not checkpoints, because they cannot be stored or were migrated. */
   readonly encoded: Map<History, StateText>
@@ -16,7 +16,10 @@ export interface Origin {
 
 const AGAIN = Symbol('again')
 
-/** One live copy of a host's state. `evolve` may change it in place, so it can only move forward or be rebuilt. */
+/**
+ * One live copy of an application's state. `evolve` may change it in place, so it can only move to a later history or
+ * be rebuilt.
+ */
 export class Replica {
   readonly #origin: Origin
   #held: { readonly at: History; readonly value: unknown } | null = null
@@ -25,7 +28,7 @@ export class Replica {
     this.#origin = origin
   }
 
-  /** Null if it holds no value. */
+  /** The history that the current value belongs to; null if this replica holds no value. */
   get at(): History | null {
     return this.#held?.at ?? null
   }
@@ -35,7 +38,7 @@ export class Replica {
   }
 
   /**
-   * The state after a stored history, in the current version.
+   * Returns the state at a stored history, converted to the current version of the decider.
    *
    * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
    */
@@ -83,7 +86,7 @@ export class Replica {
     return value
   }
 
-  /** The state and its version at a checkpoint, or before the first event. */
+  /** Returns the state and its version at a checkpoint, or before the first event. */
   #stored(start: History, first: History | undefined): readonly [unknown, number] {
     const { current } = this.#origin.rules
     const rule = first === undefined ? current : this.#ruleFor(first.version)

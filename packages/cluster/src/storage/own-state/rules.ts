@@ -5,10 +5,11 @@ import { FIRST_VERSION } from './history.ts'
 import { encodeState, type StateText } from './state-text.ts'
 
 /**
- * How a state of your own changes from one release of your program to the next.
+ * Describes how one of your application's states changes from one release of your program to the next.
  *
  * You can leave out `previous` if the new `evolve` understands the old events. `migrate` then only converts snapshots,
- * and has to give the same state as a replay would. You can leave out `migrate` if the shape stays.
+ * and has to give the same state as a replay would. You can leave out `migrate` if the shape of the state does not
+ * change.
  *
  * Repairs of a state that release 0.2 has stored:
  *
@@ -29,15 +30,16 @@ import { encodeState, type StateText } from './state-text.ts'
  */
 export interface Versioned<State = unknown, Event = never> {
   /**
-   * The default is 1. Raise it when you add a kind of event or change the shape of the state. After the first event of
-   * a version, lower versions refuse the state with `STATE_TOO_NEW`, and keep all of its events.
+   * The version of the decider. The default is 1. Raise it when you add a kind of event or change the shape of the
+   * state. After the first event of a version is stored, lower versions refuse the state with `STATE_TOO_NEW`, and keep
+   * all of its events.
    */
   readonly version?: number
   /** Converts a state of a lower version. Without this function, that state is used unchanged. */
   readonly migrate?: (state: never, version: number) => State
   /**
-   * The decider of the version before. It applies the stored events of its version, and `migrate` converts the result.
-   * Without it, `evolve` applies the events of lower versions, too.
+   * The decider of the previous version. It applies the stored events of its version, and `migrate` converts the
+   * result. If this field is absent, `evolve` also applies the events of lower versions.
    */
   readonly previous?: Versioned & {
     readonly initial: unknown
@@ -50,7 +52,7 @@ export interface Versioned<State = unknown, Event = never> {
   readonly recover?: (state: State, event: Event, error: unknown) => State
 }
 
-/** One version of a host's decider. Its functions throw if the host's function returns no state. */
+/** One version of the application's decider. Its functions throw if the application's function returns no state. */
 export interface Rule {
   readonly version: number
   readonly initial: StateText
@@ -62,11 +64,14 @@ export interface Rule {
 /** The versions of a decider. */
 export interface Rules {
   readonly current: Rule
-  /** The lowest version first. */
+  /** All versions, the lowest first. */
   readonly all: readonly Rule[]
 }
 
-/** Also handles the promise's rejection, so that a promise that the host returned by mistake cannot end the process. */
+/**
+ * Whether the value is a promise. Its rejection is also handled, so that a promise that the application returned by
+ * mistake cannot end the process.
+ */
 export function isPromise(value: unknown): boolean {
   if (!isAnyPromise(value)) return false
   value.catch(() => undefined)

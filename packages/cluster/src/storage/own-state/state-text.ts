@@ -1,15 +1,18 @@
 import { plainClassOf } from '@leastwise/base'
 
 /**
- * A host's value as a string from which an exact copy can be made.
+ * Encodes an application's value as a string from which an exact copy can be made.
  *
  * The encoding of `plain-data.ts` loses details: an object in two places, undefined fields, -0, `Buffer`, a null
  * prototype. A state that lost them in a snapshot would then behave differently from a replayed one.
  */
 
-/** A value, encoded. */
+/** An encoded value, with its size. */
 export interface StateText {
-  /** JSON. Strings, booleans, null and finite numbers are unchanged. Any other value is an array with a tag first. */
+  /**
+   * The value as JSON. Strings, booleans, null and finite numbers are unchanged. Any other value is an array whose
+   * first item is a type tag.
+   */
   readonly text: string
   /** Whether the encoding of `plain-data.ts` keeps every detail, too. */
   readonly isPlain: boolean
@@ -19,11 +22,11 @@ export interface StateText {
   readonly bytes: number
 }
 
-/** Every manager has to parse the value, and a parser needs stack for each level. */
+/** The nesting limit. Every manager has to parse the value, and a parser needs stack space for each level. */
 // Limit (The log): nesting of a host's own event or state | $ levels | `TypeError`
 export const MAX_DEPTH = 500
 
-/** A tag of the plain form is longer by at most this many bytes. */
+/** A type tag of `plain-data.ts` is at most this many bytes longer than a tag of this encoding. */
 const LONGER_TAG = 12
 
 const cannotStore = (what: string): string => `${what} cannot be kept; give strings, numbers, lists and plain objects`
@@ -31,9 +34,12 @@ const cannotStore = (what: string): string => `${what} cannot be kept; give stri
 class Encoder {
   isPlain = true
   flaw: string | null = null
-  /** How much longer the plain form is. It repeats an object in each place. */
+  /**
+   * How many more bytes the encoding of `plain-data.ts` needs. That encoding repeats an object in each place where it
+   * occurs.
+   */
   extra = 0
-  /** The length is null while the object is being encoded. */
+  /** The objects that were visited. `length` is null while the object is being encoded. */
   readonly #seen = new Map<object, { readonly index: number; length: number | null }>()
 
   encode(value: unknown, levels: number): string {

@@ -10,11 +10,11 @@ import { promisify } from 'node:util'
 export interface OutputPipes extends Disposable {
   readonly stdout: Socket
   readonly stderr: Socket
-  /** For the `stdio` of the command. */
+  /** The value for the option `stdio` of `spawn`. */
   readonly stdio: readonly ['ignore', number, number]
 }
 
-/** The pipe is unlinked at once, so only a process that has it open can open it again. */
+/** The file mode of a pipe. The pipe is unlinked at once, so only a process that has it open can open it again. */
 const MODE = '622'
 
 /**

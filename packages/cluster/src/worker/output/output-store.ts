@@ -29,7 +29,7 @@ interface StoredOutput {
   readonly sleepers: Set<() => void>
   size: number
   lastAt: number
-  /** The timestamp of the last piece that was dropped. */
+  /** The timestamp of the last piece of output that was dropped. */
   droppedAt: number
   isOver: boolean
 }
@@ -95,7 +95,7 @@ export function createOutputStore(now: () => number): OutputStore {
   const tasks = new Map<string, StoredOutput>()
   /** The end time of each ended task, oldest first. */
   const ended = new Map<string, number>()
-  /** The oldest first. */
+  /** The blocks of all tasks, the oldest first. */
   const blocks = new Set<Block>()
   let size = 0
 

@@ -9,12 +9,12 @@ export interface SecretMask {
   readonly end: () => Uint8Array
 }
 
-/** The replacement for a secret. */
+/** The bytes that replace a secret in the output. */
 const MASK = Buffer.from('***')
 const NOTHING = Buffer.alloc(0)
 /**
- * A longer secret is masked wherever a prefix of this size occurs, and for as long as the following bytes match. No
- * more than this many bytes are ever held back.
+ * A longer secret is masked wherever its first bytes of this length occur, and for as long as the following bytes
+ * match. So at most this many bytes of output are held back.
  */
 const MAX_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
@@ -79,7 +79,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
     return finder
   }
   let held: Uint8Array = NOTHING
-  /** The ranges of the held bytes that are known to be secret. */
+  /** The ranges of the buffered bytes that are known to be secret. */
   let hidden: readonly (readonly [from: number, to: number])[] = []
   /** Whether the output so far ends with a mask. An adjacent match then needs no second mask. */
   let isMasked = false
@@ -122,7 +122,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   }
 }
 
-/** How much of a message is read. Even a secret of the largest size leaves room for the text after it. */
+/** At most this many characters of a message are read. That fits a secret of the largest size and the text after it. */
 const MAX_READ_CHARS = 1024 * 1024
 
 /** Masks a result or an error, and then cuts it to the length that the manager keeps. */
@@ -130,7 +130,7 @@ export function maskMessage(secrets: readonly Secret[], message: string): string
   if (message === '') return message
   const mask = createSecretMask(secrets)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
-  // The cut may have split a secret.
+  // Truncating the message may have split a secret.
   const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? NOTHING : mask.end()])
   return cutMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

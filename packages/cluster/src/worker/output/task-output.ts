@@ -5,7 +5,7 @@ import type { Secret } from '@leastwise/secrets'
 import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, maskMessage } from './secret-mask.ts'
 
-/** How long an ended task waits for its last output, or for a slow reader. */
+/** How long an ended task waits for its remaining output, or for a slow reader. */
 const LONGEST_COPY_MS = 2_000
 
 /** A line is stored when it ends, or when it reaches this size. */

@@ -1,7 +1,7 @@
 import type { ExchangeableMount } from '@leastwise/secrets'
 import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node'
 
-/** Where tasks find their secrets. */
+/** The file system on which tasks find their secret files. */
 export type DeliveryMount = ExchangeableMount & Pick<TmpfsMount, 'remove' | 'root'>
 
 export interface DeliveryPlace {

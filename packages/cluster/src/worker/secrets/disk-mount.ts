@@ -13,7 +13,7 @@ import type { DeliveryMount } from './delivery-place.ts'
  */
 export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
 
-/** Linux lists its mounts. Other systems offer no way to verify that a directory is in memory only. */
+/** Whether this system can verify that a directory is in memory only. Only Linux lists its mounts for that. */
 export const canVerifyTmpfs = (): boolean => existsSync('/proc/self/mountinfo')
 
 /** The capabilities of a machine on which every task runs with the rights of this process. */
@@ -41,7 +41,7 @@ export function openTaskDirectories(root: string, { mayHoldSecrets }: DiskMountO
     try {
       rmdirSync(root)
     } catch {
-      // Other tasks have files there.
+      // Other tasks still have files in the directory.
     }
   }
   removeEmpty()

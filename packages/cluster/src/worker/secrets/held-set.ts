@@ -2,7 +2,7 @@ import { type AssignedTask, Secret, type AssignmentSet as SecretSet } from '@lea
 import type { AssignmentSet, Task } from '@leastwise/swarm'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 
-/** A task in the hold, with its full assignment. */
+/** A task in the worker's in-memory store of secrets, with its full assignment. */
 export interface HeldTask extends AssignedTask {
   readonly task: Task
 }
@@ -11,7 +11,10 @@ const VERSION = /^[1-9]\d{0,14}$/
 /** Whether the set is partial: a Leastwise manager sends the remaining changes in the next set. */
 export const isPartialSet = (resultsIn: string): boolean => resultsIn.includes('.')
 
-/** Converts a received set to the form that the hold takes. Wiping the result also wipes the received bytes. */
+/**
+ * Converts a received assignment set to the form that the worker's secret store takes. Wiping the result also wipes the
+ * received bytes.
+ */
 export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentSet): SecretSet<HeldTask> {
   return {
     type: kind,

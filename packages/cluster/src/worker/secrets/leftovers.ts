@@ -6,13 +6,17 @@ import type { AnnounceNode } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import { holdSocket } from '../../system/listen-alone.ts'
 
-/** Matches the delivery roots that workers choose by default. */
+/** Matches the default names of delivery roots. A delivery root is the directory that holds a worker's secret files. */
 const ROOT = /^leastwise-[\w.-]+$/
-/** The suffix of the liveness socket beside a delivery root. It answers while its worker lives, in any container. */
+/**
+ * The suffix of the socket next to a delivery root. The socket answers while its worker is running, even if that worker
+ * is in another container.
+ */
 const SOCKET_SUFFIX = '.alive'
 
 /**
- * How often a worker tries to bind its socket. Another worker may hold it while it wipes the files of a dead worker.
+ * How often a worker tries to bind its socket. Another worker may hold the socket while it wipes the files of a dead
+ * worker.
  */
 const TRIES = 50
 const PAUSE_MS = 100
@@ -29,8 +33,8 @@ function namesIn(directory: string): readonly string[] {
 }
 
 /**
- * Lists the delivery roots that have a liveness socket, even if only the socket is left. Root gets those of all users,
- * and any other user only their own.
+ * Lists the delivery roots that have a socket, even if only the socket is left. A process that runs as root gets the
+ * directories of all users. Any other process gets only those of its own user.
  */
 function rootsWithSocket(): readonly string[] {
   const parents = tmpfsCandidates({ name: 'any' }, uid).map((path) => dirname(path))
@@ -43,18 +47,18 @@ function rootsWithSocket(): readonly string[] {
 }
 
 /**
- * Wipes a root if its worker is dead. A root without a socket is never passed here, because it may belong to a running
- * worker of an earlier release.
+ * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because it may belong
+ * to a running worker of an earlier release.
  */
 async function clear(root: string): Promise<boolean> {
   const there = { throwIfNoEntry: false } as const
   const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
   if (owner === undefined || (uid !== 0 && owner !== uid)) return false
-  // The socket works as a lock: the root's worker cannot restart while this process holds it.
+  // The socket works as a lock: the directory's worker cannot restart while this process holds the socket.
   const releaseSocket = await holdSocket(root + SOCKET_SUFFIX)
   if (releaseSocket === null) return false
   try {
-    // A worker that has just ended has removed the root, and opening the mount would create it again.
+    // A worker that has just ended has removed the directory, and opening the mount would create it again.
     if (lstatSync(root, there) === undefined) return false
     // The mount opens only a directory that this user owns, and never a link.
     if (owner !== uid) lchownSync(root, uid, -1)
@@ -66,7 +70,8 @@ async function clear(root: string): Promise<boolean> {
 }
 
 /**
- * Marks a delivery root as in use, and wipes the roots of dead workers on this machine. Their nodes may never restart.
+ * Marks this worker's directory of secret files as in use, and wipes the directories of dead workers on this machine.
+ * Those workers may never restart.
  *
  * @returns a function that removes the mark.
  */

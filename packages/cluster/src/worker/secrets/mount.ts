@@ -24,7 +24,7 @@ export interface DeliveryPlaceOptions {
  */
 export function openMount(name: string, directory?: string): ExchangeableMount & TmpfsMount {
   const where = { name, ...(directory === undefined ? {} : { directory }) }
-  // Tasks that root starts run as separate users, who must be able to reach their directories.
+  // If the worker runs as root, its tasks run as separate users. Those users must be able to reach their directories.
   return chooseTmpfs({ ...where, reach: process.geteuid?.() === 0 ? 'tasks' : 'owner' })
 }
 
@@ -32,7 +32,7 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
   let mount = chosen ?? openMount(nodeId)
   const releaseSocket = await clearLeftovers(mount.root, announce)
   try {
-    // Another worker may have wiped the root as a leftover, before this worker marked it as in use.
+    // Another worker may have removed the directory as unused, before this worker marked it as in use.
     if (chosen === null && !existsSync(mount.root)) mount = openMount(nodeId)
     // The mount is removed if the probe fails.
     const capabilities = await probeIsolation(mount, { signal }).catch(async (error: unknown) => {
@@ -59,6 +59,7 @@ export async function openDeliveryPlace(options: DeliveryPlaceOptions): Promise<
   const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })
-  // Tasks of root cannot be isolated here, so they run only if the user has chosen `writeToDisk`.
+  // Tasks cannot be isolated here. So a worker that runs as root accepts tasks only if the user has chosen
+  // `writeToDisk`.
   return { mount, capabilities: { ...WITHOUT_ISOLATION, root: !writeToDisk && process.geteuid?.() === 0 } }
 }

@@ -4,7 +4,7 @@ import { withoutLineBreaks } from './task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
 export interface PrintableValues {
-  /** Each value, and each form that a template or a variable makes of it. The array is updated in place. */
+  /** All values, and each escaped form of a value in a template or a variable. The array is updated in place. */
   readonly all: readonly Secret[]
   /** Takes ownership of a value. Equal values of one secret get the same handle. */
   readonly add: (secretId: string, value: Secret) => Secret
@@ -16,7 +16,7 @@ export interface PrintableValues {
 
 interface PrintableOptions {
   readonly shared: SharedValues
-  /** The names of the files that a secret has in the task. */
+  /** Returns the names of the task's files that hold this secret. */
   readonly namesOf: (secretId: string) => readonly string[]
   readonly templates: Iterable<Template>
   readonly variables: Iterable<Template>
@@ -39,7 +39,7 @@ function formsAt(places: readonly Placeholder[], names: readonly string[], value
       try {
         return [renderTemplate([place], new Map([[place.file, value]]))]
       } catch {
-        // The placeholder refuses the value, so the task never sees it in this form.
+        // The value is not valid for this placeholder, so the task never sees it in this form.
         return []
       }
     })
@@ -48,7 +48,9 @@ function formsAt(places: readonly Placeholder[], names: readonly string[], value
 export function createPrintableValues({ shared, namesOf, templates, variables }: PrintableOptions): PrintableValues {
   const [inTemplates, inVariables] = [placeholdersIn(templates), placeholdersIn(variables)]
   const all: Secret[] = []
-  /** By value, the most recently added one last. The forms of a value begin with the value itself. */
+  /**
+   * The escaped forms of each value, with the most recently added value last. Each list begins with the value itself.
+   */
   const entries = new Map<Secret, readonly Secret[]>()
   const forget = (values: readonly Secret[]): void => {
     for (const value of values) {

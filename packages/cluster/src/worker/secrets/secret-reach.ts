@@ -4,7 +4,7 @@ import type { Task } from '@leastwise/swarm'
 import { REACH_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 
-/** The zone that a node's own certificate names. */
+/** Returns the zone in the node's own certificate. */
 export function zoneOfNode(certificateChain: string): string | undefined {
   const [leaf] = parseCertificateChain(certificateChain)
   return leaf === undefined

@@ -13,15 +13,21 @@ export interface SecretReporter {
   readonly queue: SecretReportQueue
   /** Reports that the task's files hold these versions. */
   readonly held: (taskId: string, versions: Versions) => void
-  /** Reports that the task has taken up these versions. */
+  /** Reports that the task has started to use these versions. */
   readonly taken: (taskId: string, versions: Versions) => void
-  /** Records the versions in the program's environment variables. They never change, so no later one is taken up. */
+  /**
+   * Records the versions in the program's environment variables. Those variables never change, so the task never uses a
+   * later version of them.
+   */
   readonly fixed: (taskId: string, versions: Versions) => void
   /** Reports that all versions of the task are wiped, except those in `left`. */
   readonly wiped: (taskId: string, left?: Versions) => void
-  /** Reports that a task of an earlier worker has no files any more. Only the manager knows which versions it had. */
+  /**
+   * Reports that a task from an earlier run of the worker has no files any more. Only the manager knows which versions
+   * that task had.
+   */
   readonly wipedAll: (taskId: string) => void
-  /** Reports that the program cannot be notified of these versions. Skips those that it has taken up. */
+  /** Reports that the program cannot be notified of these versions. Versions that it already uses are skipped. */
   readonly notNotified: (taskId: string, versions: Versions, reason: string) => void
   /** Reports that the task does not get this version. A later `held` or `taken` clears the refusal. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
@@ -58,8 +64,8 @@ export function createSecretReporter(
       addReports(taskId, versions, 'held')
     },
     taken: (taskId, versions) => {
-      // A program that knows of a rotation's `.next` or `.previous` value does not use it yet. The rotation waits for
-      // its use.
+      // A program that was notified of a rotation's `.next` or `.previous` value does not use that value yet. The
+      // rotation waits until it does.
       const fixed = inVariables.get(taskId)
       const isUsed = ([id, version]: readonly [string, number]): boolean =>
         baseSecretId(id) === id && (fixed?.get(id) ?? version) === version

@@ -5,12 +5,15 @@ import type { SecretReporter } from './secret-reports.ts'
 import type { Uptake } from './secret-uptake.ts'
 import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
 
-/** How long a program can still read the former files that it has open. */
+/** How long replaced secret files are kept, so that a program can finish reading the files that it has open. */
 const FORMER_MS = 2_000
-/** With this many former sets of files not yet wiped, further updates wait. Only the newest of them is delivered. */
+/**
+ * While this many replaced sets of files are not wiped yet, further updates wait. Only the newest waiting update is
+ * delivered.
+ */
 const MAX_FORMER_SETS = 4
 const RETRY_MS = 2_000
-/** How often to check a program that does not handle its signal yet. It may have just started. */
+/** How often to check a program that does not handle its signal yet. The program may have just started. */
 const POLL_MS = 100
 const UNHANDLED_AFTER_MS = 2_000
 const SLOW_POLL_MS = 1_000
@@ -26,7 +29,7 @@ interface UpdaterOptions {
   readonly reporter: SecretReporter
   readonly announce: AnnounceNode
   readonly clock: Clock
-  /** Fires when the task has ended. */
+  /** Aborts when the task has ended. */
   readonly over: AbortSignal
 }
 
@@ -42,7 +45,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
   const { taskId, secrets, uptake, signal, renewed, reporter, announce, clock, over } = options
   const formers = new Set<Promise<boolean>>()
   const isOver = (): boolean => over.aborted
-  /** Rejects when the task ends. */
+  /** Sleeps, and rejects if the task ends meanwhile. */
   const pause = async (ms: number): Promise<void> => {
     await clock.sleep(ms, { signal: over })
   }
@@ -50,7 +53,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
   let isBusy = false
   let isAllWiped = true
   let turn = 0
-  /** The versions that the task reads, whichever path it uses for its files. */
+  /** The versions that the task can read now, through any path to its files. */
   let readable: Versions = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
 
@@ -86,7 +89,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     // The call rejects only when the task ends.
     tellPrograms().catch(() => undefined)
   }
-  /** Returns whether the former values are gone. Any remaining files are wiped when the task ends. */
+  /** Wipes the replaced files, and returns whether that succeeded. Any remaining files are wiped when the task ends. */
   const wipe = async (wipeFormer: WipeFormer): Promise<boolean> =>
     await wipeFormer().then(
       () => true,

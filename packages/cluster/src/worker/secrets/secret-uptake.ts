@@ -4,7 +4,8 @@ import type { RunningTask } from '@leastwise/secrets/node'
 import type { TaskSecrets, Versions } from './task-secrets.ts'
 
 /**
- * Tracks each reader of a task's secrets, and reports when a version is taken up.
+ * Tracks each reader of a task's secrets, and reports when the task has "taken up" a version, which means that the task
+ * uses it.
  *
  * A version is taken up when every reader of that secret has it. If a function watches a secret, the watch counts in
  * place of the function's earlier reads, and in place of programs that get no signal.
@@ -14,9 +15,12 @@ export interface Uptake {
   readonly read: (name: string) => void
   /** Records that the function watches a file. Call `took` when it has processed the current content. */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
-  /** A program was started with files of these versions, or newer ones. */
+  /** Records that a program was started with files of these versions, or newer ones. */
   readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: Versions) => void
-  /** Signals each program that does not know of these versions. Returns the reason if one is not notified yet. */
+  /**
+   * Sends the signal to each program that was not notified of these versions yet. Returns the reason if a program could
+   * not be notified.
+   */
   readonly tell: (versions: Versions) => string | null
   /** Call it when the task has new versions. */
   readonly renewed: () => void
@@ -34,7 +38,7 @@ interface Reader {
 }
 
 interface Program extends Reader, Pick<RunningTask, 'reload'> {
-  /** The last reload that was begun. */
+  /** The program's most recent notification, which may still be in progress. */
   latest?: { readonly versions: Versions; readonly proceed: () => string | null }
 }
 
@@ -43,7 +47,10 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
   const reads = new Map<string, Reader & { readonly value: Secret | null }>()
   const watches = new Set<Reader>()
   const programs = new Set<Program>()
-  /** The versions of the program that started last. They never delay a report, since the program may have ended. */
+  /**
+   * The versions that the most recently started program got. They never delay a report, since that program may have
+   * ended.
+   */
   let lastStarted: Versions = new Map()
 
   const isTaken = ([id, version]: readonly [string, number]): boolean => {
@@ -67,7 +74,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       if (reason === null) program.versions = versions
       return reason
     } catch {
-      // The processes cannot be read now, for example without a free descriptor. The caller tries again.
+      // The process list cannot be read now, for example because no file descriptor is free. The caller tries again.
       return 'the processes of the task cannot be read'
     }
   }
@@ -79,7 +86,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       report()
     },
     watch: (name) => {
-      // No version has the number 0.
+      // The watch starts at version 0, which is below every real version.
       const own: Reader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
       watches.add(own)
       return {
@@ -89,7 +96,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
         },
         end: () => {
           watches.delete(own)
-          // The loop may have failed at the last value that it got.
+          // The function's loop may have failed on the last value that it got.
           reads.set(name, { value: null, versions: own.versions })
           report()
         },
@@ -118,7 +125,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       return reasons[0] ?? null
     },
     renewed: () => {
-      // A later version may have the value of an earlier one.
+      // A later version may have the same value as an earlier one.
       for (const [name, read] of reads)
         if (secrets.has(name) && secrets.valueOf(name) === read.value) read.versions = secrets.versions(name)
       report()

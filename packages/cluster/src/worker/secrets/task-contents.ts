@@ -18,7 +18,7 @@ export interface HeldValue {
 /** Values by secret id. The second value of a rotation has the suffix `.next` or `.previous` on its id. */
 export type HeldValues = ReadonlyMap<string, HeldValue>
 
-/** A version that a task does not get, and why. */
+/** A version of a secret that a task does not get, with the reason. */
 export interface Unfit {
   readonly secretId: string
   readonly version: number
@@ -29,7 +29,7 @@ export interface Unfit {
 export interface TaskContents {
   /** The ids of the task's secrets. */
   readonly ids: readonly string[]
-  /** The ids of the values that are in a file. */
+  /** Returns the ids of the secret values that a file contains. */
   readonly idsIn: (name: string) => readonly string[]
   /** The names of the files that hold a secret's plain value. */
   readonly namesOf: (secretId: string) => readonly string[]
@@ -39,7 +39,7 @@ export interface TaskContents {
    * @throws SecretsError `TEMPLATE_VALUE_UNFIT` with the name of the template.
    */
   readonly render: (values: HeldValues) => ReadonlyMap<string, Secret>
-  /** Returns the wanted values. A secret keeps its former value if a template refuses the new one. */
+  /** Returns the values that the task can get. A secret keeps its former value if a template refuses the new one. */
   readonly fit: (wanted: HeldValues, former: HeldValues) => { readonly values: HeldValues; readonly unfit: Unfit[] }
   readonly files: (values: HeldValues, rendered: ReadonlyMap<string, Secret>) => ReadonlyMap<string, SecretFile>
 }
@@ -50,11 +50,11 @@ const OTHERS = ['next', 'previous']
 /** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
 export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
-/** @param plan - Has a file for each secret and for each template. */
+/** @param plan - The delivery plan, with a file for each secret and for each template. */
 export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskContents {
   const names = new Set(plan.files.map(({ name }) => name))
   const own = plan.files.filter(({ name }) => !templates.has(name))
-  // A file that the task has asked for keeps its name.
+  // If the task has a file of the same name, that file takes precedence.
   const others = own
     .flatMap((file) =>
       OTHERS.map((other) => ({ ...file, name: `${file.name}.${other}`, secretId: `${file.secretId}.${other}` })),

@@ -12,20 +12,23 @@ import { createPrintableValues } from './printable-values.ts'
 import { sharedValuesOf } from './shared-values.ts'
 import { baseSecretId, type HeldValue, type HeldValues, taskContents, type Unfit } from './task-contents.ts'
 
-/** Versions by the ids of secrets. */
+/** Version numbers by secret id. */
 export type Versions = ReadonlyMap<string, number>
 
-/** Wipes the files that an exchange has replaced. */
+/** Wipes the files that an update has replaced. */
 export type WipeFormer = Awaited<ReturnType<DeliveryMount['exchange']>>
 
 /** The secrets of one task, for its files, its handler and the masking of its output. */
 export interface TaskSecrets {
   /**
-   * Every value that the task may still print, in each form that its templates and variables make. The other text of
-   * templates is not included.
+   * Every value that the task may still print, including the escaped forms in its templates and variables. The other
+   * text of templates is not included.
    */
   readonly printable: readonly Secret[]
-  /** The versions in one file, which may be a template's file. Without a name, the versions in all files. */
+  /**
+   * Returns the secret versions in one file, which may be a template's file. Without a name, returns the versions in
+   * all files.
+   */
   readonly versions: (name?: string) => Versions
   /** The versions that the last update could not deliver to the task. */
   readonly unfit: () => readonly Unfit[]
@@ -52,12 +55,12 @@ export interface TaskSecrets {
 
 interface TaskSecretsOptions {
   readonly mount: DeliveryMount
-  /** Has a file for each secret and for each template. */
+  /** The delivery plan, with a file for each secret and for each template. */
   readonly plan: DeliveryPlan
   readonly templates: ReadonlyMap<string, Template>
   readonly variables: ReadonlyMap<string, Template>
   readonly reader: SecretReader
-  /** The versions of the values that the reader returns now. */
+  /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => Versions
   readonly signal: AbortSignal
 }
@@ -101,7 +104,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     isOver = true
     printable.clear()
   }
-  /** This check is needed because a value that another task shares is not wiped yet. */
+  /** Throws after the task has ended. The check is needed because a value that another task shares stays readable. */
   const checkOpen = (): void => {
     if (isOver) throw new SecretsError('SECRET_WIPED', 'the task is over; its secrets are wiped')
   }
@@ -138,7 +141,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     const isSame =
       next.files.size === now.files.size &&
       [...next.files].every(([name, { value }]) => now.files.get(name)?.value === value)
-    // A later version may have the value of an earlier one.
+    // A later version may have the same value as an earlier one.
     const isKnown = isSame && isDeepStrictEqual(versionsOf(values), versionsOf(now.values))
     let spare = next as Delivered
     try {
@@ -190,7 +193,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     place: async () =>
       await inOrder(async () => {
         checkOpen()
-        // The mount only reads the values.
+        // The mount only reads the values, and does not take ownership of them.
         const files = [...now.files.values()]
         const path = await mount.place(plan.taskId, plan.directory, files, { signal, exchangeable: true })
         isPlaced = true

@@ -10,8 +10,8 @@ const VALID_MS = 1_000
 const RETRY_MS = 1_000
 
 /**
- * Prevents a worker from starting a task from an outdated assignment. A set can wait in a socket for minutes while the
- * worker is suspended or the network is down, and the task may have been removed meanwhile.
+ * Prevents a worker from starting a task from an outdated assignment. An assignment set can wait in a socket for
+ * minutes while the worker is suspended or the network is down. The task may have been removed meanwhile.
  */
 export interface AssignmentCheck {
   /** Records a new set of assignments, and returns its number. */
@@ -32,7 +32,7 @@ export function createAssignmentCheck(clock: Clock): AssignmentCheck {
       await confirm?.({ signal })
       last = { number, askedAt }
     } catch {
-      // A new session brings a new set.
+      // Waits for a retry, or for the new assignment set that a new session brings.
       using retry = deadlineOf(signal, RETRY_MS, clock)
       if (newest.number === number) await sleepUntilWoken(sleepers, retry.signal)
     }
@@ -44,7 +44,7 @@ export function createAssignmentCheck(clock: Clock): AssignmentCheck {
       return newest.number
     },
     confirmed: async (setNumber, signal) => {
-      // The limit grows with each late answer, so that a slow manager delays a task and does not block it.
+      // The time limit grows with each late answer, so that a slow manager delays a task but does not block it forever.
       for (let validMs = VALID_MS; last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs; ) {
         signal.throwIfAborted()
         const before = last

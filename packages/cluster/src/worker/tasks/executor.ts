@@ -12,7 +12,7 @@ import { createStatusBoard } from './status-board.ts'
 import { UNKNOWN_END } from './task-history.ts'
 import { createTaskRuns, type RunOptions, stoppingError, type Waiting } from './task-runs.ts'
 
-/** Runs what is assigned to this node, and nothing else. */
+/** Runs exactly the tasks that are assigned to this node. */
 export interface Executor {
   readonly worker: Worker
   /**
@@ -78,8 +78,7 @@ export function createExecutor(options: RunOptions): Executor {
       if (action === 'end') void runs.stop(task.id)
       return
     }
-    // If the manager knows of a start that this node has not recorded, the node's disk was restored to an earlier
-    // state.
+    // If the manager knows of a start that this node has not recorded, the node's disk was restored from an older copy.
     const past = history.endOf(task.id) ?? (NOT_STARTED.has(task.state) ? null : UNKNOWN_END)
     if (past === null && action === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })
@@ -106,7 +105,7 @@ export function createExecutor(options: RunOptions): Executor {
       for (const { id, secretIds } of hold.tasks())
         if (secretIds.includes(secretId)) reporter.refused(id, secretId, valueVersion, 'a newer version is held')
     }
-    // The task may come with the next part.
+    // The task that needs the secret may come with the next part of the set.
     if (isPartialSet(resultsIn)) return
     for (const secretId of hold.dropUnneeded()) announce({ event: 'secret-refused', secretId, reason: 'not-granted' })
   }
@@ -137,7 +136,7 @@ export function createExecutor(options: RunOptions): Executor {
   return {
     worker: {
       applyAssignments: async (set, { signal, confirm }) => {
-        // A stopping worker accepts no more assignments. The next worker of this node starts with a complete set.
+        // A stopping worker accepts no more assignments. After a restart, the worker gets a complete set.
         if (stopping.signal.aborted) await sleepUntilWoken(new Set(), signal)
         await Promise.resolve()
         stopping.signal.throwIfAborted()

@@ -20,11 +20,11 @@ export interface ProgramOptions {
   /** Resolves when the secret files exist. */
   readonly planProgram: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
-  /** Fires when the task is told to stop. */
+  /** Aborts when the task is told to stop. */
   readonly stop: AbortSignal
-  /** Fires when the task has ended. */
+  /** Aborts when the task has ended. */
   readonly over: AbortSignal
-  /** Called when a program is not started because of the stop. */
+  /** Called when a program is not started because the task is being stopped. */
   readonly onRefused: () => void
 }
 
@@ -40,7 +40,8 @@ function keepOutput(stream: ChildProcess['stdout']): () => string {
 }
 
 /**
- * Converts an exit code to a signal. The first process in a namespace is a shell, which reports signal N as 128 + N.
+ * Converts an exit code to the signal that it stands for. The first process in a namespace is a shell, which reports
+ * signal N as 128 + N.
  */
 function decodeSignalExit({ code, signal }: TaskExit): TaskExit {
   const name = Object.entries(constants.signals).find(([, number]) => number + SIGNAL_EXIT_BASE === code)?.[0]
@@ -55,7 +56,8 @@ export function createPrograms({ secrets, tracked, planProgram, printer, stop, o
   const terminated = new Set<RunningTask>()
   const programCodes = new Set<number | null>()
   const start = async (plan: Promise<IsolationPlan>, until: AbortSignal): Promise<RunningTask> => {
-    // A program that is started after the stop belongs to the clean-up, and may use the rest of the grace period.
+    // A program that is started after the stop signal counts as clean-up work, and may use the rest of the grace
+    // period.
     const isCleanUp = stop.aborted
     const isStopped = (): boolean => stop.aborted && !isCleanUp
     const planned = await plan

@@ -1,12 +1,17 @@
 import { SPEC_LABEL } from '../../contract/labels.ts'
 import type { RunOptions, Waiting } from './task-runs.ts'
 
-/** Delays `handler-missing`. Tasks can arrive before a program that has just reopened its node sets the handler. */
+/**
+ * The delay before the event `handler-missing`. Tasks can arrive before a program that has just reopened its node has
+ * set the handler.
+ */
 const ANNOUNCE_AFTER_MS = 1000
 
-/** The tasks that wait for `node.run`. They have not begun, so the next worker runs them if this one stops. */
+/**
+ * The tasks that wait for a call of `node.run`. They have not started, so they still run after a restart of the worker.
+ */
 export interface HandlerQueue {
-  /** Returns false for a task that can start now. */
+  /** Queues a task that must wait for the handler. Returns false for a task that can start now. */
   readonly keep: (turn: Waiting) => boolean
   readonly delete: (taskId: string) => void
   readonly clear: () => void

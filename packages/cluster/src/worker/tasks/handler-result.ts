@@ -3,7 +3,7 @@ import { checkArgument } from '../../system/options.ts'
 import type { HandledExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 
-/** What a function has returned. */
+/** The result that a task's function has returned. */
 export interface HandlerResult extends Omit<HandledExit, 'isInterrupted'> {
   /** False if the function returned neither an exit code nor a message. */
   readonly isStated: boolean
@@ -11,7 +11,7 @@ export interface HandlerResult extends Omit<HandledExit, 'isInterrupted'> {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Functions that have returned something other than a result. Each gets one warning. */
+/** The functions that have already returned an invalid result. Each function causes only one warning. */
 const warned = new WeakSet<TaskHandler>()
 
 function warnOnce(handler: TaskHandler): void {
@@ -27,14 +27,17 @@ const isError = (value: unknown): value is Error => value instanceof Error || is
 const isSignal = (value: unknown): value is NodeJS.Signals =>
   typeof value === 'string' && /^SIG[A-Z0-9]{2,10}$/.test(value)
 
-/** `task.spawn` and `runWithSecrets` name it `code`, and Node's `spawnSync` names it `status`. */
+/**
+ * Reads a program's exit code. `task.spawn` and `runWithSecrets` name the field `code`, and Node's `spawnSync` names it
+ * `status`.
+ */
 const programCodeOf = ({ code, status }: Fields): unknown => (code === undefined ? status : code)
 
-/** Whether a value is the end of a program, with both its code and its signal. */
+/** Whether a value describes the exit of a program, with both its code and its signal. */
 const isWholeEnd = (fields: Fields): boolean =>
   programCodeOf(fields) !== undefined && (fields['signal'] === null || isSignal(fields['signal']))
 
-/** Lists in lists are searched to this depth. */
+/** Nested lists are searched to this depth. */
 const LIST_DEPTH = 3
 
 /**
@@ -54,10 +57,11 @@ function decidingEndOf(list: readonly unknown[]): Fields | undefined {
 }
 
 /**
- * Reads what a function has returned, which can be anything. The end of a program counts as a result, also in a list.
+ * Parses the return value of a task's function, which can be any value. The exit of a program counts as a result, even
+ * inside a list.
  *
- * @param programCodes - The exit codes of the programs that the function has spawned. Any other `code` may be the
- * host's own field.
+ * @param programCodes - The exit codes of the programs that the function has spawned. Any other `code` may be an
+ * unrelated field of the application.
  * @throws TypeError if the exit code or the message has the wrong type. An error that the function returned is thrown,
  * too.
  */
@@ -98,11 +102,14 @@ export function isAbort(thrown: unknown): boolean {
   }
 }
 
-/** Describes what a function has thrown, which can be anything. The text is not masked yet. */
+/**
+ * Describes the value that a task's function has thrown, which can be any value. Secrets in the text are not masked
+ * yet.
+ */
 export function describeThrown(thrown: unknown): string {
   try {
     const { code, message } = (typeof thrown === 'string' ? { message: thrown } : Object(thrown)) as Fields
-    // Only the type is named: a value may be a secret in a form that the mask does not know.
+    // Only the type is named, because the value may be a secret in a form that the mask does not recognize.
     const kind = thrown === null || thrown === undefined ? String(thrown) : `a value of type ${typeof thrown}`
     const text = typeof message === 'string' ? message : `it threw ${kind} instead of an Error`
     return `${typeof code === 'string' ? code : 'the handler failed'}: ${text}`

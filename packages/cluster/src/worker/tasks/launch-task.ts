@@ -21,7 +21,7 @@ import type { HandledExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
-/** What a worker needs to start tasks. */
+/** The options that a worker needs to start tasks. */
 export interface LaunchOptions extends PlanOptions {
   /** Runs the tasks that have a spec instead of a command. */
   readonly handler?: Promise<TaskHandler>
@@ -32,10 +32,10 @@ export interface LaunchOptions extends PlanOptions {
   readonly clock: Clock
 }
 
-/** What is needed to start one task. */
+/** The callbacks for starting one task. */
 export interface LaunchSteps {
   readonly reader: SecretReader
-  /** The versions of the values that the reader returns now. */
+  /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
   readonly openOutput: () => OutputWriter
   /** Called when the secret files exist, with a function that restores them. */
@@ -45,7 +45,7 @@ export interface LaunchSteps {
   readonly signal: AbortSignal
 }
 
-/** A task that runs. */
+/** A running task. */
 export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
   readonly exited: Promise<HandledExit>
@@ -86,7 +86,7 @@ export async function launchTask(
   const restoreFiles: RestoreFiles = async () => {
     const isStopped = tracked?.stopProgramsWithoutFiles() === true
     hasLostFiles ||= isStopped
-    // A function may start more programs.
+    // The files are restored because a function may start more programs, which need them.
     await secrets.place()
     return !isStopped
   }

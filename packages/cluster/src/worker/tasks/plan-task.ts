@@ -9,7 +9,7 @@ import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import { withPathsTo } from '../secrets/task-environment.ts'
 import type { ProgramPlace } from './handler-programs.ts'
 
-/** What a worker needs to plan tasks. */
+/** The options that a worker needs to plan tasks. */
 export interface PlanOptions {
   readonly mount: DeliveryMount
   readonly capabilities: IsolationCapabilities

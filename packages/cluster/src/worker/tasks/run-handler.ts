@@ -10,9 +10,9 @@ import type { HandledExit } from './task-end.ts'
 import type { HandledTask, TaskHandler } from './task-handler.ts'
 import type { TrackedTask } from './track-task.ts'
 
-/** The task that a handler runs, and what the handler needs for it. */
+/** The task that a handler runs, and the dependencies for running it. */
 export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'>, Pick<ProgramOptions, 'planProgram' | 'printer'> {
-  /** The secrets outlive the handler. */
+  /** The task's secrets. They stay valid after the handler has returned. */
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
   /** Is notified whenever the handler reads or watches a secret, or starts a program. */
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
@@ -41,7 +41,7 @@ function createSecretCopies({ valueOf }: HandlerWork['secrets']): {
 }
 
 /**
- * Runs a task with the host's function. Programs that the function has not awaited end with the task.
+ * Runs a task with the application's function. Programs that the function has not awaited end with the task.
  *
  * SIGTERM aborts the function's signal and is sent to its programs. SIGKILL kills the programs and abandons the
  * function.
@@ -59,7 +59,7 @@ export function runHandler(
   const over = createSharedAbort()
   const { copyOf, wipe } = createSecretCopies(secrets)
   const watchers = new Set<() => void>()
-  /** Whether the function could have noticed a stop. If not, its work is complete when it returns. */
+  /** Whether the function could have noticed a stop signal. If not, its work counts as complete when it returns. */
   let mayKnowOfStop = false
   const isStopping = (): boolean => stop.signal.aborted
   const wakeWatchers = (): void => {

@@ -16,7 +16,7 @@ export interface StatusBoard {
 
 export function createStatusBoard(): StatusBoard {
   const newest = new Map<string, TaskStatusUpdate>()
-  /** What each reader has not seen yet. */
+  /** For each reader, the updates that it has not read yet. */
   const unread = new Set<Map<string, TaskStatusUpdate>>()
   const sleepers = new Set<() => void>()
   /** Readers that wait for the next update. */

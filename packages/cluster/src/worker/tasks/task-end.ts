@@ -15,7 +15,7 @@ export interface HandledExit extends TaskExit {
 /** Why a task was asked to stop: the manager no longer wants it, or its worker stops. */
 export type StopReason = 'unwanted' | 'worker'
 
-/** The protocol carries an exit code as a signed integer of 32 bits. */
+/** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
 export const fitsProtocol = (code: number | null): code is number => code !== null && code === (code | 0)
 
 /**
@@ -27,7 +27,8 @@ export function taskEndOf(exit: HandledExit, stop: StopReason | null): TaskEnd {
   const { code, signal, message, isInterrupted, isAbortOnly = false } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
-  // A server exits with 0 on SIGTERM although its work is not done. Callers would read that code as success.
+  // A server exits with 0 on SIGTERM although its work is not done. That code is dropped, because callers would read it
+  // as success.
   const exitCode = code !== 0 && fitsProtocol(code) ? code : null
   const how = signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
   const why = stop === 'worker' ? `${how} ${WHEN_STOPPED}` : how

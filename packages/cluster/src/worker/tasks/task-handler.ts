@@ -1,4 +1,4 @@
-/** How a program of a task ended, and what it printed. */
+/** The exit code or signal of a task's program, and its output. */
 export interface ProgramOutput extends ProgramEnd {
   readonly stdout: string
   readonly stderr: string
@@ -11,7 +11,7 @@ export interface HandledTask<Spec = unknown> {
   readonly spec: Spec
   /**
    * Returns the current value of one of the task's secrets, by its file name. The bytes are overwritten when the task
-   * ends. A value that was read counts as taken up.
+   * ends. The manager is told that the task uses the value that was read.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED` if the task does not have this secret. The message lists the task's
    * secrets.
@@ -20,8 +20,8 @@ export interface HandledTask<Spec = unknown> {
   readonly secrets: {
     /**
      * Yields the current value and each new one, until the task is stopped or ends:
-     * `for await (const value of task.secrets.watch('db')) …`.
-     * A value counts as taken up when the loop asks for the next one.
+     * `for await (const value of task.secrets.watch('db')) …`. The manager is told that the task uses a value when the
+     * loop asks for the next one.
      */
     readonly watch: (name: string) => AsyncIterableIterator<Buffer>
   }
@@ -49,7 +49,8 @@ export interface HandledTask<Spec = unknown> {
 }
 
 /**
- * How a task has ended. Without an exit code, or with 0, it is complete. With `null`, as after a signal, it has failed.
+ * The result of a task. The task is complete if the exit code is 0 or absent. It has failed if the exit code is `null`,
+ * as after a signal.
  *
  * A function that returns nothing is complete. A function that throws, or that returns an error or a field of the wrong
  * type, has failed with exit code 1. The first 512 characters of an error are kept. An exit code that does not fit into
@@ -63,15 +64,15 @@ export interface TaskResult {
 }
 
 /**
- * Runs one task. The function may return the end of a program unchanged, or a list of such ends. The first failed
+ * Runs one task. The function may return the result of a program unchanged, or a list of such results. The first failed
  * program in the list fails the task. If the function throws, the task has failed.
  *
  * The signal fires when the task is stopped. The function keeps its secrets for the grace period. It returns a result
  * if its work is done, and otherwise throws or returns nothing.
  *
- * A function that never reads its signal keeps its result, too. A function whose program was stopped has failed. The
- * `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is abandoned after
- * the grace period.
+ * The result of a function that never reads its signal also counts. A function whose program was stopped has failed.
+ * The `secrets.watch` loops end with the signal. The function can still spawn programs to clean up, and is abandoned
+ * after the grace period.
  */
 export type TaskHandler<Spec = unknown> = (
   task: HandledTask<Spec>,

@@ -21,7 +21,7 @@ export interface TaskHistory {
    * Returns how the task ended, or {@link UNKNOWN_END} until that is known; `null` if it never started on this node.
    */
   readonly endOf: (taskId: string) => TaskEnd | null
-  /** The tasks that were running when the previous worker died. */
+  /** The tasks that were running when the previous worker process died. */
   readonly interrupted?: readonly string[]
   /** Records the start. The task may run only after this resolves, when the record is durable. */
   readonly begin: (taskId: string) => Promise<void>
@@ -32,7 +32,7 @@ export interface TaskHistory {
   readonly close: () => Promise<void>
 }
 
-/** The end of a task that has a recorded start but no recorded end. */
+/** The result that is reported for a task whose start was recorded, but not its end. */
 export const UNKNOWN_END: TaskEnd = {
   state: 'failed',
   exitCode: null,
@@ -41,7 +41,9 @@ export const UNKNOWN_END: TaskEnd = {
 
 /** The number of ended tasks to keep. Older ones are dropped. */
 const MAX_ENDED = 100_000
-/** A task has one line when it begins and one when it ends. */
+/**
+ * The file is rewritten when it has more lines than this. Each task adds one line when it starts, and one when it ends.
+ */
 const MAX_LINES = 3 * MAX_ENDED
 const HEAD = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
 const NEW_FILE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
@@ -182,7 +184,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
       }
     },
     cancel: async (taskId) => {
-      // The format has no line for a cancellation, so the file is rewritten.
+      // The file format has no line for a cancellation, so the file is rewritten.
       await (last = last
         .catch(() => undefined)
         .then(async () => {

@@ -25,12 +25,14 @@ interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'data
 export function createTaskReports({ history, board, isStopping, dataDirectory, announce, clock }: ReportOptions) {
   const post: PostStatus = (taskId, state, facts = {}) => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
-    // The history of an earlier release may hold a larger code.
+    // The history of an earlier release may hold an exit code that does not fit into 32 bits.
     const code = fitsProtocol(exitCode) ? exitCode : null
     board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
   }
 
-  /** An end is stored before it is reported, so that a manager never knows of an end that this node could lose. */
+  /**
+   * A task's result is stored before it is reported, so that a manager never knows a result that this node could lose.
+   */
   const store = async (taskId: string, end: TaskEnd): Promise<void> => {
     await history.end(taskId, end).catch((error: unknown) => {
       announce({
@@ -46,7 +48,7 @@ export function createTaskReports({ history, board, isStopping, dataDirectory, a
 
   /** Stores and reports the end of a task that did not start. */
   const reject = async (taskId: string, error: unknown, stopReason: StopReason | null): Promise<void> => {
-    // The task has not begun: it is no longer wanted, or the next worker of this node will run it.
+    // The task has not started. Either the manager no longer wants it, or it will run after the worker restarts.
     if (stopReason !== null && history.endOf(taskId) === null) {
       if (stopReason === 'unwanted') post(taskId, 'shutdown')
       return

@@ -45,7 +45,7 @@ export interface Waiting {
 
 /** The tasks of a worker, from their start to their reported end. */
 export interface TaskRuns {
-  /** Resolves when the files of the previous worker are wiped. */
+  /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
   readonly post: PostStatus
   /** Settles when the task is running, or when it is certain that the task will not run. */
@@ -60,7 +60,7 @@ export interface TaskRuns {
   readonly stopAll: () => Promise<void>
   /** Kills every task, and wipes every file and secret. Returns how many secrets and task directories remain. */
   readonly wipe: () => Promise<{ readonly held: number; readonly files: number }>
-  /** Wipes the files of a task that an earlier worker has run, and reports that. */
+  /** Wipes the files of a task from an earlier run of the worker, and reports that to the manager. */
   readonly wipeEarlierRun: (taskId: string) => void
 }
 
@@ -68,7 +68,10 @@ export interface TaskRuns {
 interface Started {
   readonly id: string
   readonly graceMs: number
-  /** Fires when the task is stopped before it runs, or killed by `wipe`. No file is delivered to it after that. */
+  /**
+   * Aborts when the task is stopped before it runs, or is killed by `wipe`. No file is delivered to the task after
+   * that.
+   */
   readonly cancelled: AbortController
   stopReason: StopReason | null
   /** Whether new secrets may have arrived before the task was running. */
@@ -121,7 +124,8 @@ function createLauncher(
             throw describeSystemError(error, options.dataDirectory)
           })
           try {
-            // This sends a second request only if the disk has stalled.
+            // The assignment is confirmed again. This sends a second request only if writing to the disk took a long
+            // time.
             await check.confirmed(setNumber, signal)
             signal.throwIfAborted()
           } catch (error) {
@@ -156,7 +160,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
     hold.release(taskId)
   }
 
-  /** The wipe receipts of the previous worker may not have reached the manager, or may never have been created. */
+  /** The previous run of the worker may have wiped the files without a report that reached the manager. */
   const wipeEarlierRun = (taskId: string): void => {
     void files.remove(taskId, () => {
       reporter.wipedAll(taskId)
@@ -209,7 +213,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
             await follow(run, launched)
           },
           async (error: unknown) => {
-            // A stop that arrives during the wipe does not change how the task has ended.
+            // A stop request that arrives while the files are being wiped does not change the task's result.
             const { stopReason } = run
             await wipeTask(id)
             await reject(id, error, stopReason)
@@ -227,8 +231,8 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
     const isFirst = !isStopping
     isStopping = true
     for (const run of started.values()) {
-      // The manager then assigns no more tasks to this node, and callers that wait for this task allow for its grace
-      // period.
+      // This report tells the manager to assign no more tasks to this node. Callers that wait for this task then also
+      // wait for its grace period.
       if (isFirst && run.launched !== null)
         post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPS })
       stop(run, 'worker')

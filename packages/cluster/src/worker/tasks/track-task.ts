@@ -8,9 +8,9 @@ import { createSecretUpdater } from '../secrets/secret-updates.ts'
 import { createUptake, type Uptake } from '../secrets/secret-uptake.ts'
 import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
 
-/** Keeps the secrets of a running task current, and reports to the manager which versions the task has taken up. */
+/** Keeps the secrets of a running task up to date, and reports to the manager which versions the task uses. */
 export interface TrackedTask extends Pick<Uptake, 'read' | 'watch'> {
-  /** A program of the task was started with files of these versions, or newer ones. */
+  /** Records that a program of the task was started with files of these versions, or newer ones. */
   readonly started: (
     program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
     facts: { readonly level: IsolationLevel; readonly versions: Versions },
@@ -35,11 +35,14 @@ interface TrackOptions {
   readonly clock: Clock
 }
 
-/** Call it when the task has started. The task's initial values count as taken up. */
+/** Starts to track a task. Call it when the task has started. The task's initial values are reported as in use. */
 export function trackTask(options: TrackOptions): TrackedTask {
   const { taskId, secrets, signal, graceMs, reporter, clock } = options
   const over = new AbortController()
-  /** Programs in a namespace. Their mount refers to the original directory, so they cannot see a recreated one. */
+  /**
+   * The programs that run in a mount namespace. Their mount refers to the original directory, so they cannot see a
+   * recreated one.
+   */
   const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
   reporter.held(taskId, secrets.versions())
   reporter.taken(taskId, secrets.versions())

@@ -30,11 +30,14 @@ const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
 const formatDenial = ({ code, subject }: Denial): string =>
   `${code}: ${REASONS[code] ?? 'the signed metadata is not valid now'}${subject === null ? '' : ` (${subject})`}`
 
-/** Formats a variable with secrets as the user wrote it. */
+/** Formats an environment variable with its secret placeholders, as the user wrote it. */
 const formatVariable = ([name, value]: readonly [string, Template]): string =>
   `${name}=${value.map((part) => (typeof part === 'string' ? part : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`)).join('')}`
 
-/** The rights that a task gets in addition to its command. A right that is missing here is not checked. */
+/**
+ * Returns the rights that a task requests in addition to its command. A right that is missing here is not checked
+ * against the signed policy.
+ */
 const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
   environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(formatVariable)],
   // The program finds a secret by the name of its file.

@@ -7,9 +7,9 @@ import { CALL_TIMEOUT_MS, type ManagerLink } from './manager-link.ts'
 
 /** The connections of one session to one manager. */
 export interface SessionLinks extends Disposable {
-  /** Carries the streams. It keeps the identity that the session started with. */
+  /** The connection for streaming calls. It keeps the identity that the session started with. */
   readonly streams: ManagerLink
-  /** Carries the unary calls, always with the newest identity. */
+  /** Returns the connection for unary calls, which always uses the newest identity. */
   readonly calls: () => ManagerLink
 }
 
@@ -25,10 +25,13 @@ export interface SessionLinksOptions {
   readonly random: RandomSource
 }
 
-/** A session moves between one and two times this long before the manager's certificate expires. In milliseconds. */
+/**
+ * A session moves to a new connection one to two times this long before the manager's certificate expires, in
+ * milliseconds.
+ */
 const NOTICE_MS = 300_000
 
-/** A manager returns these codes, before it does any work, if the caller's certificate is no longer accepted. */
+/** Whether a manager has refused the caller's certificate. A manager returns these codes before it does any work. */
 const isRefusedCaller = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
@@ -100,7 +103,7 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   let calls = streams
   let opening: ManagerLink | null = null
   let changing = Promise.resolve()
-  /** The certificate chain of the connection that carries the calls, or that is being opened for them. */
+  /** The certificate chain of the connection for unary calls, which may still be opening. */
   let { certificateChain } = began
   /** Closes a connection after a delay. A call may be in flight on it, and its failure would end the session. */
   const closeLater = (link: ManagerLink): void => {

@@ -16,7 +16,10 @@ export type PublishOutputOptions = Pick<
 
 const subscriptionEndedError = (): DOMException => new DOMException('the log subscription has ended', 'AbortError')
 
-/** Says that the node no longer knows the task. This differs from a task that has printed nothing. */
+/**
+ * Returns the message which says that the node no longer knows the task. That differs from a task that has printed
+ * nothing.
+ */
 const unknownTaskOutput = (taskId: string): TaskOutput => ({
   taskId,
   stream: 'stderr',

@@ -30,13 +30,13 @@ const MAX_HEARTBEAT_MS = 60_000
 type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 
 /**
- * A timer that is this late shows that the process was stalled and could not serve its connections. In milliseconds.
+ * A timer that is this many milliseconds late shows that the process was stalled and could not serve its connections.
  */
 const STALL_MS = 1000
 
 /**
- * Returns a check for whether much more than `expectedMs` has passed since this call. The process was then stalled and
- * has not read its input yet, so a timeout is not the manager's fault.
+ * Returns a function that checks whether much more than `expectedMs` has passed since this call. In that case the
+ * process was stalled and has not read its input yet, so a timeout is not the manager's fault.
  */
 function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
@@ -85,7 +85,7 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
     }
 }
 
-/** Reports the assignments that this node cannot read, to the manager and to the host. */
+/** Reports the assignments that this node cannot read, to the manager and to the host application. */
 async function reportUnreadable(running: RunningSession, unreadable: readonly UnreadableItem[]): Promise<void> {
   for (const { kind, id, reason } of unreadable) running.emit({ type: 'assignment-unreadable', kind, id, reason })
   await sendStatuses(
@@ -111,7 +111,8 @@ async function reportUnreadable(running: RunningSession, unreadable: readonly Un
 async function readAssignmentStream(running: RunningSession, lastFailure: string): Promise<void> {
   const { streams, calls, sessionId, worker, emit, signal } = running
   using stream = linkSignals(signal)
-  // Every manager checks the session of a report, also of an empty one.
+  // Confirms the session with an empty status report. Every manager checks the session of a report, even of an empty
+  // one.
   const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
     using both = linkSignals(stream.signal, options.signal)
     both.signal.throwIfAborted()
@@ -172,7 +173,7 @@ async function followAssignments(running: RunningSession): Promise<void> {
 async function statuses(running: RunningSession): Promise<void> {
   const { worker, signal } = running
   for await (const batch of until(worker.taskStatuses({ signal }), signal)) await sendStatuses(running, batch)
-  // The session continues when the host has nothing more to report.
+  // The session continues when the application has no more statuses to report.
   using abortion = onAbort(signal)
   await abortion.aborted
 }

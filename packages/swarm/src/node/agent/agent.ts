@@ -120,7 +120,8 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
           : Math.max(backoffMs * randomFraction(random), limitMs)
         emit({ type: 'disconnected', code: eventCodeOf(error), address, retryInMs })
-        // The manager no longer accepts the certificate. So the next one was granted, and can be fetched.
+        // The manager no longer accepts the current certificate. So the next certificate was issued, and can be
+        // fetched.
         if (codeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
         await learnBridges(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')
@@ -148,8 +149,8 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
  * follows the list of managers and the trust bundle.
  *
  * Everything happens while the caller iterates, and ends when it stops. The last event is `evicted` if a verified
- * manager says that the node was removed. The host should then wipe its data. Every other failure is reported as an
- * event and retried, including failures of the host's own callbacks.
+ * manager says that the node was removed. The application should then wipe the node's data. Every other failure is
+ * reported as an event and retried, including failures of the application's callbacks.
  *
  * Give it `saveRecoveryKey` and `recoveryKey`, so that the next key is durable before its request is sent. Without
  * them, a crash before the new certificate is saved can lose the identity.

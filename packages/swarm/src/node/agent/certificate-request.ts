@@ -13,11 +13,11 @@ import { call, type ManagerLink } from './manager-link.ts'
 
 /** A key that has no certificate yet, and its certificate request. */
 export interface PendingKey {
-  /** PKCS#8, DER. */
+  /** The private key, as PKCS #8 in DER. */
   readonly privateKey: Uint8Array
-  /** SubjectPublicKeyInfo, DER. */
+  /** The public key, as SubjectPublicKeyInfo in DER. */
   readonly publicKey: Uint8Array
-  /** PEM. */
+  /** The certificate request, in PEM. */
   readonly csr: Uint8Array
 }
 
@@ -47,9 +47,9 @@ export interface CertifyOptions {
    * load balancer may have dropped the first connection silently.
    */
   readonly reopen?: () => ManagerLink
-  /** Omitted for a renewal, which is authenticated by the connection's certificate. */
+  /** The join token. It is omitted for a renewal, which is authenticated by the connection's certificate. */
   readonly token?: string
-  /** Default `active`. */
+  /** Whether the node may get new tasks. The default is `active`. */
   readonly availability?: Availability
   readonly trustBundle: Uint8Array
   /** The values that the certificate must contain. `null` fields are taken from the certificate. */
@@ -64,8 +64,9 @@ export interface CertifyOptions {
 }
 
 /**
- * The errors for a request that was already granted. If the old certificate is no longer accepted, the node is an
- * anonymous caller without a token. If it is still accepted, the node has used this key before.
+ * The error codes for a request whose certificate was already issued. If the old certificate is no longer accepted, the
+ * manager sees an anonymous caller without a token. If it is still accepted, the manager sees a key that was used
+ * before.
  */
 const REFUSED_WHEN_GRANTED: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED', 'NODE_KEY_REUSED'])
 

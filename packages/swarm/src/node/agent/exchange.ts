@@ -50,7 +50,10 @@ export function beginExchange(session: ClientSession, exchange: Exchange): (reas
   let stream: ClientHttp2Stream | null = null
   let deadline: NodeJS.Timeout | undefined
   let isOver = false
-  /** Creates an error only if it is reported: each error has a `Headers` object, which loads all of `fetch`. */
+  /**
+   * Creates an error only if it is reported. Each error has a `Headers` object, and creating one makes Node load its
+   * whole `fetch` implementation.
+   */
   const end = (errorOf: (() => Error) | null): void => {
     if (isOver) return
     isOver = true

@@ -32,16 +32,16 @@ export const JOIN_PAUSE_MS = 2000
 export interface JoinOptions extends LinkOptions {
   /** The managers, as `host:port`. They are tried in turn. */
   readonly addresses: readonly [string, ...string[]]
-  /** The token is sent only after the trust bundle has been verified with it. It is never stored. */
+  /** The join token. It is sent only after the trust bundle has been verified with it, and is never stored. */
   readonly token: string
   /** When set, the join fails unless the token gives this role. */
   readonly role?: NodeRole
-  /** Default `active`. */
+  /** Whether the node may get new tasks. The default is `active`. */
   readonly availability?: Availability
   /**
-   * The key of an earlier attempt, from {@link createPendingKey}. A host can store it, and pass it again after a crash
-   * between request and answer. The host then gets the same node id, and the token is used only once. Default: a new
-   * key.
+   * The key of an earlier attempt, from {@link createPendingKey}. An application can store the key, and pass it again
+   * after a crash between request and answer. The node then gets the same id, and the token is used only once. The
+   * default is a new key.
    */
   readonly pendingKey?: PendingKey
   /** Called for each failed attempt that is followed by another. The last failure is thrown. */
@@ -68,7 +68,7 @@ const validityOf = ({ roots: [root] }: TrustBundle): string =>
  *
  * A lost answer does no harm: all attempts of one call use the same key, so the manager recognizes the request.
  *
- * @returns The credentials. The host must store them before it uses them.
+ * @returns The credentials. The application must store them before it uses them.
  * @throws {@link @leastwise/tokens#TokenError} `TOKEN_MALFORMED`, `TOKEN_UNSUPPORTED_VERSION`, or `CA_DIGEST_MISMATCH`
  * when the server is not a manager of this cluster. The token and the request have not been sent in that case.
  * @throws {@link SwarmError} `FIPS_REQUIRED`, `JOIN_TOKEN_REJECTED`, `ROLE_NOT_GRANTED`, `MANAGER_UNTRUSTED`,

@@ -47,7 +47,7 @@ export const CALL_TIMEOUT_MS = 5000
 
 /**
  * The longest time for the TLS handshake, in milliseconds. When thousands of nodes reconnect at once, the manager
- * queues their handshakes. The user of the connection chooses its own timeout, and closes the connection after it.
+ * queues their handshakes. The code that uses the connection can set a shorter timeout, and close the connection then.
  */
 export const MAX_HANDSHAKE_MS = 60_000
 
@@ -139,7 +139,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
   }
 }
 
-/** Creates a gate that closes the connection when the manager's certificate expires or the manager is evicted. */
+/** Creates a check that closes the connection when the manager's certificate expires or the manager is evicted. */
 function gateFor(trust: LinkTrust): PeerGate | null {
   if (trust.kind !== 'identity') return null
   const { clusterId, trustBundle } = trust.credentials
@@ -149,7 +149,7 @@ function gateFor(trust: LinkTrust): PeerGate | null {
     roots: () => roots,
     evictions: trust.evictions ?? holdEvictions(none),
     now: systemClock.now,
-    // A stale list must not block managers, because the next list comes from them.
+    // An outdated eviction list must not block connections to managers, because the next list comes from them.
     whenStale: 'pass',
     authorize: allowRoles('manager'),
   })
@@ -196,7 +196,8 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
       try {
         gate?.admit(socket)
       } catch (error) {
-        // Deferred, because HTTP/2 fails on a socket that is already destroyed during `secureConnect`.
+        // The socket is destroyed in a later tick, because HTTP/2 fails on a socket that is destroyed during
+        // `secureConnect`.
         setImmediate(() => socket.destroy(error as Error))
       }
     })

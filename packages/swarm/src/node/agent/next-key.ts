@@ -14,8 +14,8 @@ export interface NextKeyOptions {
 }
 
 /**
- * The key of a node's next identity. All attempts use the same key, because the previous identity may stop working as
- * soon as the manager has granted the request.
+ * The key for a node's next certificate. All attempts use the same key, because the previous certificate may stop
+ * working as soon as the manager has granted the request.
  */
 export interface NextKey {
   /** True if an earlier attempt may have been granted. */
@@ -23,16 +23,20 @@ export interface NextKey {
   /** Returns the key for the request. A new key is saved before it is returned. */
   readonly take: () => Promise<PendingKey>
   /**
-   * Keeps the key until the next {@link take}. The previous identity no longer works, so it cannot request another key.
+   * Keeps the key until the next {@link take}. The previous certificate no longer works, so the node cannot request a
+   * certificate for another key.
    */
   readonly hold: () => void
   /** Records a failed attempt. If the failure is final for this request, the next attempt uses a new key. */
   readonly failed: (error: unknown) => void
-  /** Forgets the key, after it was certified. */
+  /** Discards the key, after a certificate was issued for it. */
   readonly drop: () => void
 }
 
-/** These errors are final for a request: its result is unusable, and the same request would give the same result. */
+/**
+ * The error codes that are final for a request: its result is unusable, and the same request would give the same
+ * result.
+ */
 const FINAL_CODES: ReadonlySet<string> = new Set([
   'CERTIFICATE_FAILED',
   'CERTIFICATE_UNACCEPTABLE',
@@ -46,7 +50,7 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
     current = null
   }
   const pendingKey = (): PendingKey | null => {
-    // A key that has been certified since is now the current key, not the next one.
+    // If a certificate was issued for the saved key, that key is now the current key and not the next one.
     const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
     return current === null || equalBytes(current.publicKey, certified) ? null : current
   }

@@ -5,7 +5,7 @@ import { type ManagerLink, streamOf } from './manager-link.ts'
 /** The timeout for reading one file, in milliseconds. */
 const FILE_TIMEOUT_MS = 60_000
 
-/** What {@link readMetadata} reads. */
+/** The file that {@link readMetadata} reads. */
 export interface MetadataFile {
   readonly name: string
   /** A longer file is truncated after `maxBytes + 1` bytes. */

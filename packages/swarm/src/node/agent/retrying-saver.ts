@@ -15,7 +15,7 @@ export interface RetryingSaverOptions<T> {
   readonly random: RandomSource
 }
 
-/** Saves, with retries, a value that a manager has sent once and may not send again soon. */
+/** Saves a value from a manager, and retries after a failure. The manager may not send the value again soon. */
 export interface RetryingSaver<T> {
   /**
    * Saves the value, which replaces any unsaved value. After a failure, {@link RetryingSaver.retryFailed} retries.

@@ -19,7 +19,7 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
   readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
   /**
    * Called for each message of a manager, before its trust bundle is used. `drain` says whether connections under
-   * former roots may drain.
+   * former roots may finish their requests.
    */
   readonly onFormerRoots?: (drain: boolean) => void
   /**

@@ -9,13 +9,14 @@ import type { ManagerLink } from './manager-link.ts'
 export interface AgentSessionOptions {
   readonly address: string
   readonly nodeId: string
-  /** Carries the streams until the session ends. */
+  /** The connection for streaming calls. It is used until the session ends. */
   readonly streams: ManagerLink
-  /** Carries the unary calls. After a renewal it returns a connection with the new identity. */
+  /** Returns the connection for unary calls. After a renewal it returns a connection with the new identity. */
   readonly calls: () => ManagerLink
   readonly description: NodeDescription
   /**
-   * The id of this process's previous session, or ''. The manager uses it to detect a second holder of the identity.
+   * The id of this process's previous session, or ''. The manager uses it to detect a second process with the same
+   * identity.
    */
   readonly lastSessionId: string
   /** How long the manager may take to begin the session, in milliseconds. */
@@ -23,7 +24,7 @@ export interface AgentSessionOptions {
   /** Ends the previous session, which uses the same worker. */
   readonly takeOver: () => Promise<void>
   readonly worker: Worker
-  /** `null` if the node does not use eviction lists. */
+  /** The node's eviction list; `null` if the node does not use eviction lists. */
   readonly evictions: HeldEvictions | null
   /** PEM of the roots that the node trusts now. */
   readonly trustBundle: () => Uint8Array

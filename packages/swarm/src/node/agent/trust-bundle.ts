@@ -7,9 +7,9 @@ import { call, type LinkOptions, openManagerLink } from './manager-link.ts'
 
 /** Options of {@link fetchTrustBundle}. */
 export interface FetchTrustBundleOptions extends LinkOptions {
-  /** `host:port` */
+  /** The manager's address, as `host:port`. */
   readonly address: string
-  /** Only the token's digest part is used. Its secret is not sent. */
+  /** The join token. Only its digest part is used, and its secret part is not sent. */
   readonly token: string
   readonly clock: Clock
   readonly signal: AbortSignal

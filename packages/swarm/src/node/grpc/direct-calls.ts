@@ -20,7 +20,7 @@ import type { CallStream } from '../http2/call-stream.ts'
 import type { RequestMessage } from './request-body.ts'
 import { type AnswerCutoff, PIECE_BYTES, writeChunk } from './write-answer.ts'
 
-/** One request. */
+/** One gRPC request that the fast path may handle. */
 export interface DirectCall {
   readonly stream: CallStream
   readonly headers: IncomingHttpHeaders
@@ -39,7 +39,10 @@ export interface DirectCall {
 export interface DirectMethod {
   /** Whether the fast path can handle the request, as far as its headers show. */
   readonly accepts: (call: DirectCall) => boolean
-  /** True for a server stream. It lasts as long as the caller stays, and no longer needs its request message. */
+  /**
+   * True for a server stream. Such a call lasts as long as the caller stays connected, and no longer needs its request
+   * message.
+   */
   readonly isStreaming: boolean
   /** Answers the call. Returns null if the request message is incomplete or invalid. */
   readonly answer: (message: RequestMessage, call: DirectCall) => Promise<void> | null
@@ -178,8 +181,8 @@ function timeoutOf({ headers }: DirectCall): number | undefined {
 const singleValue = (value: string | string[] | undefined): string | null => (typeof value === 'string' ? value : null)
 
 /**
- * @param maxCallMs - Longest time that a caller may ask for.
- * @returns null if the method has a streamed request, or if our access gate is not its only interceptor.
+ * @param maxCallMs - The longest timeout that a caller may ask for.
+ * @returns null if the method has a streamed request, or if the access check is not its only interceptor.
  */
 export function createDirectMethod(
   spec: MethodImplSpec,

@@ -24,7 +24,7 @@ export interface RequestMessage {
   readonly refusal: Error | null
 }
 
-/** The bytes that a call has reserved from its peer's share. They are released when the call ends. */
+/** The bytes that a call has reserved from its peer's quota. They are released when the call ends. */
 export class Reservation {
   readonly #share: PeerShare
   #bytes = 0
@@ -38,7 +38,7 @@ export class Reservation {
   get requestMs(): number {
     return this.#share.requestMs
   }
-  /** Reserves bytes. Returns false if the share has too few left. */
+  /** Reserves bytes. Returns false if the peer's quota has too few left. */
   hold(bytes: number): boolean {
     const fits = this.#share.hold(bytes)
     if (fits) this.#bytes += bytes
@@ -67,7 +67,7 @@ class Message {
   }
   #hasLength = false
 
-  /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's share. */
+  /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's quota. */
   take(chunk: Uint8Array, reservation: Reservation): number | null {
     let taken = 0
     if (!this.#hasLength) {

@@ -25,7 +25,7 @@ export class AnswerCutoff {
   }
 
   /**
-   * Resolves when more can be written or the call has ended. It does not wait for an answer that was already cut off.
+   * Resolves when more data can be written or the call has ended. It does not wait if the answer was already aborted.
    */
   async drained(): Promise<void> {
     const call = this.#call

@@ -22,7 +22,7 @@ export interface CallStream {
   readonly isFull: boolean
   /** Ends the answer and the call. A caller that is still sending its request is told to stop. */
   end(trailers: () => OutgoingHttpHeaders, last?: Uint8Array): void
-  /** Answers with a status alone. */
+  /** Answers with only an HTTP status. */
   refuse(status: number): void
   /** Resets the call. `reason` is an HTTP/2 error code. Default: `NO_ERROR`. */
   close(reason?: number): void
@@ -37,7 +37,7 @@ export function callOf(stream: ServerHttp2Stream): CallStream {
   const change = (): void => {
     call.onChange?.()
   }
-  // Deferred, because this may run while the caller's input is being processed.
+  // The reset is deferred, because this code may run while the caller's input is being processed.
   const close = (reason?: number): void => {
     setImmediate(() => {
       stream.close(reason)

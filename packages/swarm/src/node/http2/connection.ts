@@ -20,7 +20,7 @@ import { ServedStream, type StreamCarrier, WINDOW_BYTES } from './stream.ts'
 /** The limits and callbacks of one connection. */
 export interface ServedConnectionOptions {
   readonly maxStreams: number
-  /** The limit for one call. */
+  /** The size limit for the headers of one call. */
   readonly maxHeaderBytes: number
   /** How many bytes of a request may be buffered before they are read. */
   readonly roomBytes: number
@@ -29,11 +29,14 @@ export interface ServedConnectionOptions {
   readonly onProgress: () => void
   /** Called once, when no call is open and no new call is accepted. */
   readonly onEnd: () => void
-  /** Returns the time in milliseconds, from any epoch. */
+  /** Returns the time in milliseconds. Only differences between results are used. */
   readonly now: () => number
 }
 
-/** Replies that wait to be sent. They are counted, because each takes many times its few bytes of memory. */
+/**
+ * The limit on control replies that wait to be sent. Their number is limited, because each reply uses far more memory
+ * than its few bytes.
+ */
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD = new Error('the peer asks for more replies than it reads')
@@ -155,7 +158,7 @@ export class ServedConnection implements StreamCarrier {
   #reply(frame: Buffer): void {
     this.#unsentReplies += 1
     if (this.#unsentReplies > MAX_UNSENT_REPLIES) {
-      // Without an error, Node creates one for each write that waits.
+      // An error is passed, because Node would otherwise create a new error for each pending write.
       this.#socket.destroy(UNREAD)
       this.#end()
     } else
@@ -315,7 +318,7 @@ export class ServedConnection implements StreamCarrier {
       if (content.readUInt16BE(at) === SETTING.initialWindow) this.#streamWindow = content.readUInt32BE(at + 2)
       if (this.#streamWindow > MAX_NUMBER) return REASON.flowControl
     }
-    // The peer accepts data in a wider window only after this acknowledgement.
+    // The peer uses a larger flow-control window only after this acknowledgement.
     this.#reply(frameOf(FRAME.settings, FLAG.ack, 0))
     const more = this.#streamWindow - before
     if (more === 0) return null
@@ -351,8 +354,8 @@ export class ServedConnection implements StreamCarrier {
   }
 
   /**
-   * Limits the rate of calls that end early. They cost the server more than the caller, who could start any number of
-   * them without reaching the limit of open calls.
+   * Limits the rate of calls that are reset early. They cost the server more than the caller, and a caller could start
+   * any number of them without reaching the limit of open calls.
    */
   #countBroken(): Reason | null {
     const now = this.#options.now()

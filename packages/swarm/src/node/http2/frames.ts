@@ -1,4 +1,4 @@
-/** Kinds of frames, by RFC 9113. */
+/** The frame types of RFC 9113. */
 export const FRAME = {
   data: 0,
   headers: 1,
@@ -16,7 +16,7 @@ export const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 
 
 export const SETTING = { maxStreams: 3, initialWindow: 4, maxHeaderBytes: 6 } as const
 
-/** Why a stream or a connection ends. */
+/** The HTTP/2 error codes, which say why a stream or a connection ends. */
 export const REASON = {
   none: 0,
   protocol: 1,
@@ -33,7 +33,7 @@ export type Reason = (typeof REASON)[keyof typeof REASON]
 export const HEAD_BYTES = 9
 /** The largest stream id, and the largest window size in bytes. */
 export const MAX_NUMBER: number = 2 ** 31 - 1
-/** Larger frames need a setting that is not used here. */
+/** The largest frame payload. Larger frames need a setting that is not used here. */
 export const MAX_FRAME_BYTES = 16_384
 
 /** The first bytes that a client sends. */
@@ -51,7 +51,7 @@ function writeHead(into: Buffer, at: number, length: number, type: number, flags
 
 /** Builds a frame whose payload is these 32-bit numbers. */
 export function frameOf(type: number, flags: number, id: number, ...numbers: readonly number[]): Buffer {
-  // Not from Node's buffer pool: an unsent frame would keep the whole pool in memory.
+  // The buffer does not come from Node's pool, because an unsent frame would keep the whole pool in memory.
   const frame = Buffer.alloc(HEAD_BYTES + 4 * numbers.length)
   let at = writeHead(frame, 0, 4 * numbers.length, type, flags, id)
   for (const number of numbers) at = frame.writeUInt32BE(number, at)

@@ -2,11 +2,12 @@ import { createField, type Field, type FieldName, STATIC_FIELDS, sharedField, va
 import { readHuffman } from './huffman.ts'
 
 /**
- * A header block that cannot be read. From here on the tables of both sides may differ, so the connection has to end.
+ * The error for a header block that cannot be decoded. The compression tables of the two sides may now differ, so the
+ * connection must end.
  */
 export class HpackError extends Error {}
 
-/** The largest number of bytes of an integer after its first byte. No larger integer is useful in a block. */
+/** The largest number of bytes of an integer after its first byte. A header block never needs a larger integer. */
 const MAX_MORE_BYTES = 4
 
 /** Reads the integers and strings of a header block (RFC 7541 section 5). */
@@ -18,7 +19,7 @@ class Block {
     this.#bytes = bytes
   }
 
-  /** The next byte; 0 after the last. */
+  /** The next byte of the block; 0 at the end. */
   get next(): number {
     return this.#bytes[this.#at] ?? 0
   }
@@ -54,14 +55,14 @@ class Block {
   }
 }
 
-/** The size of a field in a table or a header list. */
+/** Returns the size of a header field, as HPACK counts it for tables and header lists. */
 const sizeOf = ({ name, value }: Field): number => name.length + value.length + 32
 
 /** Reads the header blocks of one connection, in their order (RFC 7541). */
 export class HpackDecoder {
   readonly #maxTableBytes: number
   #limit: number
-  /** The newest field is last. */
+  /** The dynamic table. The newest field is last. */
   readonly #table: Field[] = []
   #bytes = 0
 

@@ -4,7 +4,7 @@
  */
 export const PART = { wrong: -1, plain: 0, method: 1, scheme: 2, path: 4, authority: 8 } as const
 
-/** A name that was validated. One byte can refer to a long name in the table, so each name is validated only once. */
+/** A validated header name. One byte can refer to a long name in the table, so each name is validated only once. */
 export interface FieldName {
   readonly name: string
   /** The {@link PART} of a field with this name and a valid value. */
@@ -60,7 +60,7 @@ export function sharedField(named: FieldName, value: string): Field {
   const key = `${name} ${value}`
   const known = shared.get(key)
   if (known?.name === name) return known
-  // A peer that fills this cache costs other connections only some memory.
+  // A full cache is cleared. A peer that fills it only makes other connections use a little more memory.
   if (shared.size === MAX_SHARED) shared.clear()
   const field = createField(named, value)
   shared.set(key, field)

@@ -7,13 +7,16 @@ export { HpackError } from './hpack-decoder.ts'
 /** A request has invalid fields (RFC 9113 section 8.1.1). The request fails, but the connection stays open. */
 export class MalformedHeaders extends Error {}
 
-/** Created once: a stack trace takes many times as long as the frame that a peer sends for it. */
+/**
+ * The error is created once, because creating a stack trace takes much longer than handling the frame that causes it.
+ */
 const MALFORMED = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
 
 /** Reads header blocks of one connection, in their order. */
 export interface HeaderReader {
   /**
-   * The same object as `node:http2` would give; null when the list is larger than `maxBytes`.
+   * Decodes a block to the same object that `node:http2` would give. Returns null if the header list is larger than
+   * `maxBytes`.
    *
    * @param isTrailer - Whether the block comes after the body.
    * @throws HpackError for a block that cannot be read
@@ -30,7 +33,9 @@ export interface HeaderReaderOptions {
   readonly tableBytes?: number
 }
 
-/** If one of these fields is repeated, the first value is used. The values of other repeated fields are joined. */
+/**
+ * If one of these headers is repeated, only its first value is used. The values of other repeated headers are joined.
+ */
 const SINGLE = new Set([
   ...['access-control-allow-credentials', 'access-control-max-age', 'access-control-request-method', 'age'],
   ...['authorization', 'content-encoding', 'content-language', 'content-length', 'content-location', 'content-md5'],
@@ -54,7 +59,8 @@ class Reader implements HeaderReader {
     const fields = this.#decoder.read(block, this.#maxBytes)
     if (fields === null) return null
     checkParts(fields, isTrailer)
-    // Unlike one from Object.create(null), it shares its shape with others, and takes less than half the memory.
+    // This object shares its V8 shape with others, so it takes less than half the memory of one from
+    // Object.create(null).
     const headers = Object.setPrototypeOf({}, null) as Record<string | symbol, string | string[]>
     for (const { name, value } of fields) {
       const before = headers[name]

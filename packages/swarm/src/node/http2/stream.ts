@@ -38,7 +38,7 @@ export class ServedStream implements CallStream {
 
   /** The send window of the stream. */
   window: number
-  /** What is to be sent next, in this order. */
+  /** The headers, data and trailers to send next, in this order. */
   head: OutgoingHttpHeaders | null = null
   piece: Uint8Array | null = null
   trailers: (() => OutgoingHttpHeaders) | null = null
@@ -63,7 +63,7 @@ export class ServedStream implements CallStream {
   shrinkWindow(room: number): void {
     this.#admitted -= this.#room - room
     this.#room = room
-    // The bytes that were read so far may fill the smaller window.
+    // The bytes that were already read may be enough for a window update with the smaller size.
     this.#admit(0)
   }
 
@@ -75,7 +75,7 @@ export class ServedStream implements CallStream {
     this.missing -= part.length
     if (padding > 0) this.#admit(padding)
     const size = this.#size + part.length
-    // Copied, because a view would keep the whole received chunk in memory.
+    // The data is copied, because a view would keep the whole received chunk in memory.
     if (this.#arrived === null) this.#arrived = new Uint8Array(part)
     else {
       if (size > this.#arrived.length) {

@@ -20,7 +20,7 @@ import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerShare } from './peer-share.ts'
 
-/** The sender of a request, as authenticated by its connection, and its resource share. */
+/** The sender of a request, as authenticated by its connection, and its resource quota. */
 export interface Caller {
   readonly peer: PeerIdentity | null
   readonly share: PeerShare
@@ -37,7 +37,7 @@ export interface CallHandlerOptions {
   readonly maxCallMs: number
 }
 
-/** How calls to one path are answered. */
+/** The handlers for the calls to one path. */
 interface MethodRoute {
   readonly handler: UniversalHandler
   readonly directly: DirectMethod | null

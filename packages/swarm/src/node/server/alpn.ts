@@ -2,7 +2,7 @@ import type { Http2SecureServer } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
 
 /**
- * Serves clients that negotiate no protocol as HTTP/2.
+ * Serves HTTP/2 to clients that negotiate no protocol (ALPN).
  *
  * A stock Docker engine offers `h2` only until its first renewal. Its new TLS settings offer no protocol. A server that
  * requires ALPN would permanently lose each such node at its next reconnect. Clients that offer another protocol are

@@ -24,15 +24,15 @@ export function ownBridges({ certificateChain, trustBundle }: NodeCredentials, n
 export interface FetchBridgesOptions {
   readonly address: string
   readonly trustBundle: Uint8Array
-  /** `null` for a node that joins. */
+  /** The expected cluster; `null` for a node that is joining. */
   readonly clusterId: string | null
   readonly clock: Clock
   readonly signal: AbortSignal
 }
 
 /**
- * Fetches the cross-signed roots from the chain of a manager that TLS has just refused. Returns none if the manager
- * cannot be trusted with them either.
+ * Fetches the cross-signed roots from the chain of a manager that TLS has just refused. Returns none if the manager is
+ * not trusted even with those roots.
  *
  * @throws the reason of `signal`.
  */
@@ -43,7 +43,7 @@ export async function fetchBridges({
   clock,
   signal,
 }: FetchBridgesOptions): Promise<readonly string[]> {
-  // Only Docker's managers present such roots, and they have no URL.
+  // Only Docker's managers present such roots, and those managers have no URL.
   if (isManagerUrl(address)) return []
   using scope = linkSignals(signal)
   const { host, port } = parseManagerAddress(address)

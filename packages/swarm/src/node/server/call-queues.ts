@@ -1,13 +1,13 @@
 /**
- * Queues a call under `queueName`, and calls `begin` in its turn. The result removes the call from the queue,
- * unless it is already first.
+ * Queues a call under `queueName`, and calls `begin` when the call is next. The returned function removes the call from
+ * the queue, unless it is already first.
  */
 export type CallQueues = (queueName: string, begin: () => void) => () => void
 
 /**
  * Starts one call of each queue in each turn of the event loop. A peer that sends many calls thus delays only itself. A
- * call starts in a later turn than its request arrived, so it may reset streams. That would be unsafe while the peer's
- * input is being processed.
+ * call starts in a later turn than the one in which its request arrived, so it can safely reset streams. That would be
+ * unsafe while the peer's input is being processed.
  */
 export function createCallQueues(): CallQueues {
   /** The call of each queue that starts in the next turn. `others` holds the calls behind it. */

@@ -14,20 +14,23 @@ import { type ConnectionSlots, createConnectionSlots, networkOf } from './connec
 import { createPeerShares, type PeerShare } from './peer-share.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
-/** A node needs two, and for some seconds four when it renews its certificate. */
+/**
+ * The connection limit of one node. A node needs two connections, and four for a few seconds when it renews its
+ * certificate.
+ */
 // Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
 export const MAX_CONNECTIONS_PER_NODE = 16
 
 /** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */
 const REPORT_PAUSE_MS = 60_000
 
-/** The peer of a connection, and its resource share. */
+/** The peer of a connection, and its resource quota. */
 export interface ConnectedPeer extends ServedSession {
   /** The id of an authorized node. Null for an anonymous caller, and for a node that was removed. */
   readonly member: string | null
   readonly share: PeerShare
   readonly reached: string
-  /** The name of the queue in which its calls wait. */
+  /** The name of the queue in which this peer's calls wait. */
   readonly queueName: string
 }
 
@@ -45,7 +48,7 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
   readonly identify: (socket: TLSSocket) => ConnectedPeer | null
   readonly enter: (connection: Connection, connected: ConnectedPeer) => void
   readonly leave: (connection: Connection, connected: ConnectedPeer) => void
-  /** Queues a call, and answers it in its turn. */
+  /** Queues a call, and answers it when it is next. */
   readonly receive: (
     connection: Connection,
     connected: ConnectedPeer,
@@ -98,7 +101,7 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         onRefused?.({ address, error })
         return null
       }
-      // A removed node still has a certificate, but gets only the share of an anonymous caller.
+      // A removed node still has a certificate, but gets only the quota of an anonymous caller.
       const member = peer !== null && permits(authorize, peer) ? peer.nodeId : null
       if (member !== null) slots.assign(socket, member)
       return {
@@ -133,7 +136,8 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         // The peer may have been disconnected while the call waited.
         if (served.get(connection) === connected && !call.isOver) handle(call, headers, connected)
       })
-      // A call that was reset frees its share at once, so the share alone would not limit the length of the queue.
+      // A call that was reset frees its quota at once. So it must also leave the queue, whose length would otherwise
+      // have no limit.
       call.onChange = () => {
         if (call.isOver) leaveQueue()
       }
@@ -143,9 +147,10 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
       for (const [connection, { peer }] of served) {
         if (peer === null || permits(authorize, peer)) continue
         cut.push(peer)
-        // Remove it at once, so that a queued call is not handled.
+        // The connection is removed at once, so that none of its queued calls is handled.
         served.delete(connection)
-        // Deferred, like every reset of streams: this code may run while input of the same peer is being processed.
+        // Every reset of streams is deferred, because this code may run while input of the same peer is being
+        // processed.
         setImmediate(() => {
           connection.destroy()
         })

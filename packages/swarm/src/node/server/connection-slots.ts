@@ -3,9 +3,9 @@ import { isIPv6, type Socket } from 'node:net'
 /** Limits on the number of connections. */
 export interface PlaceLimits {
   readonly maxConnections: number
-  /** Counts only connections whose peer is not known yet. */
+  /** The limit for one address. It counts only connections whose peer is not authenticated yet. */
   readonly maxConnectionsPerAddress: number
-  /** The limit for one known peer. */
+  /** The limit for one authenticated peer. */
   readonly maxConnectionsPerPeer: number
 }
 
@@ -66,7 +66,7 @@ function enter(shares: Shares, name: string, slot: Slot): Set<Slot> {
 }
 
 /**
- * Divides the connections of a server among its peers, so that no peer can crowd out the others.
+ * Divides the connections of a server among its peers, so that no peer can use up the connections of the others.
  *
  * Unknown peers are counted by address. At a limit, one of their connections is closed to admit a new one. It comes
  * from the same address or, if the server is full, from the address with the most connections. The connection of median

@@ -2,7 +2,10 @@ import type { Socket } from 'node:net'
 import type { Server } from 'node:tls'
 import { endOf } from './connection-slots.ts'
 
-/** The first message of a TLS client usually has a few hundred bytes, and may have a few thousand. */
+/**
+ * The size limit for the first message of a TLS client. That message usually has a few hundred bytes, and may have a
+ * few thousand.
+ */
 const MAX_GREETING_BYTES = 16_384
 
 /** After this many new connections in a row, a handshake starts even though more are arriving. */
@@ -10,13 +13,13 @@ const MAX_ARRIVALS = 64
 
 /**
  * Closes each connection whose handshake is not complete `timeoutMs` after its arrival. The `handshakeTimeout` of Node
- * is not enough: it starts only when the handshake has its turn, and a server of `node:tls` only reports it.
+ * is not enough: it starts only when the handshake leaves the queue, and a server of `node:tls` only reports it.
  */
 export function limitHandshakes(server: Server, timeoutMs: number): void {
   const stops = new Map<string, () => void>()
   server.on('connection', (socket: Socket) => {
     const end = endOf(socket)
-    // Connections on a Unix socket have no ports that tell them apart. The timeout of Node closes those.
+    // Connections on a Unix socket have no ports that tell them apart. Node's own timeout closes those connections.
     stops.get(end)?.()
     if (socket.destroyed) return
     const late = setTimeout(() => socket.destroy(), timeoutMs)
@@ -40,7 +43,7 @@ export interface HandshakesOptions {
   readonly whenIdle?: (next: () => void) => void
 }
 
-/** Queues the handshake of a connection, and calls `begin` in its turn. */
+/** Queues the handshake of a connection, and calls `begin` when that handshake is next. */
 export type Handshakes = (socket: Socket, begin: () => void) => void
 
 /**

@@ -13,7 +13,7 @@ import { clientsOf, type LinkTrust, type ManagerLink } from '../agent/manager-li
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
-/** The node protocol in this process, without a network: for the tests of a host. */
+/** Serves the node protocol in this process, without a network. It is meant for the tests of an application. */
 export interface LocalSwarmServer extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
   /**
    * Replaces {@link openManagerLink}. The server verifies the node's certificate as usual. The node does not verify the

@@ -10,7 +10,7 @@ interface ShareLimits {
 }
 
 /**
- * The share of a connection without a certificate. A joining node sends one request at a time, and the largest is a
+ * The quota of a connection without a certificate. A joining node sends one request at a time, and the largest is a
  * certificate request.
  */
 const UNKNOWN_PEER_SHARE: ShareLimits = {
@@ -22,7 +22,7 @@ const UNKNOWN_PEER_SHARE: ShareLimits = {
   requestMs: 10_000,
 }
 
-/** The share of a node, over all its connections. It fits two requests of the largest size. */
+/** Returns the quota of a node, over all its connections. It fits two requests of the largest size. */
 const nodeShareLimits = (calls: number): ShareLimits => ({
   calls,
   // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
@@ -31,10 +31,10 @@ const nodeShareLimits = (calls: number): ShareLimits => ({
   requestMs: 60_000,
 })
 
-/** Tracks how much of its share a peer uses. */
+/** Tracks how much of its quota of calls and memory a peer uses. */
 export interface PeerShare {
   readonly requestMs: number
-  /** Counts a new call. Returns false if the limit of open calls is reached. After true, `end` must be called. */
+  /** Counts a new call. Returns false if the limit of open calls is reached. If it returns true, call `end` later. */
   begin(): boolean
   readonly end: () => void
   /** Reserves memory for a request. Returns false if too little is left. */
@@ -71,10 +71,10 @@ class Share implements PeerShare {
   }
 }
 
-/** The shares of all connected peers. */
+/** The quotas of all connected peers. */
 export interface PeerShares {
   /**
-   * Returns the share for a new connection. All connections of a node use one share. Each anonymous connection has its
+   * Returns the quota for a new connection. All connections of a node use one quota. Each anonymous connection has its
    * own.
    */
   readonly enter: (nodeId: string | null) => PeerShare

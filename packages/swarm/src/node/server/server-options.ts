@@ -6,14 +6,14 @@ import type { ServerLimits } from '../limits.ts'
 
 /** Options of {@link createSwarmServer}. */
 export interface SwarmServerOptions {
-  /** Usually made by {@link createSwarmRoutes}. */
+  /** The gRPC routes, usually from {@link createSwarmRoutes}. */
   readonly routes: (router: ConnectRouter) => void
   /**
    * Authenticates the peer, once when the connection opens. Returns `null` for a caller without a certificate. If it
    * throws, the connection is closed. Usually `peerOf` of `@leastwise/identity/node`.
    */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
-  /** The same authorizer as the routes use; {@link SwarmServer.recheck} asks it about every open connection. */
+  /** The same authorizer that the routes use. {@link SwarmServer.recheck} calls it for every open connection. */
   readonly authorize: Authorizer
   readonly limits?: Partial<ServerLimits>
   /**
@@ -30,7 +30,7 @@ export interface SwarmServerOptions {
 
 /** One open connection. */
 export interface ServedSession {
-  /** `null` for a caller without a certificate. */
+  /** The authenticated peer; `null` for a caller without a certificate. */
   readonly peer: PeerIdentity | null
   readonly address: string
 }
@@ -40,6 +40,6 @@ export interface RefusedConnection {
   readonly address: string
   /** Set if the connection belonged to an authenticated node. */
   readonly nodeId?: string
-  /** What `identify` threw, or `CONNECTIONS_TOO_MANY`. */
+  /** The error that `identify` threw, or `CONNECTIONS_TOO_MANY`. */
   readonly error: unknown
 }

@@ -18,22 +18,22 @@ import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakes, limitHandshakes } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
-/** The node protocol on a host's server. */
+/** Serves the node protocol on the application's own server. */
 export interface SwarmServer {
   /**
-   * Settings that the server needs; spread them into `tls.createServer` or `http2.createSecureServer` beside key,
-   * certificate and `ca`. Callers without a certificate get through the handshake because that is how a node asks for
-   * its first one.
+   * The settings that the server needs. Spread them into the options of `tls.createServer` or
+   * `http2.createSecureServer`, together with the key, the certificate and `ca`. Callers without a certificate pass the
+   * handshake, because a node must be able to ask for its first certificate.
    */
   readonly serverOptions: SecureServerOptions
   /**
-   * Serves the protocol on a host's server. Each server can be attached only once. With a `node:tls` server, a
+   * Serves the protocol on the application's server. Each server can be attached only once. With a `node:tls` server, a
    * connected node needs less memory and processor time than with a `node:http2` server.
    */
   readonly attach: (server: Server | Http2SecureServer) => void
   /**
-   * Asks the authorizer about every open connection again and closes those that it refuses. Their streams end at once.
-   * Call it whenever membership changes.
+   * Authorizes every open connection again, and closes the connections that are refused. Their streams end at once.
+   * Call it whenever the membership changes.
    *
    * @returns The peers that were disconnected.
    */
@@ -45,7 +45,8 @@ export interface SwarmServer {
 }
 
 /**
- * How many bytes of a request a peer may send before they are read. For an unknown peer, a certificate request fits.
+ * How many bytes of a request a peer may send before the server reads them. For an unauthenticated peer, this fits a
+ * certificate request.
  */
 const UNKNOWN_PEER_WINDOW_BYTES = 16_384
 const MEMBER_WINDOW_BYTES = 65_535
@@ -53,7 +54,7 @@ const MEMBER_WINDOW_BYTES = 65_535
 const isHttp2 = (server: Server): server is Http2SecureServer => 'updateSettings' in server
 
 /**
- * Mounts the node protocol into a host's own TLS server.
+ * Mounts the node protocol into the application's own TLS server.
  *
  * `attach` also takes a server of `node:http2`, which needs more memory and processor time for each node.
  *
@@ -93,7 +94,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.setTimeout(limits.firstCallTimeoutMs, () => {
       session.destroy()
     })
-    // A node's connection may be idle for long. An anonymous connection has no reason to be.
+    // A node's connection may be idle for a long time. An anonymous connection has no reason to be idle.
     session.once('stream', () => {
       session.setTimeout(member !== null ? 0 : limits.anonymousIdleMs)
     })
@@ -181,7 +182,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     serverOptions,
     attach: (server) => {
       if (servers.has(server)) throw new TypeError('this server is attached already, attach each server once')
-      // The first listener is the server's own, which starts the handshake. The host's listeners still see every
+      // The first listener is the server's own, which starts the handshake. The application's listeners still see every
       // connection.
       const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
       if (begin === undefined) throw new TypeError('expected a server that serves TLS')

@@ -9,8 +9,9 @@ export interface ConnectionSharing extends PlaceLimits {
 }
 
 /**
- * Divides the connections of a host's own TLS server among its peers, as {@link createSwarmServer} does. Anonymous
- * callers then cannot crowd out peers that have a certificate. Call it before the server listens.
+ * Divides the connections of the application's own TLS server among its peers, as {@link createSwarmServer} does.
+ * Anonymous callers then cannot use up the connections of peers that have a certificate. Call it before the server
+ * listens.
  */
 export function shareConnections(server: Server, { nameOf, ...limits }: ConnectionSharing): void {
   const slots = createConnectionSlots(limits)

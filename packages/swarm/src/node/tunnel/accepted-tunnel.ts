@@ -4,13 +4,13 @@ import { Tunnel } from './tunnel.ts'
 
 let accepted = 0
 
-/** A tunnel on the manager's side. It has the members of a TCP socket that the limits for connections use. */
+/** A tunnel on the manager's side. It imitates the properties of a TCP socket that the connection limits use. */
 export class AcceptedTunnel extends Tunnel {
   /** The URL at which the tunnel was accepted. */
   readonly url: string
   /** The address of the TCP peer, which is usually the proxy. Forwarded headers can be forged, and are not read. */
   readonly remoteAddress: string
-  /** A serial number that identifies the connection. A Unix socket has no ports. */
+  /** A serial number that identifies the connection in place of a port, because a Unix socket has no ports. */
   readonly remotePort: number = ++accepted
   readonly localAddress: string
   readonly localPort = 0

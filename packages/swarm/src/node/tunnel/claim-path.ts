@@ -2,9 +2,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 
-/** Takes some requests of an HTTP server before the server's listeners see them. */
+/** A path of an HTTP server whose requests are handled here, before the server's own listeners see them. */
 export interface Claim {
-  /** Two claims on one server cannot have the same path. */
+  /** The claimed path. Two claims on one server cannot have the same path. */
   readonly path: string
   readonly matches: (request: IncomingMessage) => boolean
   readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void
@@ -16,7 +16,7 @@ type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) 
 
 const claimsByServer = new WeakMap<Server, Map<string, Claim>>()
 
-/** Node emits `upgrade` only if the event has a listener. */
+/** An empty listener. Node emits `upgrade` only if the event has a listener. */
 const enableUpgrades = (): void => undefined
 
 /**
@@ -35,8 +35,8 @@ function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex
 }
 
 /**
- * Routes the server's events through its claims. A listener would not do, because all listeners get each event, and
- * WebSocket libraries answer or close upgrades for paths that they do not know.
+ * Intercepts the server's events for the claimed paths. An ordinary listener is not enough: all listeners get each
+ * event, and WebSocket libraries answer or close upgrades for paths that they do not know.
  */
 function intercept(server: HttpServer): Map<string, Claim> {
   const claims = new Map<string, Claim>()

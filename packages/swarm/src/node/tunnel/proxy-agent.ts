@@ -33,7 +33,8 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
   const { getProxyForUrl } = await import('proxy-from-env')
   const named = getProxyForUrl(url)
   if (named === '') return null
-  // The library gives a value without a scheme that of the target. Other tools read it as `http:`.
+  // The library gives a proxy URL without a scheme the scheme of the target. Other tools assume `http:`, so this code
+  // does too.
   const text = Object.values(process.env).includes(named) ? named : named.replace(/^https:/, 'http:')
   const proxy = URL.canParse(text) ? new URL(text) : null
   // With an unescaped `/`, `?` or `#` in the password, the credentials would be parsed as host and port.

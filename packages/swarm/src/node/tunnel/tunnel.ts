@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream'
 import type { ClientOptions, ServerOptions, WebSocket } from 'ws'
 
-/** The callers that a manager serves at its URL. */
+/** The kinds of clients that a manager serves at its URL. */
 export type TunnelService = 'nodes' | 'operators'
 
 /** The WebSocket subprotocol that selects a service. */
@@ -21,15 +21,20 @@ export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, Setting> = {
   autoPong: false,
 }
 
-/** Proxies close idle connections, some after 30 seconds. Each side sends its own pings. */
+/**
+ * The interval between two pings. Proxies close idle connections, some after 30 seconds. Each side sends its own pings.
+ */
 const PING_MS = 20_000
 
-/** TCP keep-alive reaches only the proxy, so a peer is gone after this many ping periods without a frame. */
+/**
+ * A peer counts as disconnected after this many ping periods without a frame. TCP keep-alive cannot detect that,
+ * because it reaches only the proxy.
+ */
 const MAX_SILENT_PERIODS = 3
 
 const connectionError = (code: string, message: string): Error => Object.assign(new Error(message), { code })
 
-/** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} has got an open WebSocket. */
+/** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} is called with an open WebSocket. */
 export class Tunnel extends Duplex {
   #socket: WebSocket | null = null
   /** The write or the end that waits for the WebSocket. */
@@ -39,7 +44,8 @@ export class Tunnel extends Duplex {
   #isPonging = false
 
   constructor() {
-    // TLS destroys the tunnel. If the tunnel closed at the end of its input, TLS would discard data that is still unread.
+    // The TLS socket destroys the tunnel. If the tunnel closed itself at the end of its input, TLS would discard data
+    // that is still unread.
     super({ allowHalfOpen: false, autoDestroy: false })
     // An error before TLS has taken the stream must not end the process.
     this.on('error', () => undefined)
@@ -71,7 +77,7 @@ export class Tunnel extends Duplex {
       this.push(null)
     })
     this.#pings = setInterval(() => {
-      // A paused socket cannot hear its peer.
+      // A paused socket receives no frames, so its silence does not count.
       this.#silentPeriods = socket.isPaused ? 0 : this.#silentPeriods + 1
       if (this.#silentPeriods > MAX_SILENT_PERIODS) this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
       else if (socket.bufferedAmount === 0) socket.ping()

@@ -2,7 +2,7 @@ import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import { TunnelError } from '../../errors.ts'
 import { CODE_TRAILER, codeOf } from '../../wire/status.ts'
 
-// These errors repeat no text of the answer, because nothing has authenticated its sender.
+// These errors never quote the server's answer, because its sender is not authenticated.
 
 const UPGRADE_REQUIRED = 426
 const PROXY_AUTHENTICATION_REQUIRED = 407
