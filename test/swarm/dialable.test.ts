@@ -23,6 +23,12 @@ describe('an address of a manager', () => {
       peer('a:1'),
     ])
   })
+
+  it('is a URL only for a node that came through a URL', () => {
+    const managers = [peer('a:1'), peer('https://b/c'), peer('d:1')] as const
+    expect(withDialableAddresses(managers, 'a:1')).toEqual([peer('a:1'), peer('d:1')])
+    expect(withDialableAddresses(managers, 'https://a/c')).toEqual([peer('https://a/c'), peer('https://b/c')])
+  })
 })
 
 it.each([['0.0.0.0:2377'], ['[::]:0']])(

@@ -14,6 +14,14 @@ describe('the list of managers', () => {
     expect(managerList.decide(fewer, announce(65))).toHaveLength(1)
   })
 
+  it('refuses a URL while another manager runs a release that would pass it to every node', () => {
+    const older = { type: 'manager-announced', nodeId: 'm1', address: 'a:1', reads: 2 } as const
+    const managers = managerList.evolve(managerList.initial, older)
+    const announce = { type: 'announce', address: 'https://app.example/leastwise' } as const
+    expect(() => managerList.decide(managers, { ...announce, nodeId: 'm2' })).toThrowCode('MANAGER_TOO_OLD')
+    expect(managerList.decide(managers, { ...announce, nodeId: 'm1' })).toHaveLength(1)
+  })
+
   it("records each manager's event generation, also when a snapshot of release 0.1 omitted it", () => {
     const told = { type: 'announce', nodeId: 'm1', address: 'a:1' } as const
     const first = managerList.decide(managerList.initial, told).reduce(managerList.evolve, managerList.initial)

@@ -1,21 +1,24 @@
 import { codeOf } from '../../errors.ts'
-import { parseAddress } from '../../system/address.ts'
+import { parseAddress, parseHostAndPort } from '../../system/address.ts'
 
-const ADDRESS_OPTIONS = /^--(?:advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
+const ADDRESS_OPTIONS = /^--(advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
 /** A longer value may be a token in place of an address, so it is not repeated. */
 const MAX_SHOWN_CHARS = 60
+/** A token, a key, or a URL with a user, a query or a fragment. */
+const CREDENTIALS = /SWM(?:TKN|KEY)|[@?#]/i
 
 /** Returns the option value that is an invalid address; null if there is none or it is not safe to repeat. */
 export function wrongAddressIn(words: readonly string[]): string | null {
   for (const [at, word] of words.entries()) {
     const option = ADDRESS_OPTIONS.exec(word)
     if (option === null) continue
-    for (const text of (option[1] ?? words[at + 1] ?? '').split(','))
+    const parse = option[1] === 'join' || option[1] === 'manager' ? parseAddress : parseHostAndPort
+    for (const text of (option[2] ?? words[at + 1] ?? '').split(','))
       try {
-        parseAddress(text)
+        parse(text)
       } catch (error) {
         if (codeOf(error) === 'ADDRESS_INVALID')
-          return text.length > MAX_SHOWN_CHARS || /SWM(?:TKN|KEY)/i.test(text) ? null : text
+          return text.length > MAX_SHOWN_CHARS || CREDENTIALS.test(text) ? null : text
       }
   }
   return null

@@ -1,10 +1,21 @@
 import type { Duplex } from 'node:stream'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { patientConnect } from '@leastwise/identity/node'
 import { checkManagerUrl } from '../../agent/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
+
+/** Tells the proxy agent the target. It would check the certificate of an IP address against the name `localhost`. */
+function targetOptions(url: string): object {
+  const { hostname, protocol } = new URL(url)
+  const host = hostname.replace(/^\[|\]$/g, '')
+  return {
+    secureEndpoint: protocol === 'https:',
+    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
+  }
+}
 
 async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
   const opening = new AbortController()
@@ -15,10 +26,10 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
   const [{ WebSocket }, proxy] = await Promise.all([import('ws'), forwardProxyFor(url, opening.signal)])
   if (tunnel.destroyed) return
   let hasUpgraded = false
-  const options = { ...WEBSOCKET_OPTIONS, ...patientConnect, secureEndpoint: url.startsWith('https:') }
   const socket = new WebSocket(url, subprotocol, {
-    ...options,
-    ...(proxy === null ? {} : { agent: proxy.agent }),
+    ...WEBSOCKET_OPTIONS,
+    ...patientConnect,
+    ...(proxy === null ? {} : { agent: proxy.agent, ...targetOptions(url) }),
     followRedirects: false,
     finishRequest: (request) => {
       request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {

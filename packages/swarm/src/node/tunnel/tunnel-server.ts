@@ -61,7 +61,9 @@ export async function createTunnelServer(options: {
       )
     },
     onRequest: (response) => {
-      response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', upgrade: 'websocket' })
+      // HTTP/2 forbids this header, and Node throws for it.
+      const upgrade = response.req.httpVersionMajor === 1 ? { upgrade: 'websocket' } : {}
+      response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', ...upgrade })
       response.end(UPGRADE_MISSING)
     },
     onUpgrade: (request, socket, head) => {

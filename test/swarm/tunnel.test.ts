@@ -1,0 +1,278 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type RequestListener, request, type ServerResponse } from 'node:http'
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
+import { createServer as createTcpServer, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { buffer, text } from 'node:stream/consumers'
+import { createServer as createTlsServer } from 'node:tls'
+import { inspect } from 'node:util'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import { createTunnelServer, openTunnel } from '@leastwise/swarm/node'
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { listenForTest, setProxyVariables, startForwardProxy } from '../support/forward-proxy.ts'
+import { until } from '../support/until.ts'
+
+const SUBPROTOCOL = 'leastwise.nodes.v1'
+
+beforeEach(() => {
+  setProxyVariables()
+})
+
+const describeRequest: RequestListener = (asked, response) => {
+  void text(asked).then((body) => response.end(`application ${asked.url} ${body}`))
+}
+
+/** An application with a tunnel server whose tunnels reach the test without TLS. */
+async function startApplication(path = '/cluster', options: object = {}) {
+  const server = createServer(describeRequest)
+  const origin = `http://${await listenForTest(server)}`
+  const url = origin + path
+  const tunnels = await createTunnelServer({ url, ...options })
+  const inner = createTlsServer().removeAllListeners('connection')
+  tunnels.serve('nodes', inner)
+  tunnels.attach(server)
+  onTestFinished(async () => {
+    await tunnels.close({ graceMs: 0 })
+  })
+  const accepted = async (): Promise<Duplex> => ((await once(inner, 'connection')) as [Duplex])[0]
+  const pair = async (): Promise<readonly [Duplex, Duplex]> => {
+    const near = openTunnel(url, 'nodes')
+    onTestFinished(() => void near.destroy())
+    return [near, await accepted()]
+  }
+  return { server, origin, url, tunnels, accepted, pair }
+}
+
+async function failureAt(url: string): Promise<Error & { readonly code: string }> {
+  const [error] = (await once(openTunnel(url, 'nodes'), 'error')) as [Error & { readonly code: string }]
+  return error
+}
+
+const closed = async (stream: Duplex | WebSocket): Promise<unknown> =>
+  await new Promise((resolve) => {
+    stream.once('close', resolve)
+  })
+
+describe('a tunnel', () => {
+  it('carries a write of several messages, and then its end', async () => {
+    const [near, far] = await (await startApplication()).pair()
+    const bytes = randomBytes(300_000)
+    near.end(bytes)
+    expect((await buffer(far)).equals(bytes)).toBe(true)
+  })
+
+  it('holds the writer back while the reader does not read', async () => {
+    const [near, far] = await (await startApplication()).pair()
+    const [chunk, count] = [Buffer.alloc(65_536), 512]
+    for (let at = 0; at < count; at += 1) far.write(chunk)
+    let before = -1
+    await until('the writes stall', () => before === (before = far.writableLength) && near.readableLength > 0)
+    expect(far.writableLength).toBeGreaterThan(0)
+    expect(near.readableLength).toBeLessThan(8 * chunk.length)
+    far.end()
+    expect((await buffer(near)).length).toBe(count * chunk.length)
+  })
+
+  it.each([
+    ['a message over 64 KiB', Buffer.alloc(65_537)],
+    ['a text message', 'text'],
+  ])('closes at %s, and negotiates no compression', async (_, message) => {
+    const { url, accepted } = await startApplication()
+    const client = new WebSocket(url, SUBPROTOCOL, { perMessageDeflate: true }).on('error', () => undefined)
+    const [far] = await Promise.all([accepted(), once(client, 'open')])
+    expect(client.extensions).toBe('')
+    client.send(message)
+    await closed(far)
+    expect(far.readableLength).toBe(0)
+  })
+
+  it('sends pings while it is idle, and closes when the peer stays silent', async () => {
+    const { url, accepted } = await startApplication()
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const client = new WebSocket(url, SUBPROTOCOL, { autoPong: false })
+    const [far] = await Promise.all([accepted(), once(client, 'open')])
+    for (let period = 0; period < 5; period += 1) {
+      vi.advanceTimersByTime(20_000)
+      await once(client, 'ping')
+      client.ping()
+      await once(client, 'pong')
+    }
+    vi.advanceTimersByTime(60_000)
+    expect(far.destroyed).toBe(false)
+    vi.advanceTimersByTime(20_000)
+    expect(far.destroyed).toBe(true)
+  })
+
+  it('has the address of the TCP peer, whatever forwarded headers say', async () => {
+    const { url, accepted } = await startApplication()
+    const headers = { 'x-forwarded-for': '10.1.1.1', 'x-real-ip': '10.1.1.1', forwarded: 'for=10.1.1.1' }
+    new WebSocket(url, SUBPROTOCOL, { headers }).on('error', () => undefined)
+    expect(await accepted()).toMatchObject({ remoteAddress: '127.0.0.1' })
+  })
+
+  it('is refused on a public address of the machine, unless the manager is exposed', async () => {
+    const appearPublic = (socket: Socket) => Object.defineProperty(socket, 'localAddress', { value: '203.0.114.7' })
+    const guarded = await startApplication()
+    guarded.server.on('connection', appearPublic)
+    expect((await failureAt(guarded.url)).message).toContain('dangerouslyExposeManagerToTheInternet')
+    const exposed = await startApplication('/cluster', { [dangerouslyExposeManagerToTheInternet]: true })
+    exposed.server.on('connection', appearPublic)
+    expect((await exposed.pair())[1].destroyed).toBe(false)
+  })
+})
+
+describe('the application beside a tunnel server', () => {
+  const ask = async (url: string, headers: Record<string, string> = {}, body = ''): Promise<string> => {
+    const sent = request(url, { method: 'POST', headers, agent: false }).end(body)
+    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    return `${response.statusCode} ${await text(response)}`
+  }
+
+  it('gets the requests for other paths, and a plain request for the path gets 426', async () => {
+    const { origin, url } = await startApplication()
+    expect(await ask(`${url}s`)).toBe('200 application /clusters ')
+    expect(await ask(`${origin}/cluster/jobs`)).toBe('200 application /cluster/jobs ')
+    expect(await ask(`${url}/?a=b`)).toMatch(/^426 .*Upgrade/)
+  })
+
+  it('survives a request for the path over HTTP/2, which gets 426', async () => {
+    const server = createHttp2Server()
+    ;(await startApplication()).tunnels.attach(server)
+    const session = connectHttp2(`http://${await listenForTest(server)}`).on('error', () => undefined)
+    expect((await once(session.request({ ':path': '/cluster' }), 'response'))[0]).toMatchObject({ ':status': 426 })
+    session.destroy()
+  })
+
+  it('keeps its home page when the URL has no path', async () => {
+    const { origin, pair } = await startApplication('')
+    expect(await ask(origin)).toBe('200 application / ')
+    expect((await pair())[1].destroyed).toBe(false)
+  })
+
+  it('gets an offer of h2c as an ordinary request with its body, if it has no upgrade listener', async () => {
+    const { origin } = await startApplication()
+    expect(await ask(`${origin}/a`, { connection: 'Upgrade', upgrade: 'h2c' }, 'body')).toBe('200 application /a body')
+  })
+
+  it.each([{}, { path: '/live' }])('keeps its WebSocket server with the options %j', async (options) => {
+    const { server, origin, pair } = await startApplication()
+    const own = new WebSocketServer({ server, ...options }).on('connection', (socket) => {
+      socket.send('hello')
+    })
+    const [near, far] = await pair()
+    near.end('through')
+    expect(await text(far)).toBe('through')
+    expect(own.clients.size).toBe(0)
+    const client = new WebSocket(`${origin}/live`).on('error', () => undefined)
+    expect(String((await once(client, 'message'))[0])).toBe('hello')
+  })
+
+  it('gets the path back when the tunnel server closes, and open tunnels end', async () => {
+    const { server, url, tunnels, pair } = await startApplication()
+    const second = await createTunnelServer({ url })
+    expect([tunnels.attach(server), second.attach(server)]).toEqual([true, false])
+    const [near] = await pair()
+    await Promise.all([tunnels.close({ graceMs: 0 }), once(near.resume(), 'end')])
+    expect(server.listenerCount('upgrade')).toBe(0)
+    expect(await ask(url)).toBe('200 application /cluster ')
+    expect(second.attach(server)).toBe(true)
+    expect(await failureAt(url)).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+  })
+})
+
+describe('the error of a tunnel that does not open', () => {
+  it.each([
+    [200, 'UPGRADE_REFUSED', 'manager.http.attach'],
+    [302, 'UPGRADE_REFUSED', 'redirects are not followed'],
+    [403, 'UPGRADE_REFUSED', 'login or firewall'],
+    [404, 'UPGRADE_REFUSED', 'HTTP 404 Not Found'],
+    [426, 'UPGRADE_MISSING', 'without its Upgrade header'],
+    [429, 'MANAGER_UNREACHABLE', 'HTTP 429'],
+    [502, 'MANAGER_UNREACHABLE', 'HTTP 502 Bad Gateway'],
+  ])('names the cause of HTTP %i, and repeats nothing of the page', async (status, code, words) => {
+    const answer = vi.fn((_: IncomingMessage, response: ServerResponse) =>
+      response.writeHead(status, 'forged', { location: '/forged' }).end('forged'),
+    )
+    const error = await failureAt(`http://${await listenForTest(createServer(answer))}/cluster`)
+    expect([error.code, answer.mock.calls.length]).toEqual([code, 1])
+    expect(error.message).toContain(words)
+    expect(error.message).not.toContain('forged')
+  })
+
+  it("says that a WebSocket is not a manager's", async () => {
+    const server = createServer()
+    const own = new WebSocketServer({ server })
+    onTestFinished(() => {
+      own.close()
+    })
+    expect((await failureAt(`http://${await listenForTest(server)}`)).message).toContain('is not that of a manager')
+  })
+
+  it('says that the server speaks another protocol', async () => {
+    const host = await listenForTest(createTcpServer((socket) => socket.end('SSH-2.0-server\r\n')))
+    for (const scheme of ['http', 'https'])
+      expect((await failureAt(`${scheme}://${host}`)).message).toContain('speaks another protocol')
+  })
+
+  it.each(['https://user:password@127.0.0.1/a', 'https://127.0.0.1/a?b', 'ftp://127.0.0.1', 'https://'])(
+    'is ADDRESS_MALFORMED for %s',
+    (url) => {
+      expect(() => openTunnel(url, 'nodes')).toThrowCode('ADDRESS_MALFORMED')
+    },
+  )
+})
+
+describe('a forward proxy', () => {
+  it('carries the tunnel with the credentials of its URL, unless NO_PROXY names the host', async () => {
+    const [{ pair }, { host, requests }] = await Promise.all([startApplication(), startForwardProxy()])
+    setProxyVariables({ HTTP_PROXY: `http://al:p%40ss@${host}` })
+    const [near, far] = await pair()
+    near.end('through')
+    expect(await text(far)).toBe('through')
+    expect(requests.map(({ headers }) => headers['proxy-authorization'])).toEqual([`Basic ${btoa('al:p@ss')}`])
+    setProxyVariables({ HTTP_PROXY: `http://${host}`, NO_PROXY: 'other.test, 127.0.0.1' })
+    await pair()
+    expect(requests).toHaveLength(1)
+  })
+
+  it.each([
+    [407, 'UPGRADE_REFUSED'],
+    [403, 'UPGRADE_REFUSED'],
+    [503, 'MANAGER_UNREACHABLE'],
+  ])('is named with its status %i, and without its password', async (status, code) => {
+    const [{ origin }, { host }] = await Promise.all([startApplication(), startForwardProxy(status)])
+    // A value without a scheme is a plain HTTP proxy, also for an HTTPS target.
+    setProxyVariables({ HTTPS_PROXY: `al:hunter2@${host}` })
+    const error = await failureAt(origin.replace('http', 'https'))
+    expect(error.code).toBe(code)
+    expect(error.message).toMatch(new RegExp(`^the proxy ${host} answered CONNECT .* HTTP ${status}`))
+    expect(inspect(error)).not.toContain('hunter2')
+  })
+
+  it.each([
+    'socks5://al:hunter2@HOST',
+    'http://al:hunter2/@HOST',
+    'http://al:hunter2%@HOST',
+    'http://HOST/hunter2@HOST',
+  ])('is refused as %s, and the error has no password', async (form) => {
+    const [{ url }, { host, requests }] = await Promise.all([startApplication(), startForwardProxy()])
+    setProxyVariables({ HTTP_PROXY: form.replaceAll('HOST', host) })
+    const error = await failureAt(url)
+    expect([error.code, requests]).toEqual(['UPGRADE_REFUSED', []])
+    expect(inspect(error)).not.toContain('hunter2')
+  })
+
+  it('is disconnected when the tunnel is closed before the proxy has answered', async () => {
+    const { url } = await startApplication()
+    const silent = createTcpServer()
+    setProxyVariables({ HTTP_PROXY: `http://${await listenForTest(silent)}` })
+    const tunnel = openTunnel(url, 'nodes')
+    const [socket] = (await once(silent, 'connection')) as [Socket]
+    tunnel.destroy()
+    await closed(socket.resume())
+    expect(socket.destroyed).toBe(true)
+  })
+})
