@@ -26,7 +26,7 @@ const EVERYDAY = ['status', 'task', 'secret', 'node', 'token'] as const
 
 const ABOUT_MANAGERS = [
   ['--data DIR', 'the manager of this machine with that directory; $LEASTWISE_DATA unless given'],
-  ['--manager HOST:PORT', 'a manager elsewhere'],
+  ['--manager HOST:PORT', 'a manager elsewhere, or its URL'],
   ['--identity FILE', 'your identity there: a file of operator request and operator issue'],
   ['--postgres', 'the replicas in the database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY'],
   ['--trust-root FILE', 'ask only managers for whom the operators with this root have signed'],
