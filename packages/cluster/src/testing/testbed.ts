@@ -151,7 +151,15 @@ export function createTestbed(): Testbed {
     const closeNode = async (): Promise<void> => {
       await keepAlive(node.close())
     }
-    return { ...node, close: closeNode, [Symbol.asyncDispose]: closeNode }
+    const leave = async (): Promise<void> => {
+      await keepAlive(node.leave())
+    }
+    // A test may open thousands of nodes, one after the other.
+    const forget = (): void => {
+      openings.nodes.delete(opening)
+    }
+    node.closed.then(forget, forget)
+    return { ...node, leave, close: closeNode, [Symbol.asyncDispose]: closeNode }
   }
 
   const close = async (): Promise<void> => {

@@ -1,10 +1,13 @@
-import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, parseNodeId } from '@leastwise/identity'
+import { readFileSync } from 'node:fs'
+import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, nodeOf, parseNodeId } from '@leastwise/identity'
+import { listTokens } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { checkRoomForRemoval } from '../../../../packages/cluster/src/manager/nodes/temporary/departure.ts'
 import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
+import { absenceOf } from '../../../../packages/cluster/src/manager/state/parts/absences.ts'
 import { snapshotOf } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { applyEntry, inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { createFleetRig, idOf, joinCommands, serialOf } from '../../support/fleet-support.ts'
 
 const MINUTE_MS = 60_000
@@ -63,12 +66,12 @@ describe('the time away of a temporary node', () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]
-    manager.presence.elsewhere(other, { nodes: [other, node] })
+    manager.presence.elsewhere(other, { nodes: [node] })
     await run(2 * AWAY_MS)
     manager.presence.elsewhere(other, null)
     await run(2 * AWAY_MS)
     expect(isMember(node)).toBe(true)
-    manager.presence.elsewhere(other, { nodes: [other] })
+    manager.presence.elsewhere(other, { nodes: [] })
     await run(AWAY_MS + MINUTE_MS)
     expect(isMember(node)).toBe(false)
   })
@@ -161,6 +164,18 @@ describe('the state of a cluster with temporary nodes', () => {
       await run(2 * HOUR_MS, AWAY_MS)
     }
     expect([isMember(temporary), store.state().evictions.size]).toEqual([false, 4])
+  })
+
+  it('is read as release 0.3 stored it, from the log and from a snapshot', () => {
+    const file = new URL('../../../vectors/cluster/temporary-nodes.json', import.meta.url)
+    const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
+    const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
+    for (const { tokens, membership, absences } of [replayed, inSnapshot(Buffer.from(stored.snapshot))]) {
+      expect(listTokens(tokens, 0)).toMatchObject([{ id: idOf(7), removeAfterMs: DAY_MS }])
+      expect(nodeOf(membership, idOf(1))).toMatchObject({ tokenId: idOf(7), removeAfterMs: DAY_MS })
+      expect([1, 2].map((number) => absenceOf(absences, idOf(number))?.awayMs)).toEqual([HOUR_MS, undefined])
+      expect(absences.past).toBe(1000)
+    }
   })
 
   it('admits no more of them when their evictions could fill the list', () => {

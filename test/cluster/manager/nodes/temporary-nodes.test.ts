@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { Manager, NewToken } from '@leastwise/cluster'
 import { createTestbed, type Testbed } from '@leastwise/cluster/testing'
 import { describe, expect, it } from 'vitest'
@@ -90,6 +91,26 @@ describe('a temporary node', () => {
     expect(workersOf(next)).toEqual([back.id, gone.id])
     await bed.advance(HOUR_MS + AWAY_MS)
     expect(workersOf(next)).toEqual([back.id])
+  })
+
+  it('is not removed while its tasks have their grace period', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await fleet(bed)
+    const node = await open('a')
+    const begun = new EventTarget()
+    node.run(async () => {
+      begun.dispatchEvent(new Event('begun'))
+      await once(begun, 'end')
+    })
+    await Promise.all([once(begun, 'begun'), manager.tasks.create({ spec: {}, stopGraceMs: HOUR_MS })])
+    const closing = node.close()
+    await expect.poll(() => manager.nodes.list({ id: node.id })[0]?.state, { timeout: 20_000 }).toBe('disconnected')
+    await bed.advance(2 * AWAY_MS)
+    expect(workersOf(manager)).toEqual([node.id])
+    begun.dispatchEvent(new Event('end'))
+    await closing
+    await bed.advance(AWAY_MS + MINUTE_MS)
+    expect(workersOf(manager)).toEqual([])
   })
 
   it('is not removed while all nodes are cut off at once', async () => {

@@ -39,6 +39,7 @@ export async function runWorker(given: Given, profile: Profile): Promise<number>
   // delivered secrets must be wiped before the worker exits.
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
+  const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
   const end = await runNode({
     ...resolveNodeOptions({ ...optionsFrom(workerFlags, given), directory: data, managers: [address], share }),
     token: (need) => tokenFrom(given, need),
@@ -47,9 +48,10 @@ export async function runWorker(given: Given, profile: Profile): Promise<number>
     ...(trust === null ? {} : { trust }),
     echo: process.stderr,
     announce,
+    leaves,
     signal: stop.signal,
   })
-  if (end === 'evicted') throw evictedError()
+  if (end === 'evicted' && !leaves()) throw evictedError()
   print({ event: 'stopped' })
   return 0
 }

@@ -92,6 +92,7 @@ export const workerFlags: readonly Flag<NodeOptions>[] = [
     'at the first start, wait that long for a manager that is not up yet',
     { option: 'waitForManagerMs' },
   ],
+  ['--leave-on-stop', 'at SIGTERM or SIGINT, remove this node from the cluster and delete its identity'],
   ['--secrets DIR', 'where in memory the secrets of tasks lie; /dev/shm unless given'],
   ['--serve HOST:PORT', 'a service for the other nodes of the cluster, which says who asks'],
   [

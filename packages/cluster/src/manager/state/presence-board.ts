@@ -55,6 +55,8 @@ export interface PresenceBoard {
   readonly isCurrent: () => boolean
   /** The other manager that reports the node as connected, or null. */
   readonly managerOf: (nodeId: string) => string | null
+  /** Whether this manager has a current report of another one. */
+  readonly isReporting: (managerId: string) => boolean
   /** Makes each `watchHere` yield the current list again. */
   readonly repeat: () => void
   /** Yields the nodes that are connected to this manager, at once and after each change, until the signal fires. */
@@ -105,6 +107,7 @@ export function createPresenceBoard(
   }
   return {
     managerOf,
+    isReporting: (managerId) => others.has(managerId),
     recall,
     untilSighting: sighted.wake,
     versionOf: (managerId) => versions.get(managerId) ?? null,

@@ -1,6 +1,9 @@
 import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import { DEFAULT_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
+import { valuesOf } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
+import { isBeingStopped, tasksOn } from '../../state/parts/task-records.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 import { suspectsOutage } from './suspect-outage.ts'
 
@@ -49,8 +52,16 @@ export interface AwayCounts {
   readonly isStillAway: (nodeId: string) => boolean
 }
 
+/** A worker that stops shows as disconnected while its tasks have their grace periods. */
+function stopGraceOf({ tasks }: ClusterState, nodeId: string): number {
+  let graceMs = 0
+  for (const task of valuesOf(tasksOn(tasks, nodeId)))
+    if (isBeingStopped(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
+  return graceMs
+}
+
 export function createAwayCounts(
-  presence: Pick<PresenceBoard, 'get' | 'managerOf' | 'seen'>,
+  presence: Pick<PresenceBoard, 'get' | 'isReporting' | 'managerOf' | 'seen'>,
   first: ClusterState,
   startedAt: number,
 ): AwayCounts {
@@ -73,13 +84,13 @@ export function createAwayCounts(
 
   /** Returns how much of the time counts for the node. */
   const countedFor = (nodeId: string, count: Count, passedMs: number): number => {
+    // A silent manager may be cut off from the log, and still serve the node.
+    if (count.manager !== null && presence.isReporting(count.manager)) count.manager = null
     const { heardAt } = presence.seen(nodeId)
     if (!count.isCounting || heardAt !== count.heardAt) {
       Object.assign(count, { awayMs: 0, heardAt, silentMs: 0, isCounting: true })
       return 0
     }
-    // A manager reports itself with its nodes. One that is cut off from the log may still serve the node.
-    if (count.manager !== null && presence.managerOf(count.manager) !== null) count.manager = null
     if (count.manager === null || count.silentMs >= LONGEST_DOUBT_MS) return passedMs
     count.silentMs += passedMs
     return 0
@@ -102,7 +113,8 @@ export function createAwayCounts(
     },
     isStillAway: (nodeId) =>
       presence.get(nodeId) !== 'ready' && presence.seen(nodeId).heardAt === counts.get(nodeId)?.heardAt,
-    count: ({ absences, recoveries }, passedMs, now) => {
+    count: (state, passedMs, now) => {
+      const { absences, recoveries } = state
       const isSuspected = suspectsOutage({ workers, absences, presence, start, joinedAt })
       const isHeld = isSuspected && doubtedMs < LONGEST_DOUBT_MS
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
@@ -116,6 +128,7 @@ export function createAwayCounts(
           Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })
           continue
         }
+        if (saved !== null) count.manager = null
         const countedMs = countedFor(nodeId, count, isHeld ? 0 : passedMs)
         if (countedMs === 0) continue
         // Another manager, or an earlier run of this one, may have counted further.
@@ -123,7 +136,9 @@ export function createAwayCounts(
         const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
         const returnMs = notAfter !== null && notAfter < now ? RECOVERY_MS : Math.min(removeAfterMs, RETURN_MS)
         const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_MS)
-        if (count.awayMs >= limitMs && undisturbedMs >= returnMs) findings.due.push(nodeId)
+        // The first comparison saves a look at the tasks of most nodes.
+        const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + stopGraceOf(state, nodeId)
+        if (isOver && undisturbedMs >= returnMs) findings.due.push(nodeId)
         else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })
       }
       return findings

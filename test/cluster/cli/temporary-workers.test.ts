@@ -1,0 +1,29 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import type { NewTokenAnswer, NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import { copyData, Sandbox } from '../support/cluster-processes.ts'
+
+it('a worker with --leave-on-stop removes itself, and a copy of its directory is refused and wiped', async () => {
+  await using sandbox = new Sandbox()
+  const manager = await sandbox.manager()
+  const flags = ['--uses', 'unlimited', '--ttl', 'unlimited', '--remove-after', '10m', '--data', manager.data, '--json']
+  const made = await sandbox.start(['token', 'create', 'worker', ...flags], { asLeastwise: true }).ended
+  const { id, token, ...terms } = JSON.parse(made.stdout) as NewTokenAnswer
+  expect(terms).toMatchObject({ expiresAt: null, maxUses: null, removeAfterMs: 600_000 })
+  const workers = async () => await manager.call<readonly NodeAnswer[]>('node/ls', { filters: [`token=${id}`] })
+
+  const first = await sandbox.worker(manager, 'pod', { token })
+  await first.process.kill('SIGTERM')
+  expect(await workers()).toMatchObject([{ id: first.nodeId, tokenId: id }])
+  // A process that is killed between its removal and the deletion of its key leaves such a directory.
+  const copy = sandbox.path('copy')
+  copyData(first.data, copy)
+  const worker = await sandbox.worker(manager, 'pod', { token, more: ['--leave-on-stop'] })
+  expect(await worker.process.kill('SIGTERM')).toMatchObject({ code: 0 })
+  expect([await workers(), existsSync(join(worker.data, 'node.key'))]).toEqual([[], false])
+
+  const refused = await sandbox.start(['worker', '--data', copy, '--join', manager.address]).ended
+  expect(refused.stderr).toContain('NODE_EVICTED')
+  expect(existsSync(join(copy, 'node.key'))).toBe(false)
+})
