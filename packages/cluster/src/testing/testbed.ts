@@ -27,7 +27,7 @@ import { createManagerOpener } from './testbed-managers.ts'
  *
  * Options of `openManager` in a testbed:
  *
- * - `directory`: only a name: the same one opens the same manager again.
+ * - `directory`: used only as a name. The same name opens the same manager again.
  * - `listen`, `advertise`: nodes find the manager by the port.
  * - `log`, `operatorListen`, `maxConnections`, `maxConnectionsPerAddress`: validated, and without effect.
  * - `managers`, `token`: refused, because a cluster in a testbed has one manager.
@@ -56,7 +56,9 @@ export interface Testbed extends AsyncDisposable {
   readonly close: () => Promise<void>
 }
 
-/** How long `advance` waits for a node's renewal. The node may have no manager. */
+/**
+ * How long `advance` waits for a node's renewal. The wait is limited because the node may have no reachable manager.
+ */
 const LONGEST_RENEWAL_MS = 2000
 
 /** Returns a function that locks a name, so that each manager or node is open only once. */
@@ -81,7 +83,7 @@ async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promi
   )
 }
 
-/** Makes an empty testbed. Testbeds cannot reach each other. */
+/** Creates an empty testbed. Nodes and managers of different testbeds cannot reach each other. */
 export function createTestbed(): Testbed {
   const clock = createTestClock()
   const network = createMemoryNetwork()
@@ -89,9 +91,9 @@ export function createTestbed(): Testbed {
   const take = createNameLock()
   const startManager = createManagerOpener({ clock, network, sourceCalls, take })
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
-  /** By the id of the node. */
+  /** The connections of each node, by node id. */
   const connectionsOf = new Map<string, NodeConnections>()
-  /** When each open node renews its certificate next. */
+  /** The time of the next certificate renewal of each open node. */
   const renewals = new Map<string, number>()
   const over = createSharedAbort()
   const openings = { managers: new Set<Promise<Pick<Node, 'close'>>>(), nodes: new Set<Promise<Node>>() }

@@ -5,15 +5,15 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 /** The longest DNS name. A node may report a longer name. */
 const MAX_HOST_CHARS = 253
 
-/** What a manager knows of a node besides its state. A field is null if the manager does not know it. */
+/** A node's host name and the time of the last contact with it. A field is null if the manager does not know it. */
 export interface Sighting {
-  /** The host name that the node reported. It is the node's own claim, and may be any string. */
+  /** The host name that the node reported. It is not verified, and may be any string. */
   readonly host: string | null
-  /** When the node was last heard; null while it is connected. */
+  /** The time of the last contact with the node; null while the node is connected. */
   readonly heardAt: number | null
 }
 
-/** What another manager reports. */
+/** Another manager's report of the nodes that are connected to it. */
 export interface PresenceReport {
   readonly nodes: readonly string[]
   /** The nodes' host names, in the same order. */
@@ -23,26 +23,32 @@ export interface PresenceReport {
 
 /** Tracks where nodes are connected: to this manager, or to another manager that reports them. */
 export interface PresenceBoard {
-  /** The node's presence; undefined if no manager has seen the node yet. */
+  /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
   readonly seen: (nodeId: string) => Sighting
-  /** Records a sighting from before the manager's start. The node's presence stays unknown. */
+  /**
+   * Restores a node's host name and time of last contact from the previous run. The node's connection state stays
+   * unknown.
+   */
   readonly recall: (nodeId: string, sighting: Sighting) => void
-  /** Resolves when a sighting may have changed since it last resolved. It serves one caller. */
+  /**
+   * Resolves when a host name or a time of last contact may have changed since it last resolved. Only one caller may
+   * use it.
+   */
   readonly untilSighting: Trigger['wake']
   /** Records a node's host name, and whether it is a Docker engine, which runs images and not programs. */
   readonly named: (nodeId: string, host: string, isEngine?: boolean) => void
   readonly isEngine: (nodeId: string) => boolean
   /**
-   * Records a presence that this manager observed. `heardAt` is when a disconnected node was last heard; the default is
-   * now.
+   * Records a connection state that this manager has observed. `heardAt` is the time of the last contact with a
+   * disconnected node; the default is now.
    */
   readonly set: (nodeId: string, presence: NodePresence, heardAt?: number) => void
   /** Forgets a node that is no longer a member. */
   readonly forget: (nodeId: string) => void
   /** The nodes that are connected to this manager. */
   readonly here: () => readonly string[]
-  /** Records the report of another manager. Null means that it no longer reports. */
+  /** Records the report of another manager. Null means that this other manager no longer reports. */
   readonly elsewhere: (managerId: string, report: PresenceReport | null) => void
   /** The version of another manager; null unless its current report names one. */
   readonly versionOf: (managerId: string) => string | null
@@ -51,7 +57,7 @@ export interface PresenceBoard {
    * be received.
    */
   readonly currentFrom: (at: number) => void
-  /** False while a node may be connected to another manager without this one knowing. */
+  /** Returns false while this manager may not know all nodes that are connected to other managers. */
   readonly isCurrent: () => boolean
   /** The other manager that reports the node as connected, or null. */
   readonly managerOf: (nodeId: string) => string | null
@@ -63,7 +69,9 @@ export interface PresenceBoard {
   readonly watchHere: (options: { readonly signal: AbortSignal }) => AsyncGenerator<readonly string[], void, void>
 }
 
-/** @param isMember - Sightings are kept only of members. Another manager may still report a removed node. */
+/**
+ * @param isMember - Host names and times are kept only for members. Another manager may still report a removed node.
+ */
 export function createPresenceBoard(
   now: () => number = Date.now,
   isMember: (nodeId: string) => boolean = () => true,
@@ -71,7 +79,7 @@ export function createPresenceBoard(
   const own = new Map<string, NodePresence>()
   const hosts = new Map<string, string>()
   const engines = new Set<string>()
-  /** When each disconnected node was last heard. */
+  /** The time of the last contact with each disconnected node. */
   const lastHeard = new Map<string, number>()
   /** For each other manager, the host names of its nodes. */
   const others = new Map<string, ReadonlyMap<string, string>>()

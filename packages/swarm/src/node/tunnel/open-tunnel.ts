@@ -61,7 +61,7 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
 
 /**
  * Opens a byte stream to the URL of a manager, inside a WebSocket. Pass it as `socket` to `tls.connect`: the stream
- * itself authenticates neither side. It heeds `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, and follows no redirect.
+ * itself authenticates neither side. It uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, and follows no redirect.
  *
  * The stream fails with `UPGRADE_MISSING`, `UPGRADE_REFUSED` or `MANAGER_UNREACHABLE`. It has no timeout for opening.
  *

@@ -11,15 +11,18 @@ import { subprotocolOf, WEBSOCKET_OPTIONS } from './tunnel.ts'
 
 /** Accepts the streams of {@link openTunnel} at one URL, and passes them to TLS servers that need not listen. */
 export interface TunnelServer {
-  /** Passes the tunnels of a service to this server from now on. Until then their callers get HTTP 503. */
+  /**
+   * Passes the tunnels of a service to this server from now on. Before this call, clients of that service get HTTP 503.
+   */
   readonly serve: (service: 'nodes' | 'operators', server: TlsServer) => void
   /**
-   * Takes the requests for the URL's path from an HTTP or HTTPS server. A second call with that server does nothing.
+   * Handles the requests for the URL's path on an HTTP or HTTPS server. A second call with the same server does
+   * nothing.
    *
    * @returns False if another tunnel server has this path there.
    */
   readonly attach: (server: Server) => boolean
-  /** Gives the path back to each server. Closes the tunnels that are still open after `graceMs` milliseconds. */
+  /** Stops handling the path on each server. Closes the tunnels that are still open after `graceMs` milliseconds. */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
 

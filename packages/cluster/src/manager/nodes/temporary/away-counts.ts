@@ -7,48 +7,59 @@ import { isBeingStopped, tasksOn } from '../../state/parts/task-records.ts'
 import type { PresenceBoard } from '../../state/presence-board.ts'
 import { suspectsOutage } from './suspect-outage.ts'
 
-/** An absence is written to the log this often. A restart of all managers loses at most this much of it. */
+/**
+ * The time that a node has been disconnected is written to the log at this interval. A restart of all managers loses at
+ * most this much of that time.
+ */
 const SAVE_EVERY_MS = 3_600_000
-/** After its start, and after an outage, a manager waits this long for every node, or the node's own time if shorter. */
+/**
+ * After a start or an outage, a manager gives every node this long to reconnect, or the node's `removeAfterMs` if that
+ * is shorter.
+ */
 const RETURN_MS = 600_000
 /** Earlier releases and Docker engines retry a failed renewal up to an hour later. Without it they get no session. */
 const RECOVERY_MS = 3_600_000 + RETURN_MS
-/** A suspected outage may be the real end of all nodes. So it delays their removal by this much at most. */
+/**
+ * A suspected network outage delays the removal of nodes by at most this time, because all nodes may really be gone.
+ */
 // Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
 const LONGEST_DOUBT_MS = 86_400_000
 /** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
 const APPROVAL_MS = 7 * 86_400_000
 
-/** The count for one temporary node. */
+/** Measures how long one temporary node has been disconnected. */
 interface Count {
   awayMs: number
-  /** The node's last-heard time at the last look. A change shows a session between two looks. */
+  /**
+   * The time of the last contact with the node, as read at the previous check. A change shows that the node had a
+   * session between two checks.
+   */
   heardAt: number | null
   /** The other manager that reported the node last, and how long that manager has been silent since. */
   manager: string | null
   silentMs: number
-  /** False until the first look, which cannot tell when the node was lost. */
+  /** False until the first check. That check cannot tell when the node disconnected, so it adds no time. */
   isCounting: boolean
 }
 
-/** What has to be written after a look. */
+/** The changes that must be written to the log after a check. */
 export interface Findings {
-  /** The nodes that have been away for their time. */
+  /** The nodes that have been disconnected for their `removeAfterMs`, and must be removed. */
   readonly due: readonly string[]
   readonly toSave: readonly Absence[]
-  /** Connected nodes that the log still has as absent. */
+  /** The connected nodes that the log still lists as absent. */
   readonly returned: readonly string[]
 }
 
 /** Counts how long each temporary node has been away. It is told how much time has passed. */
 export interface AwayCounts {
-  /** Takes the changes of the membership. Returns the number of temporary nodes. */
+  /** Applies the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number
-  /** Adds time during which this manager worked, and knew the nodes of the other managers. */
+  /** Adds time during which this manager was running and knew which nodes were connected to the other managers. */
   readonly count: (state: ClusterState, passedMs: number, now: number) => Findings
-  /** Notes that this manager was out of order. The nodes then get time to return. */
+  /** Records that this manager was not working normally. The nodes then get time to reconnect. */
   readonly interrupt: () => void
-  /** Whether the node was not heard since the last look. */
+  /** Whether there was no contact with the node since the last check. */
   readonly isStillAway: (nodeId: string) => boolean
 }
 
@@ -82,7 +93,7 @@ export function createAwayCounts(
   const atStart = new Set(workers.keys())
   const start = { at: startedAt, has: (nodeId: string): boolean => atStart.has(nodeId) }
 
-  /** Returns how much of the time counts for the node. */
+  /** Returns how much of the elapsed time counts as absence of the node. */
   const countedFor = (nodeId: string, count: Count, passedMs: number): number => {
     // A silent manager may be cut off from the log, and still serve the node.
     if (count.manager !== null && presence.isReporting(count.manager)) count.manager = null
@@ -123,7 +134,7 @@ export function createAwayCounts(
       for (const [nodeId, count] of counts) {
         const saved = absenceOf(absences, nodeId)?.awayMs ?? null
         if (presence.get(nodeId) === 'ready') {
-          // A node that has said that it stops is connected for another moment.
+          // A node that has announced its stop stays connected for a moment.
           if (saved !== null && saved > 0) findings.returned.push(nodeId)
           Object.assign(count, { awayMs: 0, manager: presence.managerOf(nodeId), isCounting: false })
           continue
@@ -131,7 +142,7 @@ export function createAwayCounts(
         if (saved !== null) count.manager = null
         const countedMs = countedFor(nodeId, count, isHeld ? 0 : passedMs)
         if (countedMs === 0) continue
-        // Another manager, or an earlier run of this one, may have counted further.
+        // Another manager, or an earlier run of this manager, may have recorded a longer absence.
         count.awayMs = Math.max(count.awayMs + countedMs, (saved ?? 0) + (count.awayMs === 0 ? countedMs : 0))
         const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
         const returnMs = notAfter !== null && notAfter < now ? RECOVERY_MS : Math.min(removeAfterMs, RETURN_MS)
