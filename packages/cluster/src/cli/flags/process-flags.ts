@@ -79,7 +79,7 @@ export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
 
 export const workerFlags: readonly Flag<NodeOptions>[] = [
   ['--data DIR', 'where it keeps its identity; the directory is made when it is missing'],
-  ['--join HOST:PORT', 'a manager of its cluster'],
+  ['--join HOST:PORT', "a manager of its cluster, or that manager's URL"],
   ['--token-file FILE', 'the join token; needed at the first start only'],
   ['--token TOKEN', 'the same; every user of the machine can read it in the list of processes'],
   [
