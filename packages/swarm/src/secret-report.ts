@@ -24,9 +24,9 @@ export interface SecretReport {
 
 /** A node's request for secrets that it reads without a task. The values follow in its assignments. */
 export interface SecretRequest {
-  /** Identifies the process that reads. */
+  /** Identifies the process that reads the secrets. */
   readonly readerId: string
-  /** Without names, the reader ends and gets no more values. */
+  /** The names of the requested secrets. An empty list ends the reading, and the process gets no more values. */
   readonly names: readonly string[]
 }
 

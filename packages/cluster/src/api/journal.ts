@@ -21,7 +21,7 @@ import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 
 /** Options of {@link openJournal}. */
 export interface JournalOptions<State, Event> extends Versioned<NoInfer<State>, NoInfer<Event>> {
-  /** A directory for this journal alone. It is created if it is missing. */
+  /** A directory that holds only this journal. It is created if it is missing. */
   readonly directory: string
   /** How long to wait while another process has the journal open. The default is 0. */
   readonly waitForDirectoryMs?: number

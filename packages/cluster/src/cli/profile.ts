@@ -16,7 +16,10 @@ export interface Profile {
   readonly foundingTokens: readonly Role[]
   /** A key file that every user can read is refused. Otherwise it only causes a warning. */
   readonly refusesOpenKeyFiles: boolean
-  /** A directory or key file that is too open is refused. Otherwise it is tightened, or causes a warning. */
+  /**
+   * If true, a directory or key file with too wide permissions is refused. Otherwise its permissions are reduced, or it
+   * causes a warning.
+   */
   readonly hasStrictFileRules: boolean
   /** If true, a command retries while the manager is starting. */
   readonly waitsForStart: boolean

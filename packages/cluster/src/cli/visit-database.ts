@@ -13,7 +13,7 @@ export interface Visitor extends AsyncDisposable {
   readonly directory: string
 }
 
-/** Starts a replica that neither listens for nodes nor leads. */
+/** Starts a replica that does not listen for nodes and never becomes the leader. */
 export async function visitDatabase(given: Given): Promise<Visitor> {
   if (given.options['data'] !== undefined)
     throw new ClusterError('USAGE', 'a manager is named by --data or by --postgres, not by both')

@@ -159,7 +159,7 @@ export interface SecretAnswer extends Reach {
 export type SecretReader = { readonly why: string } & (
   | { readonly kind: 'manager' | 'node' | 'operator'; readonly id: string }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
-  /** All of a zone, or of none, that have a grant or can be given a task with the secret. */
+  /** All workers of one zone, or all workers without a zone, that have a grant or could get a task with the secret. */
   | { readonly kind: 'workers'; readonly zone?: string; readonly count: number }
 )
 
@@ -419,7 +419,7 @@ export interface OperatorIdentityAnswer {
  * After a rollback, the former version is `retired`, and a newer version has its value.
  */
 export interface VersionHolders extends SecretVersion {
-  /** Ids of the tasks that are to have it, and of the nodes that read it by a grant. */
+  /** The ids of the tasks that should have this version, and of the nodes that read it through a grant. */
   readonly granted: readonly string[]
   /** The ids in `granted` that have the version, according to the reports of nodes. */
   readonly held: readonly string[]

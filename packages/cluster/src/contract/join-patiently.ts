@@ -4,16 +4,16 @@ import { codeOf } from '../errors.ts'
 
 const PAUSE_MS = 2000
 
-/** How a first join waits for a manager that is not up yet. */
+/** The options with which a first join waits for a manager that is not running yet. */
 export interface JoinWait {
   readonly waitForManagerMs?: number | undefined
-  /** Gives the current addresses before each further round. */
+  /** Returns the current addresses of managers. It is called before each further round of attempts. */
   readonly findManagers?: (() => readonly string[]) | undefined
 }
 
 /**
  * Joins as `joinCluster` does, and starts further rounds of attempts while no manager can be reached and time is left.
- * All rounds use one key, so a lost answer does not spend the token twice.
+ * All rounds use one key, so a lost answer does not use up the token twice.
  */
 export async function joinPatiently(
   options: JoinOptions,

@@ -16,7 +16,7 @@ export interface Field {
    * no limit.
    */
   readonly unlimited?: true
-  /** The method sets this field by itself, so the reference does not offer it to programs. */
+  /** If set, the method fills in this field itself. The reference then does not list the field for programs. */
   readonly isSetByMethod?: true
   /** The placeholder of a positional argument of the command, such as `NAME|ID`. */
   readonly argument?: string

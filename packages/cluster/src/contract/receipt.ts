@@ -1,15 +1,18 @@
 import { systemDigest } from '@leastwise/identity/node'
 import type { SecretReportState } from '@leastwise/swarm'
 
-/** Says that a task or a node got, took up or wiped a version of a secret. It holds nothing of the value. */
+/**
+ * A record that a task or a node received, started to use or wiped a version of a secret. It holds no part of the
+ * value.
+ */
 export interface Receipt {
   /** The sequence number of the receipt, from 1. */
   readonly number: number
   /** The time at which the manager recorded the receipt, in epoch milliseconds. */
   readonly at: number
   /**
-   * `granted`: the manager gives it to the task, node or zone that the receipt names, or else to all readers of the
-   * secret. The node reports the other states.
+   * `granted` means that the manager gives the version to the task, node or zone that the receipt names, or else to all
+   * readers of the secret. The node reports the other states.
    */
   readonly state: SecretReportState | 'granted'
   readonly secretId: string
@@ -22,7 +25,7 @@ export interface Receipt {
   /** Absent if the node reads the secret without a task. */
   readonly taskId?: string
   readonly nodeId?: string
-  /** The zone of a `secrets.grant`. */
+  /** The zone to which `secrets.grant` has granted the secret. */
   readonly zone?: string
   /** The time of the event on the node's clock. */
   readonly nodeAt?: number

@@ -47,7 +47,7 @@ export function undoneVersion([newest, before]: readonly SecretVersion[]): numbe
 export interface AwaitedReader {
   readonly taskId: string
   readonly nodeId: string
-  /** The node reads the secret without a task. `taskId` is then the id of the node. */
+  /** Present if a node reads the secret without a task. `taskId` is then the id of the node. */
   readonly isNode?: true
   /** True if the task has the value and may be using it, but has not confirmed that. */
   readonly hasIt: boolean
@@ -66,7 +66,10 @@ export interface SecretRotation extends RotationStage {
 export interface RotationEnd {
   /** The value that tasks have now. The other value is erased. */
   readonly value: 'former' | 'new'
-  /** Ids of the tasks and nodes that have the value and did not say that they use it. Only `continue` ends with any. */
+  /**
+   * The ids of the tasks and nodes that have the value but did not confirm that they use it. The list is empty unless
+   * the rotation ended with `continue`.
+   */
   readonly unconfirmed: readonly string[]
 }
 

@@ -28,7 +28,7 @@ const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
 const openServers = new WeakSet<Server>()
 const warnedServers = new WeakSet<Server>()
 
-/** Node keeps here what `server.addContext` was given. */
+/** Node stores the contexts from `server.addContext` in this private field. */
 type WithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
 
 /**
@@ -43,7 +43,7 @@ function selectContext(this: unknown, name: string, done: (error: null, context?
       'A server with tls.serverOptions accepts no caller until tls.serve(server, { admit }) is called.',
     )
   }
-  // Without `serve` no caller is checked, so the host's certificates are not used either.
+  // Without `serve` no caller is checked, so the application's certificates are not used either.
   const contexts = server !== undefined && openServers.has(server) ? server._contexts : undefined
   done(null, contexts?.findLast(([pattern]) => pattern.test(name))?.[1])
 }

@@ -2,16 +2,19 @@ import { type AgentEvent, type NodeCredentials, SwarmError } from '@leastwise/sw
 import type { RunAgentOptions } from '@leastwise/swarm/node'
 import { TEMPORARY_LIFETIME_MS } from '../contract/temporary-nodes.ts'
 
-/** How long a node that stops waits for its manager to take note. */
+/** How long a stopping node waits for its manager to acknowledge the stop. */
 const STOP_NOTICE_MS = 1000
-/** A certificate begins up to an hour before it was issued. */
+/** The validity of a certificate begins up to an hour before it was issued. */
 const BACKDATE_MS = 3_600_000
 
-/** A node is not told that it is temporary. But the certificate of a temporary node is always short. */
+/**
+ * Whether this node may be temporary. The manager does not tell the node, but a temporary node's certificate always has
+ * a short lifetime.
+ */
 const mayBeTemporary = ({ notBefore, notAfter }: NodeCredentials): boolean =>
   notAfter - notBefore <= TEMPORARY_LIFETIME_MS + BACKDATE_MS
 
-/** Tells the managers that a node goes away. */
+/** Tells the managers that a node stops or leaves the cluster. */
 export interface Departure extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
   /** Call it once, after the node's tasks have ended. It does not reject. */
   readonly announce: (leaves: boolean) => Promise<void>

@@ -1,14 +1,17 @@
 import { type ClockSkew, measureSkew } from '@leastwise/identity'
 import type { Clock } from '../ports.ts'
 
-/** A slower answer gives an inexact reading, so the next heartbeat asks again. */
+/** A slower answer gives an inexact reading of the manager's clock, so the next heartbeat asks again. */
 const EXACT_MS = 100
-/** A pause that differs this much from its plan shows that the clock was set, or that the machine was suspended. */
+/** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
 const JUMP_MS = 1000
 /** Clocks drift, so a reading is repeated after this many heartbeats. */
 const BEATS_PER_READING = 60
 
-/** Reads the manager's clock with some of the heartbeats of one session. The others keep their cached answer. */
+/**
+ * Reads the manager's clock through some heartbeats of a session. For the other heartbeats, the manager can reuse its
+ * cached answer.
+ */
 export interface ClockReadings {
   /** Call it before each heartbeat, with the pause that was planned. Returns whether to ask for the time. */
   readonly begin: (pauseMs: number) => boolean

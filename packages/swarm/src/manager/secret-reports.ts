@@ -7,7 +7,7 @@ import { decodeSecretReports } from '../wire/secret-report.ts'
 import type { SwarmManager } from './port.ts'
 import type { SessionRegistry } from './sessions.ts'
 
-/** Passes the nodes' reports about secrets, and their requests for secrets, to the host. */
+/** Passes the nodes' reports about secrets, and their requests for secrets, to the host application. */
 export function secretReportsService(
   { secretReports, secretRequests }: SwarmManager,
   sessions: SessionRegistry,

@@ -44,7 +44,7 @@ export const MAX_STATUS_UPDATES = 10_000
 // Limit (Node protocol): reports on secrets in a message | $ | `REQUEST_MALFORMED`
 export const MAX_SECRET_REPORTS = 1000
 
-/** Most names in a node's request for secrets. The answer to one request is one entry of the manager's log. */
+/** The maximum number of names in a node's request for secrets. One request becomes one entry of the manager's log. */
 // Limit (Node protocol): names in a request for secrets | $ | `REQUEST_MALFORMED`
 export const MAX_REQUESTED_SECRETS = 100
 

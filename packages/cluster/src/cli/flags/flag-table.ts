@@ -48,7 +48,7 @@ export const helpOf = (flags: readonly Row[]): readonly (readonly [usage: string
   flags.map(([usage, meaning]) => [usage, meaning])
 
 /**
- * Returns the options that the rows of a table name, for the flags that were given.
+ * Converts the flags that were given to the options that their table rows name.
  *
  * @throws ClusterError `USAGE` for an invalid number or duration.
  */

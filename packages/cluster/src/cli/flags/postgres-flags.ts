@@ -5,10 +5,15 @@ import { secretLineAt } from '../../system/read-file.ts'
 import { acceptedEpoch } from './anchor-flags.ts'
 import type { Given } from './command.ts'
 
-/** The flags that name another manager, or another place for the log. */
+/**
+ * The flags that cannot be combined with `--postgres`, because they name another manager or another place for the log.
+ */
 const OTHER_PLACES = ['anchor', 'engine', 'identity', 'manager', 'trust-root', 'trust-source']
 
-/** Credentials are not taken from the command line, which every user of the machine can read. */
+/**
+ * Reads a credential from the environment or from a file. Credentials are not taken from the command line, which every
+ * user of the machine can read.
+ */
 function credential(name: string, given: Given): string {
   const [value = '', file = ''] = [process.env[name], process.env[`${name}_FILE`]]
   if ((value === '') === (file === ''))

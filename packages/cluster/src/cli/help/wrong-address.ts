@@ -4,7 +4,7 @@ import { parseAddress, parseHostAndPort } from '../../system/address.ts'
 const ADDRESS_OPTIONS = /^--(advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
 /** A longer value may be a token in place of an address, so it is not repeated. */
 const MAX_SHOWN_CHARS = 60
-/** A token, a key, or a URL with a user, a query or a fragment. */
+/** Matches strings that may hold a credential: a token, a key, or a URL with a user, a query or a fragment. */
 const CREDENTIALS = /SWM(?:TKN|KEY)|[@?#]/i
 
 /** Returns the option value that is an invalid address; null if there is none or it is not safe to repeat. */

@@ -20,7 +20,7 @@ export interface ManagerKeys {
   readonly shared?: {
     /** Runs a task on the newest identity, while no other replica runs one. */
     readonly exclusively: <T>(task: () => Promise<T>) => Promise<T>
-    /** Calls the listener after each new certificate. `isOwn` is true if this replica has saved it. */
+    /** Calls the listener after each new certificate. `isOwn` is true if this replica has saved the certificate. */
     readonly onChange: (listener: (isOwn: boolean) => void) => void
   }
   readonly locked: () => boolean

@@ -41,7 +41,7 @@ export interface PresenceWork {
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
 export interface Engine {
   readonly kind: 'etcd' | 'file' | 'postgres'
-  /** Absent for a manager with a key file. */
+  /** The features of replicas. Absent for a manager with a key file. */
   readonly replicas?: Replicas
   /** The log from which backups are made. It also gives the index of the oldest stored entry. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>

@@ -9,7 +9,7 @@ export interface Replicas {
   /**
    * Makes this the only unlock key, and changes the data key.
    *
-   * @returns null, or the code of the error that left an earlier key in force. The new key works in both cases.
+   * @returns null, or the code of the error that left an earlier key valid. The new key works in both cases.
    * @throws ClusterError `REPLICA_LACKS_KEY` while another replica runs with another key.
    */
   readonly keepOnlyKey: (unlockKey: string, snapshot: SnapshotSource) => Promise<string | null>

@@ -29,7 +29,7 @@ function findGrantee(
   return { to: { nodeId: node.nodeId }, node }
 }
 
-/** Refuses a grant that would reach further than the limits of the secret. */
+/** Refuses a grant that conflicts with the zone or service restrictions of the secret. */
 function checkLimits(secret: SecretSummary, zone: string | undefined): void {
   const { zones, services } = secret
   if ((sourcedSecret(secret)?.taskId ?? null) !== null)
@@ -73,7 +73,7 @@ export function revokeCommands(
 ): readonly ClusterCommand[] {
   const { to, node = null } = findGrantee(state, named, wanted) ?? {}
   const zone = node === null ? undefined : grantFor(state.grants, secretId, node)?.to.zone
-  // Success would make the operator believe that the node has lost the secret.
+  // The node still has the secret through its zone. A successful answer would wrongly suggest that it has lost access.
   if (to !== undefined && zone !== undefined && findGrant(state.grants, secretId, to) === null)
     throw new ClusterError(
       'USAGE',

@@ -5,7 +5,7 @@ import { decodeText } from '../../system/typed-text.ts'
 export interface EnvEntry {
   readonly name: string
   readonly value: string
-  /** The line on which it begins, from 1. */
+  /** The number of the line on which the variable begins, from 1. */
   readonly line: number
 }
 
@@ -16,7 +16,7 @@ const STATEMENT = new RegExp(
   'gy',
 )
 
-/** How many lines or names a message lists. */
+/** An error message lists at most this many lines or names. */
 const SOME = 10
 
 export const listSome = (all: readonly (number | string)[]): string =>
@@ -37,7 +37,8 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
     const text = statement.trim()
     if (text !== '' && !text.startsWith('#')) {
       const [found, ...more] = Object.entries(parse(text))
-      // U+FFFD stands for bytes of another encoding. The value would be stored damaged.
+      // The character U+FFFD replaces bytes that are not valid in the file's encoding. Such a value would be stored
+      // damaged.
       if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
       else entries.set(found[0], { name: found[0], value: found[1], line })
     }

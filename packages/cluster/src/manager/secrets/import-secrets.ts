@@ -25,7 +25,10 @@ import { checkOwnValue } from './sources/sourced-secrets.ts'
 // Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
 const MAX_IMPORTED = 1000
 
-/** The end of a value in Base64 looks like `NAME=` on a line of its own. So a name in mixed case is not repeated. */
+/**
+ * Matches names that are safe to repeat in an error message. A name in mixed case may be the last line of a Base64
+ * value, which looks like `NAME=`.
+ */
 const PLAIN_NAME = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
 
 const describe = (entries: readonly EnvEntry[]): string =>
@@ -80,7 +83,7 @@ function commandFor(
     if (secretHasValue(secrets, before.id, value)) return null
     checkOwnValue(before)
     const command = { type: 'update', id: before.id, value, now } as const
-    // The refusal of the whole commit would not name the secret.
+    // Each command is tested separately, because an error for the whole commit would not name the secret.
     for (const event of secretCatalogue.decide(secrets, command)) if ('value' in event) event.value?.fill(0)
     return command
   } catch (error) {

@@ -20,10 +20,13 @@ const noteReader = (reader: NodeReader): ClusterCommand => ({
 export const newestVersion = ({ secrets }: ClusterState, secretId: string): number =>
   secretVersions(secrets, secretId)[0]?.valueVersion ?? 0
 
-/** Whether a reader gets values, or has not reported that it wiped them. */
+/** Whether a node still receives values of the secret, or has not reported that it wiped them. */
 const isOpen = (reader: NodeReader): boolean => isReading(reader) || reader.holding.held.length > 0
 
-/** Ends readers whose node was closed or restarted. Their values were in memory only. */
+/**
+ * Returns the commands that end the reads of a node that was closed or restarted. The node had the values only in
+ * memory.
+ */
 const endReaders = (state: ClusterState, readers: readonly NodeReader[], at: number): readonly ClusterCommand[] =>
   readers.flatMap((reader) => [
     ...reader.holding.held.flatMap(({ version }) => readerReceipt(state, reader, { at, state: 'wiped', version })),
@@ -35,8 +38,8 @@ const endReaders = (state: ClusterState, readers: readonly NodeReader[], at: num
   ])
 
 /**
- * Ends the readers of a node's earlier process, so that no value goes to a process that has not asked, and no rotation
- * waits for it. Returns null if there are none.
+ * Ends the reads that a node's previous process had started. Then no value goes to a process that has not asked for it,
+ * and no rotation waits for the previous process. Returns null if there are no such reads.
  *
  * @param readerId - The id of the present process; undefined if it cannot read secrets without a task.
  */
@@ -49,7 +52,8 @@ export function endEarlierReaders(
     readersOn(state, nodeId).filter((reader) => reader.readerId !== readerId && isOpen(reader))
   if (earlier(store.state()).length === 0) return null
   return async () => {
-    // A manager that cannot write still serves sessions. The node wipes values that are for another reader.
+    // A failed write is ignored, because a manager that cannot write still serves sessions. The node wipes any values
+    // that were meant for its previous process.
     await store.commit((state) => endReaders(state, earlier(state), now())).catch(() => undefined)
   }
 }
@@ -63,7 +67,7 @@ function idOfName({ secrets }: ClusterState, name: string): string | null {
   }
 }
 
-/** Decides a request. An unknown secret gets the same refusal as one that is not granted. */
+/** Decides a node's request for secrets. An unknown secret gets the same refusal as one that is not granted. */
 function planRequest(state: ClusterState, nodeId: string, { readerId, names }: SecretRequest, at: number) {
   checkOneHolder(state, nodeId)
   const node = nodeOf(state.membership, nodeId)

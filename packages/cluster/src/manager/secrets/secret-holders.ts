@@ -28,7 +28,10 @@ const hasIn =
     return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
   }
 
-/** The tasks and nodes that use a secret now. A node that has not asked for it is none of them. */
+/**
+ * Returns the tasks and nodes that use a secret now. A node that has a grant but has not asked for the secret is not
+ * included.
+ */
 function usersOf({ secrets, receipts, grants }: ClusterState, id: string): readonly User[] {
   const nodes = readersOf(grants, id).map(
     ({ nodeId, holding }): User => ({

@@ -6,7 +6,7 @@ import { entriesOf, isReading, type NodeReader } from '../state/parts/grant-book
 
 const NO_READERS = emptySharedMap<NodeReader>()
 
-/** The values that a node has been sent because it reads them without a task. */
+/** Tracks the values that were sent to a node because it reads them without a task. */
 export class ReaderValues {
   #readers: SharedMap<NodeReader> = NO_READERS
   /** For each secret, the versions by the ids under which they were sent. */

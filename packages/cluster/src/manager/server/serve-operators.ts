@@ -63,7 +63,7 @@ export function createOperatorEndpoint(
       return async function* (signal: AbortSignal) {
         const over = new AbortController()
         const until = AbortSignal.any([signal, over.signal])
-        // A silent wait also ends when its operator is removed.
+        // Also ends a waiting request that sends no data, if its operator is removed.
         const endIfRefused = async (): Promise<void> => {
           for await (const state of store.watch({ signal: until })) judge(operator, state)
         }
@@ -72,7 +72,8 @@ export function createOperatorEndpoint(
         })
         try {
           for await (const part of answer(until)) {
-            // The end of a root rotation is also the end of the operator's own root.
+            // When a root rotation ends, the root of the operator's certificate is no longer trusted. That must not
+            // fail this call.
             if (path === awaitRootRotation.path) judge(operator, store.state())
             else operatorBehind(socket)
             yield part

@@ -33,7 +33,7 @@ interface Converted {
   readonly advertise: Address | null
   /** The shared log; null if the log is in the data directory. */
   readonly shared: SharedLog | null
-  /** Null for a manager with a key file. */
+  /** The settings of a replica; null for a manager with a key file. */
   readonly replicas: ReplicaSettings | null
   /** The rollback anchor, which records the position of the log in the data directory; null for none. */
   readonly anchoring: Anchoring | null

@@ -44,7 +44,10 @@ const decidePart = <Part extends PartName>(
 const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
   [...managers].find(([, { reads }]) => reads < generation) ?? null
 
-/** Refuses to remove a secret that is granted to nodes. Otherwise the records of its former readers go with it. */
+/**
+ * Refuses to remove a secret that is granted to nodes. Otherwise returns the event that deletes the records of the
+ * secret's former readers.
+ */
 function forgetReaders(state: ClusterState, secretId: string): readonly ClusterEvent[] {
   if (entriesOf(state.grants.grants, secretId).size > 0)
     throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')

@@ -5,7 +5,10 @@ import { valuesOf } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { entriesOf, type NodeReader } from './parts/grant-book.ts'
 
-/** Without this limit, a node that restarts in a loop would push all other receipts out of the book. */
+/**
+ * Receipts are recorded for at most this many starts. Otherwise a node that restarts in a loop would displace all other
+ * receipts.
+ */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
 const MAX_NOTED_STARTS = 10
 
@@ -26,7 +29,7 @@ export function readerReceipt(
   return [{ part: 'receipts', command: { type: 'note', receipt } }]
 }
 
-/** The valid versions whose values the manager may have sent to a reader, whatever its node has reported. */
+/** Returns the valid versions that the manager may have sent to a node, regardless of the node's reports. */
 export function validVersionsSent(
   { secrets }: ClusterState,
   { secretId, last }: Pick<NodeReader, 'last' | 'secretId'>,
@@ -39,7 +42,10 @@ export function validVersionsSent(
   )
 }
 
-/** Removes a node's grants and readers. Receipts keep the values that it was sent and has not reported. */
+/**
+ * Returns the commands that remove a node's grants and reader records. They also add receipts for the versions that
+ * were sent to the node and not reported.
+ */
 export const forgetGrantee = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
   ...readersOn(state, nodeId).flatMap((reader) =>
     validVersionsSent(state, reader)

@@ -98,7 +98,10 @@ async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   }
 }
 
-/** Connects at the first call, and then creates the schema if it is missing. A pool of the host stays open. */
+/**
+ * Opens the database. It connects at the first call, and then creates the schema if it is missing. A pool that the
+ * application has passed is never closed.
+ */
 export function openDatabase(target: string | PostgresPool): Database {
   let pools: Promise<Pools> | null = null
   let closing: Promise<void> | null = null
@@ -110,7 +113,7 @@ export function openDatabase(target: string | PostgresPool): Database {
         ? openPools(target)
         : Promise.resolve({ main: target, leases: target, end: () => Promise.resolve() })
     const pool = (await pools)[name === 'lease' ? 'leases' : 'main']
-    // The answer is text, so the type parsers of a host's pool do not change it.
+    // The answer is a string, so the type parsers of the application's pool do not change it.
     const send = async () =>
       await pool.query(`SELECT leastwise_v1_${name}($1::jsonb)::text AS answer`, [JSON.stringify(request)])
     const isFirst = !hasAnswered

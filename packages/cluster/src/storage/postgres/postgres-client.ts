@@ -13,7 +13,7 @@ import { createSharedPoll } from './shared-poll.ts'
 
 interface Rows {
   readonly revision: string
-  /** One row more than the limit, if there is one. */
+  /** The rows. If more rows exist than the limit allows, one extra row is included. */
   readonly rows: readonly Row[]
 }
 
@@ -85,7 +85,7 @@ export function postgresClient(target: string | PostgresPool): EtcdClient {
     },
     watch: createSharedPoll(database, closed.signal),
     grantLease: async (ttlMs, { signal }) => {
-      // A random id is not given twice, even after a rollback.
+      // The id is random, so that it is not reused after a rollback of the database.
       const id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n
       const seconds = Math.max(Math.ceil(ttlMs / 1000), MIN_LEASE_SECONDS)
       return { lease: id, ttlMs: await lease('grant', id, signal, seconds) }

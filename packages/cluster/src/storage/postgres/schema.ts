@@ -6,7 +6,8 @@
 /** The SQLSTATEs that the functions raise. */
 export const RAISED = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
 
-// The tables are tiny when a connection plans its statements, and it keeps those plans. So they must use the indexes.
+// The options of each function, which force the use of indexes. The tables are tiny when a connection plans its
+// statements, and the connection keeps those plans when the tables grow.
 const PLPGSQL = `LANGUAGE plpgsql
   SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off`
 
@@ -34,7 +35,7 @@ CREATE TABLE IF NOT EXISTS leastwise_leases (
   expires timestamptz NOT NULL
 );`
 
-/** Reads a range in one snapshot. */
+/** The SQL function that reads a range of keys from one snapshot. */
 const RANGE = `
 CREATE OR REPLACE FUNCTION leastwise_v1_range(request jsonb) RETURNS jsonb STABLE ${PLPGSQL} AS $$
 DECLARE
@@ -78,7 +79,10 @@ CREATE OR REPLACE FUNCTION leastwise_v1_live(low text, high text, as_of bigint) 
   ) k WHERE value IS NOT NULL
 $$;`
 
-/** Begins each write: takes the lock, ends the expired leases and one revoked lease, and returns the revision. */
+/**
+ * The SQL function that begins each write. It takes the lock, ends the expired leases and one revoked lease, and
+ * returns the revision.
+ */
 const LOCK = `
 CREATE OR REPLACE FUNCTION leastwise_v1_lock(revoked bigint) RETURNS bigint ${PLPGSQL} AS $$
 DECLARE
@@ -99,7 +103,7 @@ BEGIN
   RETURN newest;
 END $$;`
 
-/** A key that is written twice in one transaction violates the primary key. */
+/** The SQL function that runs a transaction. Writing a key twice in one transaction violates the primary key. */
 const TXN = `
 CREATE OR REPLACE FUNCTION leastwise_v1_txn(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
 DECLARE
@@ -152,7 +156,10 @@ END $$;`
 /** How many revisions one poll covers for each watch. */
 export const REVISIONS_PER_POLL = 256
 
-/** Answers all watches of one client. It also ends expired leases, since an idle cluster makes no other call. */
+/**
+ * The SQL function that answers all watches of one client. It also ends expired leases, since an idle cluster makes no
+ * other call.
+ */
 const CHANGES = `
 CREATE OR REPLACE FUNCTION leastwise_v1_changes(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
 DECLARE
@@ -192,7 +199,10 @@ BEGIN
   RETURN 'null';
 END $$;`
 
-/** Grants, renews or revokes a lease, by the clock of the database. Returns its seconds, or 0 if it has ended. */
+/**
+ * The SQL function that grants, renews or revokes a lease, by the database's clock. It returns the lease's seconds, or
+ * 0 if the lease has ended.
+ */
 const LEASE = `
 CREATE OR REPLACE FUNCTION leastwise_v1_lease(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
 DECLARE

@@ -4,7 +4,9 @@ import type { Database } from './database.ts'
 import { keyValueOf, type Row } from './rows.ts'
 import { REVISIONS_PER_POLL } from './schema.ts'
 
-/** LISTEN would be faster, but it needs a direct connection. */
+/**
+ * The interval at which changes are polled. LISTEN would be faster, but it does not work through a connection pooler.
+ */
 const POLL_MS = 50
 
 interface Changes {
@@ -29,7 +31,7 @@ export function createSharedPoll(database: Database, closed: AbortSignal): EtcdC
   const waiting = new Set<Waiting>()
   let isPolling = false
 
-  /** @returns whether a watch is still behind. */
+  /** @returns whether a watch has more changes to read. */
   const poll = async (asked: readonly Waiting[]): Promise<boolean> => {
     const request = asked.map(({ range: { key, end }, from }) => ({ key, end, from: String(from) }))
     const answer = (await database.call('changes', request, closed)) as Changes

@@ -7,7 +7,9 @@ import { tighten, tightenTree } from './tighten.ts'
 /** The program that keeps its state in a data directory. */
 export type DirectoryUser = 'journal' | 'manager' | 'node'
 
-/** The names that each program creates in its directory. Nothing else there is ever changed. */
+/**
+ * The file names that each kind of program creates in its directory. Other files in the directory are never changed.
+ */
 const OWN_NAMES: Readonly<Record<DirectoryUser, RegExp>> = {
   journal: /^(log|keys|keys\.tmp|creating)$/,
   manager: /^(state|founding|operator\.sock)$/,
@@ -26,8 +28,9 @@ const OTHERS_WRITE = 0o002
 const namesIn = (path: string): readonly string[] => readdirSync(path).filter((name) => !IGNORED.test(name))
 
 /**
- * Returns the directory that holds the state. That is `path`, unless `path` is an empty directory of root that all
- * users can write, such as an `emptyDir` of Kubernetes. This user cannot tighten it, and so uses a subdirectory.
+ * Returns the directory that holds the state. That is `path`, unless `path` is an empty directory that root owns and
+ * all users can write, such as an `emptyDir` of Kubernetes. This user cannot change its permissions, and so uses a
+ * subdirectory.
  */
 export function dataDirectoryIn(path: string): string {
   const user = process.geteuid?.()
@@ -36,7 +39,8 @@ export function dataDirectoryIn(path: string): string {
     const names = namesIn(path)
     const { uid, mode } = statSync(path)
     const isOpenVolume = uid === 0 && user !== 0 && (mode & OTHERS_WRITE) !== 0 && names.length === 0
-    // A directory that holds state of its own is never replaced by a subdirectory, which another user may have made.
+    // If the directory already holds state, a subdirectory is never used in its place, because another user may have
+    // created that subdirectory.
     const hasState = names.some((name) => Object.values(OWN_NAMES).some((own) => own.test(name)))
     return isOpenVolume || (names.includes(PRIVATE_NAME) && !hasState) ? join(path, PRIVATE_NAME) : path
   } catch {
@@ -56,8 +60,8 @@ function checkOwner(path: string, user: number): void {
 }
 
 /**
- * Makes an existing directory of this user or of root fit for keys. It tightens the program's own files, and the
- * directory if that holds nothing else. It warns if the directory stays open to other users.
+ * Prepares an existing directory of this user or of root for storing keys. It reduces the permissions of the program's
+ * own files, and of the directory if that holds nothing else. It warns if the directory stays open to other users.
  *
  * @throws ClusterError `DATA_DIRECTORY_OPEN` if the directory is not empty and all users can write to it.
  */

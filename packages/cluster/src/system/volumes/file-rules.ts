@@ -2,8 +2,9 @@ let isStrict = false
 const warned = new Set<string>()
 
 /**
- * Sets the rules for directories and key files in this process. Strict rules refuse what is otherwise created,
- * tightened or accepted with a warning. Only the command sets them, by its name.
+ * Sets the rules for directories and key files in this process. Strict rules refuse a missing parent directory or wide
+ * permissions, where the default rules correct the problem or warn. Only the command sets strict rules, depending on
+ * the name under which it was called.
  *
  * @returns a function that restores the former rules.
  */

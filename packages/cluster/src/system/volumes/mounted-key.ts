@@ -20,8 +20,8 @@ function isOnReadOnlyMount(file: string): boolean {
 const isProjected = (file: string): boolean => file.split(sep).some((part) => /^\.\.(data$|\d{4}_)/.test(part))
 
 /**
- * Accepts a key file whose mode is too open but was set by its mount, and warns of it. A file that all users can write
- * is never accepted.
+ * Accepts a key file whose permissions are too wide but were set by its mount, and emits a warning. A file that all
+ * users can write is never accepted.
  *
  * @param name - What the file is called in the warning.
  */
@@ -37,7 +37,10 @@ export function acceptMountedKey(path: string, name: string): boolean {
   return true
 }
 
-/** Tightens this user's key file in a volume with `fsGroup`, where each directory passes its group on to its files. */
+/**
+ * Reduces the permissions of this user's key file in a Kubernetes volume with `fsGroup`. In such a volume, files
+ * inherit the group of their directory.
+ */
 export function tightenKeyInVolume(path: string): void {
   if (hasStrictFileRules()) return
   const file = realpathSync(path)

@@ -7,7 +7,10 @@ const GROUP = 0o070
 const OTHERS = 0o007
 const OTHERS_WRITE = 0o002
 
-/** A mode that lets all users read a file or write a directory is kept, so that the later check refuses it. */
+/**
+ * Whether the group's access should be removed. A mode that lets all users read a file or write a directory is kept, so
+ * that the later check refuses it.
+ */
 function needsTightening(found: Stats): boolean {
   if (found.uid !== process.geteuid?.() || (found.mode & GROUP) === 0) return false
   if (found.isDirectory()) return (found.mode & OTHERS_WRITE) === 0
@@ -15,7 +18,7 @@ function needsTightening(found: Stats): boolean {
 }
 
 /**
- * Takes the group's access from a file or directory of this user. Kubernetes grants that access to everything in a
+ * Removes the group's access from a file or directory of this user. Kubernetes grants that access to everything in a
  * volume with `fsGroup`, each time it mounts the volume. A symbolic link is not followed.
  */
 export function tighten(path: string): void {

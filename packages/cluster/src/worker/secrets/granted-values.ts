@@ -10,12 +10,12 @@ import { baseSecretId } from './task-contents.ts'
 /** A secret that the node reads without a task. */
 export interface GrantedSecret {
   readonly id: string
-  /** In lower case. */
+  /** The secret's name, in lower case. */
   readonly name: string
-  /** By their ids: the current value, and during a rotation the other valid one. */
+  /** The values by id: the current value, and during a rotation the other valid value. */
   readonly values: Map<string, { readonly value: Secret; readonly version: number }>
   readonly uptake: Uptake
-  /** Are woken at each change. */
+  /** The callbacks to call at each change. */
   readonly watchers: Set<() => void>
 }
 
@@ -28,11 +28,11 @@ export interface GrantedValue {
 
 /** Keeps the values for the node's own program in memory, apart from the values of its tasks. */
 export interface GrantedValues {
-  /** Takes the changes that are for a reader, and returns the set without them. */
+  /** Applies the changes that are for the node's own program, and returns the set without them. */
   readonly apply: (set: AssignmentSet) => AssignmentSet
   /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
   readonly find: (name: string) => GrantedValue | null
-  /** Wipes all values, and takes no more. */
+  /** Wipes all values, and accepts no more. */
   readonly close: () => void
 }
 
@@ -98,7 +98,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
       })
       return
     }
-    // An equal value keeps its handle, so that a watcher does not get it again.
+    // An unchanged value keeps its `Secret` object, so that a watcher does not get it again.
     const kept = before?.value.equals(value) === true ? before.value : null
     if (kept === null) drop(id)
     secret.values.set(id, { value: kept ?? value.clone(), version })
@@ -106,7 +106,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
 
   const report = (secret: GrantedSecret): void => {
     const { id, name, values, uptake, watchers } = secret
-    // The manager takes a report only if its version is higher than all before.
+    // The manager accepts a report only if its version is higher than all earlier ones.
     const versions = new Map([...versionsOf(secret)].sort(([, a], [, b]) => a - b))
     if (values.size > 0) reporter.held(id, versions)
     reporter.wiped(id, versions)

@@ -26,11 +26,12 @@ import { baseSecretId } from './task-contents.ts'
  */
 export interface NodeSecrets {
   /**
-   * Returns the current value. The first call for a name asks the manager, and waits for one for up to 30 seconds.
-   * Later calls answer from memory, also while the manager is away. An update or a revocation arrives a moment after
-   * its call has resolved.
+   * Returns the current value. The first call for a name asks the manager, and waits up to 30 seconds for a manager.
+   * Later calls answer from memory, even while the manager is unreachable. An update or a revocation arrives a moment
+   * after its call has resolved.
    *
-   * A value that was read counts as taken up. So a rotation waits until you call this again, unless you watch the secret.
+   * The manager is told that the node uses the value that was read. So a rotation waits until you call this again,
+   * unless you watch the secret.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED`, whether or not the secret exists; `SECRET_EXPIRED` at the first call.
    * @throws SwarmError `MANAGER_UNREACHABLE` after the wait; `NODE_EVICTED`.
@@ -39,7 +40,7 @@ export interface NodeSecrets {
   readonly get: (name: string, options?: Abortable) => Promise<Buffer>
   /**
    * Yields the current value and each new one, until the node ends or the signal fires. It waits for a manager without
-   * a limit. A value counts as taken up when the loop asks for the next one.
+   * a time limit. The manager is told that the node uses a value when the loop asks for the next one.
    *
    * @throws SecretsError `SECRET_NOT_GRANTED` also when the grant is revoked. Stop using the value then.
    */
@@ -49,9 +50,9 @@ export interface NodeSecrets {
 /** The part of a node that reads secrets for its own program. */
 export interface SecretReading {
   readonly secrets: NodeSecrets
-  /** For the node's description. */
+  /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
-  /** Passes everything on to the worker of the tasks, except the values for the node's program. */
+  /** A worker that passes all assignments on to the task executor, except the values for the node's own program. */
   readonly worker: Worker
   /** Wipes the values at once, and then tells the manager. Later calls throw `reason`. Never rejects. */
   readonly close: (reason: Error) => Promise<void>
@@ -60,7 +61,7 @@ export interface SecretReading {
 // Limit (Secrets and tasks): wait of `node.secrets.get` for a manager | 30 s | `MANAGER_UNREACHABLE`
 const PATIENCE_MS = 30_000
 const RETRY_MS = 1_000
-/** How long a closing node tries to tell its manager. */
+/** How long a closing node tries to tell its manager that it has stopped reading. */
 const LONGEST_REPORT_MS = 2_000
 
 /** The copy avoids Node's buffer pool, whose memory is shared with other buffers. */
@@ -99,7 +100,7 @@ export function createSecretReading(
   const closed = createSharedAbort()
   const reporter = createSecretReporter(clock.now, worker.secretReports)
   const values = createGrantedValues({ readerId, reporter, announce })
-  /** Are woken by each new session and each set of assignments. */
+  /** The callbacks to call at each new session and each assignment set. */
   const sleepers = new Set<() => void>()
   let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<Answer> } | null = null
   let hasAsked = false
@@ -146,7 +147,8 @@ export function createSecretReading(
     try {
       while (!signal.aborted) {
         const found = values.find(name)
-        // A value that is gone is requested again. The manager may have lost its record, and not the grant.
+        // A missing value is requested again. The manager may have lost the record of this reader while the grant still
+        // exists.
         if (found === null) await request(name, signal)
         else if (found.value === last?.value) {
           reading?.took()
@@ -184,7 +186,8 @@ export function createSecretReading(
       if (closed.signal.aborted) return
       closed.abort(reason)
       values.close()
-      // Otherwise rotations wait for this node until it starts again or is removed.
+      // The manager is told that the reading has ended. Otherwise rotations would wait for this node until it restarts
+      // or is removed.
       if (hasAsked)
         await link?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(LONGEST_REPORT_MS) }).catch(() => null)
     },

@@ -3,7 +3,7 @@ import { type AskForSecrets, MAX_REQUESTED_SECRETS } from '@leastwise/swarm'
 import { MAX_READ_SECRETS } from '../../contract/grantee.ts'
 import { asError, ClusterError } from '../../errors.ts'
 
-/** The name is not repeated in a message: it may be a value in the wrong place. */
+/** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
 const notGranted = (): SecretsError =>
   new SecretsError(
     'SECRET_NOT_GRANTED',
@@ -23,13 +23,13 @@ function refusalOf(code: string | undefined): Error | null {
 /** The outcome of a request. Without `refusal` and `failure`, the value follows in the assignments. */
 export interface Answer {
   readonly refusal?: Error | null
-  /** Why no answer came. */
+  /** The reason why no answer arrived. */
   readonly failure?: Error
 }
 
 /**
- * Returns a function that asks a manager for one secret, and never rejects. One request is under way at a time. The
- * names that come meanwhile share the next one.
+ * Returns a function that asks a manager for one secret, and never rejects. Only one request is in progress at a time.
+ * Names that are requested meanwhile are sent together in the next request.
  */
 export function createSecretRequests(
   ask: AskForSecrets,

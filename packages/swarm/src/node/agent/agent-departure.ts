@@ -6,7 +6,7 @@ import { type AgentIdentity, isEviction } from './agent-identity.ts'
 import { call } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
-/** The first answer may be lost with the connection, and one manager may be down. */
+/** The number of attempts to leave. An answer may be lost with its connection, and one manager may be down. */
 const LEAVE_ATTEMPTS = 4
 
 interface DepartureParts {
@@ -23,7 +23,10 @@ const unsupportedError = (cause?: unknown): SwarmError =>
     { cause },
   )
 
-/** Gives the host the calls by which its node says that it goes away. Each call opens its own connection. */
+/**
+ * Gives the host application the functions by which its node announces that it stops or leaves. Each call opens its own
+ * connection.
+ */
 export function offerDeparture({ onDeparture, random }: RunAgentOptions, parts: DepartureParts): void {
   const { identity, pool, address } = parts
   const send = async (method: 'leave' | 'stop', to: string, signal: AbortSignal): Promise<void> => {

@@ -23,14 +23,14 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onFormerRoots?: (drain: boolean) => void
   /**
-   * Called with how far the manager's clock is ahead: at the start of each session, about every five minutes, and after
-   * this clock was set. Null means that the manager does not tell its time.
+   * Called with the offset of the manager's clock: at the start of each session, about every five minutes, and after
+   * this machine's clock was changed. Null means that the manager does not report its time.
    */
   readonly onManagerTime?: (skew: ClockSkew | null) => void
   /**
-   * Called once, at the start, with the calls by which the node says that it goes away. `leave` removes the node from
-   * the cluster, and also resolves if it was removed before. `stop` says that the node stops on purpose. Both reject
-   * with `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not know the call.
+   * Called once, at the start, with the functions by which the node announces that it leaves or stops. `leave` removes
+   * the node from the cluster, and also resolves if it was removed before. `stop` says that the node stops on purpose.
+   * Both reject with `MANAGER_UNREACHABLE`, or with `MANAGER_REFUSED` if the manager does not know the call.
    */
   readonly onDeparture?: (
     calls: Readonly<Record<'leave' | 'stop', (options: { readonly signal: AbortSignal }) => Promise<void>>>,

@@ -7,7 +7,10 @@ import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
 
-/** Tells the proxy agent the target. It would check the certificate of an IP address against the name `localhost`. */
+/**
+ * Returns the options that name the target for the proxy agent. Without them, the agent would check the certificate of
+ * an IP address against the name `localhost`.
+ */
 function targetOptions(url: string): object {
   const { hostname, protocol } = new URL(url)
   const host = hostname.replace(/^\[|\]$/g, '')

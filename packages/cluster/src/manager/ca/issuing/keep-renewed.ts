@@ -10,7 +10,7 @@ interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'key
 
 /** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
 export async function keepRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
-  // A certificate that another replica has renewed needs a new schedule.
+  // The schedule starts again whenever another replica has renewed the certificate.
   for (;;) {
     const replaced = parts.identity.replacedElsewhere?.()
     const isReplaced = (): boolean => replaced?.aborted === true && !signal.aborted

@@ -75,7 +75,8 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
     renew: async (key) => {
       const before = shared === undefined ? null : keys.identity().certificateChain
       return await alone(async () => {
-        // All replicas see the same reason to renew. The first one does it for all.
+        // All replicas decide to renew at the same time. The first replica renews the shared certificate, and the
+        // others skip their renewal.
         if (before !== null && key === undefined && keys.identity().certificateChain !== before) return keys.identity()
         const identity = await replace(key)
         await endOthers(false)

@@ -35,7 +35,7 @@ export function rootExposedBy(
   now: number,
 ): readonly ClusterCommand[] {
   const authority = foundedCluster(state)
-  // Only its own manager could read a log in a data directory or in PostgreSQL.
+  // A log in a data directory or in PostgreSQL was never readable by another manager.
   if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !hasKey(authority)) return []
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
   return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }]

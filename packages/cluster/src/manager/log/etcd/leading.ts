@@ -35,7 +35,7 @@ const PASSING: ReadonlySet<string> = new Set([
 
 const isPassing = (error: unknown): boolean => error instanceof EtcdLogError && PASSING.has(error.code)
 
-/** Work that one manager does for all, until the signal fires. */
+/** A job that only the leader runs, until the signal aborts. */
 type LeaderJob = (member: EtcdMember, work: BackgroundWork, signal: AbortSignal) => Promise<void>
 
 /** Waits until this manager is the leader, and runs the leader's jobs. When the leadership is lost, it waits again. */

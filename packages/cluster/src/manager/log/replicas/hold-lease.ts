@@ -9,7 +9,7 @@ const REVOKE_MS = 1000
 /** A lease that is renewed until it is disposed. Its rows are deleted then, or soon after this process has died. */
 export interface HeldLease extends AsyncDisposable {
   readonly id: bigint
-  /** Fires when the lease is lost or disposed, and with the signal of the caller. */
+  /** Aborts when the lease is lost or disposed, or when the caller's signal aborts. */
   readonly signal: AbortSignal
 }
 

@@ -11,9 +11,10 @@ import { holdLease } from './hold-lease.ts'
 import type { Replica } from './replica-presence.ts'
 import { folderOf, followRows, openRow, sealRow } from './rows.ts'
 
-// Replicas have no addresses of their own, so task output goes through the database. The reader writes a request under
-// a lease. The replica that has the node answers in numbered rows, which the reader deletes. Rows live on in archives
-// of the write-ahead log, so each read has a key of its own, from an exchange of ephemeral keys.
+// Replicas have no addresses of their own, so task output is relayed through the database. The reader writes a request
+// row with a lease. The replica that is connected to the node answers in numbered rows, which the reader deletes.
+// Deleted rows remain in archives of the write-ahead log, so each read is encrypted with its own key, from an exchange
+// of ephemeral keys.
 
 type Task = Parameters<LogBroker['read']>[0]
 type ReadOptions = Parameters<LogBroker['read']>[1]
@@ -21,16 +22,16 @@ type ReadOptions = Parameters<LogBroker['read']>[1]
 /** The most rows that wait for one reader. */
 const WINDOW = 8
 const ROW_BYTES = 128 * 1024
-/** The bytes of a row that one piece of output takes besides its data. */
+/** The overhead of one piece of output in a row, in addition to its data. */
 const PIECE_BYTES = 128
 const LOOK_MS = 100
 /** The smallest difference between the times of two outputs of a task, in milliseconds. */
 const TICK_MS = 0.001
 const MAX_TRIES = 3
-/** An uncompressed P-256 point. Each answer begins with the sender's. */
+/** The size of an uncompressed P-256 public key. Each answer begins with the sender's public key. */
 const POINT_BYTES = 65
 
-/** The content of one answer. The last one has `end`: `done` or the code of an error. */
+/** The content of one answer row. The last row has `end`, which is `done` or an error code. */
 interface Part {
   readonly outputs: readonly TaskOutput[]
   readonly end?: string
@@ -42,7 +43,10 @@ function createExchange(): ECDH {
   return exchange
 }
 
-/** The token from the sealed request proves that the other side is a replica. */
+/**
+ * Derives the shared secret of one read. It includes the token from the encrypted request, which proves that the other
+ * side is a replica.
+ */
 const secretOf = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
   Buffer.concat([own.computeSecret(point), token])
 
@@ -118,7 +122,7 @@ export async function answerReaders(replica: Replica, work: PresenceWork, signal
         if (running.has(key)) continue
         const reading = new AbortController()
         running.set(key, reading)
-        // A reader whose request is gone asks again.
+        // A failure is ignored, because a reader whose request has disappeared asks again.
         answer(replica, work, key, row, reading.signal)
           .catch(async () => await replica.client.txn({ compare: [], success: [{ kind: 'delete', key }] }, { signal }))
           .catch(() => undefined)
@@ -129,7 +133,10 @@ export async function answerReaders(replica: Replica, work: PresenceWork, signal
   }
 }
 
-/** Reads through another replica. It throws when that replica is gone, or gives up. */
+/**
+ * Reads a task's output through another replica. It throws when that replica has stopped or ends the read with an
+ * error.
+ */
 async function* readThrough(
   { client, keys }: Replica,
   otherId: string,
@@ -167,7 +174,10 @@ async function* readThrough(
     }
 }
 
-/** Reads what tasks print, whichever replica their nodes are connected to. It resumes when the node moves. */
+/**
+ * Creates a reader for the output of tasks, for nodes that are connected to any replica. Reading resumes when a node
+ * moves to another replica.
+ */
 export const createOutputReader =
   (replica: Replica): Replicas['outputThrough'] =>
   (here, presence) => ({

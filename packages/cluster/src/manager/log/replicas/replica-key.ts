@@ -6,17 +6,17 @@ import { lockWith } from '../../../storage/lock-wrapper.ts'
 
 /** The keys that a replica derives from one unlock key. Each unlock key is one member of the log. */
 export interface ReplicaKey {
-  /** The id of the member. It tells nothing about the unlock key. */
+  /** The id as a member of the log. It reveals nothing about the unlock key. */
   readonly id: string
-  /** The box key of the member. */
+  /** The key pair with which this member receives the log's data key. */
   readonly key: MemberKey
-  /** Seals the row with the ids and the pin. */
+  /** The secret that encrypts the row with the cluster's ids and the data key's fingerprint. */
   readonly rowSecret: Uint8Array
-  /** Encrypts backups. */
+  /** The key wrapper that encrypts backups. */
   readonly wrapper: KeyWrapper
 }
 
-/** @throws TokenError if the string is no unlock key. */
+/** @throws TokenError if the string is not an unlock key. */
 export function deriveReplicaKey(text: string): ReplicaKey {
   using unlockKey = parseUnlockKey(text)
   const derive = (purpose: string, bytes: number): Uint8Array =>

@@ -77,7 +77,7 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
       },
       exclusively: async (task) => {
         const { store, signal } = open()
-        // This fails while the database is down. The campaign would wait instead.
+        // This call fails at once if the database is down. Acquiring the lock would wait instead.
         await store.upToDate()
         await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_MS, signal })
         await store.upToDate()

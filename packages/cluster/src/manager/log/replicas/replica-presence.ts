@@ -25,10 +25,12 @@ export interface Replica {
   readonly keyId: () => string
 }
 
-/** What a replica says about itself. */
+/** The report that a replica publishes about itself. */
 interface Statement extends PresenceReport {
   readonly keyId: string
-  /** The nodes that have left since the previous statement. So all replicas have the same last-heard times. */
+  /**
+   * The nodes that have disconnected since the previous report. So all replicas have the same times of last contact.
+   */
   readonly left: readonly { readonly nodeId: string; readonly heardAt: number }[]
 }
 
@@ -109,7 +111,7 @@ export async function hearPresence(
   }
 }
 
-/** Counts the other live replicas that do not say that they use the unlock key with this id. */
+/** Counts the other running replicas that do not report the unlock key with this id as their key. */
 export async function countLackingKey(replica: Replica, keyId: string, signal: AbortSignal): Promise<number> {
   const rows = [...(await readRows(replica.client, PRESENT, signal))]
   const others = rows.filter(([key]) => key !== PRESENT.key + replica.replicaId)

@@ -38,7 +38,7 @@ export function sealRow(secret: Uint8Array, key: string, data: unknown): Uint8Ar
   return Buffer.concat([salt, tag, body])
 }
 
-/** Returns the data of a row, or null if it was not sealed under this secret for this key. */
+/** Returns the data of a row, or null if the row was not encrypted with this secret for this key. */
 export function openRow(secret: Uint8Array, key: string, value: Uint8Array): unknown {
   if (value.length < BODY_AT) return null
   const [salt, tag] = [value.subarray(0, SALT_BYTES), value.subarray(SALT_BYTES, BODY_AT)]
@@ -46,14 +46,14 @@ export function openRow(secret: Uint8Array, key: string, value: Uint8Array): unk
   return plain === null ? null : decodePlain(plain)
 }
 
-/** Values by their keys. */
+/** The values of rows, by key. */
 export type Rows = ReadonlyMap<string, Uint8Array>
 
 export async function readRows(client: EtcdClient, range: KeyRange, signal: AbortSignal): Promise<Rows> {
   return new Map((await client.range(range, { signal })).kvs.map(({ key, value }) => [key, value]))
 }
 
-/** Yields the rows of a range at once and after each change. It goes on after a compaction. */
+/** Yields the rows of a range at once and after each change. It continues after a compaction. */
 export async function* followRows(
   client: EtcdClient,
   range: KeyRange,

@@ -1,8 +1,9 @@
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { keyOf, type Rows } from './rows.ts'
 
-// Only a running replica can notice that the database was rolled back. It leaves this mark, so that its replacement
-// does not accept the older log. The mark covers accidents. A hostile database can delete it.
+// The key of the stop mark, which records that the database was rolled back. Only a running replica can notice a
+// rollback. It writes this mark, so that a new replica does not accept the older log. The mark protects only against
+// accidents, because a hostile database can delete it.
 
 export const STOP_MARK: string = keyOf('claim/stopped')
 
@@ -14,7 +15,10 @@ export function stopMarkIn(rows: Rows): number | null {
   return /^[1-9]\d{0,8}$/.test(text) ? Number(text) : 1
 }
 
-/** The number comes from the time, so an option that accepted one rollback does not accept the next. */
+/**
+ * Writes the stop mark. Its number is derived from the current time, so an option that accepted one rollback does not
+ * accept the next.
+ */
 export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
   const put = {
     kind: 'put',

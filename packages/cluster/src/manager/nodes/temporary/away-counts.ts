@@ -17,7 +17,10 @@ const SAVE_EVERY_MS = 3_600_000
  * is shorter.
  */
 const RETURN_MS = 600_000
-/** Earlier releases and Docker engines retry a failed renewal up to an hour later. Without it they get no session. */
+/**
+ * How long to wait for a node whose certificate has expired, and which gets no session until it renews. Earlier
+ * releases and Docker engines retry a failed renewal up to an hour later.
+ */
 const RECOVERY_MS = 3_600_000 + RETURN_MS
 /**
  * A suspected network outage delays the removal of nodes by at most this time, because all nodes may really be gone.
@@ -51,7 +54,7 @@ export interface Findings {
   readonly returned: readonly string[]
 }
 
-/** Counts how long each temporary node has been away. It is told how much time has passed. */
+/** Measures how long each temporary node has been disconnected. The caller passes the elapsed time. */
 export interface AwayCounts {
   /** Applies the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number

@@ -59,7 +59,7 @@ function workersFor(state: ClusterState, { zones, services }: SecretSummary, wha
  * Lists the readers of a secret, each with the reason: managers, tasks that have it, nodes with a grant, and
  * workers and operators that could get it through a task.
  *
- * @param copies - The other secrets that follow the same value of a source.
+ * @param copies - The other secrets that get their value from the same source path.
  */
 export function readersOf(
   state: ClusterState,

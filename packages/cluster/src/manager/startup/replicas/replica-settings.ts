@@ -4,10 +4,13 @@ import { typedCredential } from '../../../system/typed-text.ts'
 import type { AnyManagerOptions } from '../manager-options.ts'
 import { isReplicaLog, type ReplicaLog } from './replica-log.ts'
 
-/** How a replica opens its database. */
+/** The settings with which a replica opens its database. */
 export interface ReplicaSettings {
   readonly log: ReplicaLog
-  /** The replica uses the first key. The others only open a log that does not know the first one yet. */
+  /**
+   * The unlock keys. The replica uses the first key. The others are used only to open a log that does not know the
+   * first key yet.
+   */
   readonly unlockKeys: readonly [string, ...string[]]
   /** True for the short-lived replica of a command. It founds no cluster, serves no node and does no background work. */
   readonly isVisitor: boolean

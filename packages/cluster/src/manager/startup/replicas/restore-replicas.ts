@@ -14,7 +14,7 @@ import { isFounded, statePlaces } from '../found.ts'
 import { isLocked, openManager } from '../unlocking.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
-/** Where a manager goes, and the unlock key of its replicas. */
+/** The database into which a manager is restored, and the unlock key of its replicas. */
 export interface Destination {
   readonly log: ReplicaLog
   readonly unlockKey: string
@@ -48,7 +48,8 @@ async function readManager(directory: string, { log, unlockKey, signal }: Destin
 
 /** @returns false if the database has a cluster. */
 async function store(client: EtcdClient, cluster: NewClaim, { unlockKey, signal }: Destination): Promise<boolean> {
-  // The replicas of an emptied database have left a mark. A restore is the answer to it.
+  // Replicas have written a stop mark if the database was emptied while they ran. The restore resolves that, so the
+  // mark is removed.
   if (!isClaimed(await readClaim(client, signal))) await removeStopMark(client, signal)
   return await claimDatabase(client, cluster, deriveReplicaKey(unlockKey), signal)
 }
@@ -76,8 +77,8 @@ export async function restoreIntoDatabase(
 }
 
 /**
- * Moves a stopped manager into an empty database. Its log is renamed first, so that no release starts in the directory
- * beside the replicas. An interrupted move can be repeated.
+ * Moves a stopped manager into an empty database. Its log is renamed first, so that no manager of any release can start
+ * in the directory while the replicas run. An interrupted move can be repeated.
  */
 export async function moveIntoDatabase(directory: string, destination: Destination): Promise<NewClaim> {
   if (!isFounded(directory))

@@ -21,19 +21,19 @@ export interface NodeReader {
   readonly secretId: string
   readonly nodeId: string
   readonly zone?: string
-  /** Identifies the opened node that asked. A restarted node has another id, and asks again. */
+  /** Identifies the run of the node that asked. A restarted node has another id, and asks again. */
   readonly readerId: string
   /** The newest valid version when the node asked. */
   readonly first: number
-  /** How often the node has begun to read with this `first`. */
+  /** How often the node has started to read while this was the version in `first`. */
   readonly starts: number
-  /** The newest version when the reading ended. Null while the node gets each new value. */
+  /** The newest version at the time when the node stopped reading. Null while the node gets each new value. */
   readonly last: number | null
-  /** What the node has reported. */
+  /** The versions that the node has reported. */
   readonly holding: Holding
 }
 
-/** Entries by two keys. */
+/** A map whose entries are found by two keys. */
 type Index<Entry> = SharedMap<SharedMap<Entry>>
 
 /** The grants to zones and nodes, and the nodes that use them. */
@@ -45,7 +45,7 @@ export interface GrantBook {
   readonly readersByNode: Index<NodeReader>
 }
 
-/** Each command is stored as it is, unless it changes nothing. */
+/** An event of this part. Each command is stored unchanged as an event, unless it changes nothing. */
 export type GrantEvent =
   | ({ readonly type: 'secret-granted' } & Grant)
   /** Without `to`, all grants of the secret end. `newest` is the newest version at that time. */
@@ -58,7 +58,7 @@ export type GrantEvent =
 
 const NONE = emptySharedMap<never>()
 
-/** The entries under the first key. */
+/** Returns all entries with this first key. */
 export const entriesOf = <Entry>(index: Index<Entry>, key: string): SharedMap<Entry> => lookUp(index, key) ?? NONE
 
 /** Sets an entry, or removes it if `entry` is null. */
@@ -120,7 +120,7 @@ function removedBy(book: GrantBook, event: GrantEvent): readonly [readonly Grant
   return [[findGrant(book, event.secretId, event.to) ?? []].flat(), []]
 }
 
-/** Ends the reading of the nodes that have no grant left. One event does that for a zone of any size. */
+/** Stops sending the secret to the nodes that have no grant left. One event does that for a zone of any size. */
 function afterRevoke(book: GrantBook, { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' }): GrantBook {
   const readers =
     to?.nodeId === undefined ? readersOf(book, secretId) : [findReader(book, secretId, to.nodeId) ?? []].flat()
@@ -134,7 +134,10 @@ function isNew(book: GrantBook, event: GrantEvent): boolean {
   return event.type === 'reader-noted' || removedBy(book, event).some(({ length }) => length > 0)
 }
 
-/** The largest sizes in a snapshot. A reader's reports add no reasons, so its size is bounded. */
+/**
+ * The largest sizes of a grant and of a reader in a snapshot. A reader's size is bounded because its reports store no
+ * reasons.
+ */
 const GRANT_BYTES = 256
 const READER_BYTES = 768
 
@@ -160,7 +163,8 @@ export const grantBook: StatePart<GrantBook, GrantEvent, GrantEvent> = {
   kinds: {
     'secret-granted': { effect: 'gives', generation: 3 },
     'reader-noted': { effect: 'gives', generation: 3 },
-    // These follow only after a grant, which no older manager can read. One that joins later must not block them.
+    // These events can only follow a grant, which already requires new managers. An older manager that joins later must
+    // not block them.
     'secret-revoked': { effect: 'takes', generation: 1 },
     'readers-forgotten': { effect: 'gives', generation: 1 },
     'grantee-forgotten': { effect: 'takes', generation: 1 },
