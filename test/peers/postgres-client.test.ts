@@ -1,4 +1,6 @@
-import type { EtcdClient } from '@leastwise/raftlog-etcd'
+import { systemRandom } from '@leastwise/raftlog/node'
+import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
+import { createEtcdLog, openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { postgresClient } from '../../packages/cluster/src/storage/postgres/postgres-client.ts'
@@ -47,6 +49,19 @@ describePeer('the key-value store in PostgreSQL', needs('initdb', 'pgbouncer'), 
         .succeeded
     }
     expect([await holds(1), await holds(2)]).toEqual([true, false])
+  })
+
+  it('refuses the append of a survivor after a rollback has given its revision to another head', async () => {
+    const { url, query } = await postgres.createDatabase()
+    const member = { id: 'a', key: createMemberKey(systemRandom) }
+    const options = { etcd: connect(url), clusterId: 'cluster', logId: 'log', member }
+    await using survivor = await createEtcdLog(options, call)
+    await survivor.append([Uint8Array.of(1)])
+    await query('DELETE FROM leastwise_keys WHERE revision > 2; UPDATE leastwise_counter SET revision = 2')
+    await using replacement = await openEtcdLog(options, call)
+    await replacement.append([Uint8Array.of(2)])
+    await expect(survivor.append([Uint8Array.of(3)])).rejects.toThrowCode('LOG_ROLLED_BACK')
+    expect([(await replacement.refresh()).index, (await replacement.entry(1n))?.data[0]]).toEqual([1n, 2])
   })
 
   it('deletes the keys of an expired lease while no client writes', async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { createUnlockKey, type Manager, openManager, openNode, restoreManager } from '@leastwise/cluster'
 import { postgresLog } from '@leastwise/cluster/postgres'
+import { memoryAnchor } from '@leastwise/raftlog'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { operate } from '../cluster/support/operator-command.ts'
@@ -24,11 +25,10 @@ async function serialAt({ address }: Manager): Promise<string> {
   return serialNumber
 }
 
-/** Copies the tables, and returns a function that puts the copy back, as a failover to a late standby does. */
+/** Copies the durable rows, and returns a function that puts the copy back, as a failover to a late standby does. */
 async function saveTables({ query }: TestDatabase): Promise<() => Promise<unknown>> {
-  const each = (sql: (table: string) => string): string =>
-    `BEGIN; SELECT FROM leastwise_counter FOR UPDATE; ${['counter', 'keys'].map(sql).join(';')}; COMMIT`
-  await query(each((table) => `CREATE TABLE saved_${table} AS TABLE leastwise_${table}`))
+  await query(`BEGIN; SELECT FROM leastwise_counter FOR UPDATE; CREATE TABLE saved_counter AS TABLE leastwise_counter;
+    CREATE TABLE saved_keys AS SELECT * FROM leastwise_keys WHERE lease = 0; COMMIT`)
   const restore = `UPDATE leastwise_counter SET (revision, compacted) = (SELECT revision, compacted FROM saved_counter);
     DELETE FROM leastwise_keys; INSERT INTO leastwise_keys TABLE saved_keys`
   return async () => await query(restore)
@@ -148,7 +148,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     await first.autolock.on({ unlockKey: next })
     await second.secrets.create({ name: 'mail', value: 'egret' })
     expect(await serialAt(second)).not.toBe(before)
-    await expect(open()).rejects.toThrowCode('KEYS_WRONG')
+    for (const unlockKey of [old, [old, next]]) await expect(open({ unlockKey })).rejects.toThrowCode('KEYS_WRONG')
     for (const unlockKey of [next, [next, old]]) expect(secretNames(await open({ unlockKey }))).toEqual(['db', 'mail'])
   })
 
@@ -190,6 +190,31 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       await expect(open({ log: log({ acceptRollback: acceptRollback + 1 }) })).rejects.toThrowCode('LOG_ROLLED_BACK')
       expect(secretNames(await open({ log: log({ acceptRollback }) }))).toEqual([])
       expect(secretNames(await open())).toEqual([])
+    })
+
+    it('keep an eviction over a rollback that no replica saw only with an anchor, which accepts one loss', async () => {
+      const { open, log, database, joinWorker, unlockKey: old } = await replicasOn(postgres)
+      const anchor = memoryAnchor()
+      const [first, second] = await Promise.all([open({ log: log({ anchor }) }), open({ log: log({ anchor }) })])
+      const { id } = await joinWorker(first)
+      const rollBack = await saveTables(database)
+      await first.nodes.evict(id)
+      await Promise.all([first.close(), second.close()])
+      await rollBack()
+      await expect(open({ log: log({ anchor }) })).rejects.toThrow('acceptRollback: 2 ')
+      const unaware = await open()
+      expect(unaware.nodes.list().map((node) => node.id)).toContain(id)
+      await unaware.close()
+      const accepting = log({ anchor, acceptRollback: 2 })
+      const manager = await open({ log: accepting })
+      const next = createUnlockKey()
+      await manager.autolock.on({ unlockKey: next })
+      await manager.close()
+      await (await open({ log: accepting, unlockKey: next })).close()
+      await rollBack()
+      await expect(open({ log: accepting, unlockKey: [next, old] })).rejects.toThrow('acceptRollback: 3 ')
+      await database.query('DELETE FROM leastwise_keys')
+      await expect(open({ log: log({ anchor }) })).rejects.toThrowCode('LOG_MISSING')
     })
 
     it('stop when they were cut off while another history grew past their own', async () => {

@@ -2,7 +2,7 @@ import type { Condition } from '../../contract/condition.ts'
 import type { Style } from '../flags/command.ts'
 
 export const unreachableLogInWords = (why: string): string =>
-  `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd and the network.`
+  `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd or PostgreSQL, and the network.`
 
 /** Describes a condition in one line: its subject, its effect and its remedy. */
 export function conditionInWords(condition: Condition, { instant }: Pick<Style, 'instant'>): string {

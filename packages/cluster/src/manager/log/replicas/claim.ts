@@ -1,8 +1,9 @@
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError, type SnapshotSource } from '@leastwise/raftlog'
 import { systemClock } from '@leastwise/raftlog/node'
 import {
   type Compare,
   type EtcdClient,
+  EtcdLogError,
   type KeyPin,
   memoryEtcd,
   type Operation,
@@ -16,6 +17,8 @@ import { decide, evolve } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { snapshotOf } from '../../state/store.ts'
 import { LOG_ID } from '../etcd/open-member.ts'
+import { removeMembers } from '../etcd/remove-members.ts'
+import type { Anchored } from './replica-anchor.ts'
 import type { ReplicaKey } from './replica-key.ts'
 import { folderOf, keyOf, openRow, type Rows, readRows, sealRow } from './rows.ts'
 import { STOP_MARK } from './stop-mark.ts'
@@ -36,21 +39,41 @@ export interface ClaimedLog extends ClusterIds {
 const CLUSTER = keyOf('claim/cluster')
 
 /** The row that lets the unlock key with this id find the log. */
-export const keyRowOf = (id: string): string => keyOf(`claim/keys/${id}`)
+const keyRowOf = (id: string): string => keyOf(`claim/keys/${id}`)
 
 export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<Rows> =>
   await readRows(client, folderOf('claim'), signal)
 
 export const isClaimed = (claim: Rows): boolean => claim.has(CLUSTER)
 
+/** The content of the row of an unlock key. */
+interface KeyRow extends ClusterIds, KeyPin {
+  /** The ids of the retired unlock keys. A replica that still has one must not admit it again. */
+  readonly retired: readonly string[]
+}
+
 /** Any writer of the database can make a log for a public box key. The pin shows which log is the cluster's. */
 export function putKeyRow(
   { id, rowSecret }: ReplicaKey,
-  { clusterId, nodeId }: ClusterIds,
-  pin: KeyPin,
+  { clusterId, nodeId, log }: ClusterIds & { readonly log: SharedLog },
+  retired: readonly string[],
 ): Operation & { readonly kind: 'put' } {
   const key = keyRowOf(id)
-  return { kind: 'put', key, value: sealRow(rowSecret, key, { clusterId, nodeId, ...pin }) }
+  return { kind: 'put', key, value: sealRow(rowSecret, key, { clusterId, nodeId, ...log.membership.pin, retired }) }
+}
+
+/** @returns null if the claim has no row for this key. */
+export function keyRowIn(claim: Rows, { id, rowSecret }: ReplicaKey): KeyRow | null {
+  const row = claim.get(keyRowOf(id))
+  if (row === undefined) return null
+  const data = openRow(rowSecret, keyRowOf(id), row)
+  const said = fieldsIn(data, { clusterId: 'string', nodeId: 'string', generation: 'number', mark: 'string' })
+  if (said === null)
+    throw new RaftLogError(
+      'RECORD_NOT_AUTHENTIC',
+      'the row of this unlock key was changed; find out who can write to the database, and restore it from a backup',
+    )
+  return { ...said, retired: (data as Partial<KeyRow>).retired ?? [] }
 }
 
 /** A cluster that is about to move into a database. */
@@ -100,7 +123,7 @@ export async function claimDatabase(
     { kind: 'delete', key: all.key, end: `${all.key}${clusterId}/` },
     { kind: 'delete', key: `${all.key}${clusterId}0`, end: all.end },
     ...puts.filter((put) => !early.includes(put)),
-    putKeyRow(key, cluster, log.membership.pin),
+    putKeyRow(key, { ...cluster, log }, []),
     { kind: 'put', key: CLUSTER, value: Buffer.from(clusterId) },
   ]
   return (await client.txn({ compare, success }, { signal })).succeeded
@@ -115,28 +138,24 @@ export const wrongKey = (): RaftLogError =>
 /**
  * Opens the log with the first of the keys that is in force.
  *
+ * @param anchored - What an anchor demands of the log, or null.
  * @throws RaftLogError `KEYS_WRONG`, `RECORD_NOT_AUTHENTIC`
  */
 export async function openClaimedLog(
   client: EtcdClient,
   claim: Rows,
   keys: readonly ReplicaKey[],
-  signal: AbortSignal,
+  { anchored, signal }: { readonly anchored: Anchored | null; readonly signal: AbortSignal },
 ): Promise<ClaimedLog> {
   for (const key of keys) {
-    const row = claim.get(keyRowOf(key.id))
-    if (row === undefined) continue
-    const fields = { clusterId: 'string', nodeId: 'string', generation: 'number', mark: 'string' } as const
-    const said = fieldsIn(openRow(key.rowSecret, keyRowOf(key.id), row), fields)
-    if (said === null)
-      throw new RaftLogError(
-        'RECORD_NOT_AUTHENTIC',
-        'the row of this unlock key was changed; find out who can write to the database, and restore it from a backup',
-      )
-    const { clusterId, nodeId, ...pin } = said
+    const row = keyRowIn(claim, key)
+    if (row === null) continue
+    if (row.retired.includes(keys[0]?.id ?? ''))
+      throw new RaftLogError('KEYS_WRONG', 'the first unlock key was retired; give the new key first, or alone')
+    const { clusterId, nodeId, generation, mark } = row
+    const options = { etcd: client, clusterId, logId: LOG_ID, member: key, pin: { generation, mark }, ...anchored }
     try {
-      const log = await openEtcdLog({ etcd: client, clusterId, logId: LOG_ID, member: key, pin }, { signal })
-      return { client, log, key, clusterId, nodeId }
+      return { client, log: await openEtcdLog(options, { signal }), key, clusterId, nodeId }
     } catch (error) {
       // A crash has left the row of a retired key.
       if (codeOf(error) !== 'MEMBER_UNKNOWN') throw error
@@ -148,7 +167,33 @@ export async function openClaimedLog(
 /** Lets another unlock key open the log, and goes on under that key. It can be repeated. */
 export async function switchToKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
   const { client, log } = claimed
+  const retired = keyRowIn(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
   await log.membership.admit({ id: key.id, publicKey: key.key.publicKey })
-  await client.txn({ compare: [], success: [putKeyRow(key, claimed, log.membership.pin)] }, { signal })
+  await client.txn({ compare: [], success: [putKeyRow(key, claimed, retired)] }, { signal })
   await log.membership.become(key, { signal })
+}
+
+/** Removes all other unlock keys. That changes the data key, so the row of the remaining key gets the new pin. */
+export async function retireOtherKeys(
+  claimed: ClaimedLog,
+  snapshot: SnapshotSource,
+  signal: AbortSignal,
+): Promise<void> {
+  const { client, log, key } = claimed
+  await log.refresh({ signal })
+  const others = log.membership.members.map(({ id }) => id).filter((id) => id !== key.id)
+  const retired = [...new Set([...(keyRowIn(await readClaim(client, signal), key)?.retired ?? []), ...others])]
+  const write = async (...more: readonly Operation[]): Promise<void> => {
+    await client.txn({ compare: [], success: [putKeyRow(key, claimed, retired), ...more] }, { signal })
+  }
+  await write()
+  await removeMembers(log, (id) => others.includes(id), { snapshot, signal })
+  await write(...retired.map((id) => ({ kind: 'delete', key: keyRowOf(id) }) as const))
+}
+
+/** The messages of a shared log name etcd. This names the right store in them, and returns the same error. */
+export function namePostgres(error: unknown): unknown {
+  if (error instanceof EtcdLogError || error instanceof RaftLogError)
+    error.message = error.message.replaceAll(/\betcd\b/g, 'PostgreSQL')
+  return error
 }

@@ -1,4 +1,3 @@
-import type { SnapshotSource } from '@leastwise/raftlog'
 import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
@@ -11,15 +10,14 @@ import type { Store } from '../../state/store.ts'
 import { dropEntries } from '../etcd/drop-entries.ts'
 import { keepSnapshots, leadForAll, signLeftovers, untilAllEnd } from '../etcd/leading.ts'
 import type { EtcdMember } from '../etcd/open-log.ts'
-import { removeMembers } from '../etcd/remove-members.ts'
 import { openSharedStore } from '../etcd/shared-store.ts'
-import { type ClaimedLog, putKeyRow, switchToKey, wrongKey } from './claim.ts'
+import { type ClaimedLog, namePostgres, retireOtherKeys, switchToKey, wrongKey } from './claim.ts'
 import { answerReaders, createOutputReader } from './output-relay.ts'
-import { deriveReplicaKey, type ReplicaKey } from './replica-key.ts'
+import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, unsupported } from './replica-keys.ts'
 import { countLackingKey, hearPresence, type Replica, tellPresence } from './replica-presence.ts'
-import { folderOf, followRows, keyOf, readRows } from './rows.ts'
-import { rolledBack, STOP_MARK, stopMarkIn, writeStopMark } from './stop-mark.ts'
+import { followRows, keyOf, readRows } from './rows.ts'
+import { rolledBack, STOP_MARK, writeStopMark } from './stop-mark.ts'
 
 /** Presence and task output make no entries, so their old versions are also dropped by time. */
 const COMPACT_MS = 10_000
@@ -35,17 +33,6 @@ async function keepTidy({ etcd, log }: EtcdMember, { store }: BackgroundWork, si
     await log.refresh({ signal })
     if (log.rotating) await log.rotateDek({ snapshot: store.snapshot, signal })
   }
-}
-
-/** Removes all other unlock keys. That changes the data key, so the row of this key gets the new pin. */
-async function retireOtherKeys(claimed: ClaimedLog, key: ReplicaKey, snapshot: SnapshotSource, signal: AbortSignal) {
-  const { client, log } = claimed
-  await log.refresh({ signal })
-  await removeMembers(log, (id) => id !== key.id, { snapshot, signal })
-  const own = putKeyRow(key, claimed, log.membership.pin)
-  const rows = [...(await readRows(client, folderOf('claim/keys'), signal)).keys()]
-  const others = rows.filter((row) => row !== own.key).map((row) => ({ kind: 'delete', key: row }) as const)
-  await client.txn({ compare: [], success: [own, ...others] }, { signal })
 }
 
 function sightingsIn(client: EtcdClient, closing: AbortSignal): SightingsFile {
@@ -88,12 +75,16 @@ export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
   readonly sightingsFile: SightingsFile
 }
 
-/**
- * The engine for identical replicas of one manager.
- *
- * @param connect - Opens another client, which creates the tables again if they are gone.
- */
-export function createReplicaParts(claimed: ClaimedLog, connect: () => EtcdClient): ReplicaParts {
+/** What a replica needs beside its log. */
+export interface ReplicaPorts {
+  /** Opens another client, which creates the tables again if they are gone. */
+  readonly connect: () => EtcdClient
+  /** Gives the position of the log to the anchor, if there is one. */
+  readonly remember: (signal: AbortSignal) => Promise<void>
+}
+
+/** The engine for identical replicas of one manager. */
+export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: ReplicaPorts): ReplicaParts {
   const { client, log, nodeId } = claimed
   let { key } = claimed
   const keys = createReplicaKeys(log, nodeId, () => key.wrapper)
@@ -116,7 +107,7 @@ export function createReplicaParts(claimed: ClaimedLog, connect: () => EtcdClien
   /** Stops the replica after a rollback, and gives the errors of the shared log the words of a replica. */
   const judge = (error: unknown): unknown => {
     if (codeOf(error) === 'MEMBER_UNKNOWN') return wrongKey()
-    if (codeOf(error) !== 'LOG_ROLLED_BACK') return error
+    if (codeOf(error) !== 'LOG_ROLLED_BACK') return namePostgres(error)
     if (!isMarked) {
       isMarked = true
       farewells.push(mark().catch(() => undefined))
@@ -128,7 +119,7 @@ export function createReplicaParts(claimed: ClaimedLog, connect: () => EtcdClien
     for await (const rows of followRows(client, { key: STOP_MARK }, signal))
       if (rows.size > 0 && !isMarked) {
         isMarked = true
-        fail(rolledBack(stopMarkIn(rows)))
+        fail(rolledBack(null))
       }
   }
 
@@ -141,7 +132,8 @@ export function createReplicaParts(claimed: ClaimedLog, connect: () => EtcdClien
         const judged = judge(error)
         if (!isMarked) fail(judged)
       }
-      const store = judgedBy(await openSharedStore(log, { signal, fail: onError }), judge)
+      const options = { signal, fail: onError, remember: () => remember(closed) }
+      const store = judgedBy(await openSharedStore(log, options), judge)
       fail = stop
       keys.follow(store, signal)
       return store
@@ -179,12 +171,15 @@ export function createReplicaParts(claimed: ClaimedLog, connect: () => EtcdClien
             'REPLICA_LACKS_KEY',
             `the new unlock key is not the first key of ${lacking} of the other replicas; start each with unlockKey: [next, old] first`,
           )
-        await switchToKey(claimed, next, closed)
+        await switchToKey({ ...claimed, key }, next, closed)
         key = next
-        return await retireOtherKeys(claimed, next, snapshot, closed).then(
-          () => null,
-          (error: unknown) => codeOf(error) ?? 'INTERNAL',
-        )
+        try {
+          await retireOtherKeys({ ...claimed, key }, snapshot, closed)
+          await remember(closed)
+          return null
+        } catch (error) {
+          return codeOf(error) ?? 'INTERNAL'
+        }
       },
     },
     close: async () => {

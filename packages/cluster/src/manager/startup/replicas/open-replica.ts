@@ -1,10 +1,18 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import { ClusterError } from '../../../errors.ts'
-import { claimDatabase, isClaimed, openClaimedLog, readClaim, switchToKey } from '../../log/replicas/claim.ts'
-import { createReplicaParts } from '../../log/replicas/replica-engine.ts'
+import { ClusterError, codeOf } from '../../../errors.ts'
+import {
+  type ClaimedLog,
+  claimDatabase,
+  isClaimed,
+  namePostgres,
+  openClaimedLog,
+  readClaim,
+  switchToKey,
+} from '../../log/replicas/claim.ts'
+import { advanceAnchor, anchoredBy } from '../../log/replicas/replica-anchor.ts'
+import { createReplicaParts, type ReplicaPorts } from '../../log/replicas/replica-engine.ts'
 import { deriveReplicaKey, type ReplicaKey } from '../../log/replicas/replica-key.ts'
-import type { Rows } from '../../log/replicas/rows.ts'
 import { removeStopMark, rolledBack, stopMarkIn } from '../../log/replicas/stop-mark.ts'
 import { decide, emptyCluster, evolve } from '../../state/cluster-decider.ts'
 import { authorityOf, foundingTime } from '../first-start.ts'
@@ -29,50 +37,76 @@ async function found(client: EtcdClient, key: ReplicaKey, { ownCa, signal }: Fou
   await claimDatabase(client, { ...cluster, state, index: 1n }, key, signal)
 }
 
-/** Opens the manager in a database. The first replica founds the cluster. */
-export async function openReplica(
-  { log, unlockKeys, isVisitor }: ReplicaSettings,
+/** The errors by which a log shows that it does not continue what the anchor has. */
+const NOT_ANCHORED = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_AUTHENTIC']
+
+/** Opens the log under the first key, unless a stop mark or the anchor shows a rollback that is not accepted. */
+async function openLog(
+  client: EtcdClient,
+  { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
+  keys: readonly [ReplicaKey, ...ReplicaKey[]],
   founding: Founding,
-): Promise<Opened> {
-  const { directory, signal } = founding
+): Promise<ClaimedLog & Pick<ReplicaPorts, 'remember'>> {
+  const [first] = keys
+  const { signal } = founding
+  // The anchor is read first, so a good database is never behind it.
+  const head = (await anchor?.read({ signal })) ?? null
+  let claim = await readClaim(client, signal)
+  const mark = stopMarkIn(claim)
+  // The database could show an old mark again. The epoch of an anchor is accepted only once.
+  const number = head === null ? mark : head.epoch + 1
+  const isAccepted = number !== null && number === acceptRollback
+  if (mark !== null && !isAccepted) throw rolledBack(number)
+  if (!isClaimed(claim)) {
+    if (wanted !== null || head !== null || isVisitor)
+      throw new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
+    if (mark !== null) await removeStopMark(client, signal)
+    await found(client, first, founding)
+    claim = await readClaim(client, signal)
+    if (!isClaimed(claim)) throw rolledBack(stopMarkIn(claim))
+  }
+  const anchored = head === null || isAccepted ? null : anchoredBy(head)
+  const claimed = await openClaimedLog(client, claim, keys, { anchored, signal }).catch((error: unknown) => {
+    throw anchored !== null && NOT_ANCHORED.includes(codeOf(error) ?? '') ? rolledBack(number) : error
+  })
+  const epoch = (head?.epoch ?? 1) + (head !== null && isAccepted ? 1 : 0)
+  const remember = async (until: AbortSignal): Promise<void> => {
+    if (anchor !== null) await advanceAnchor(anchor, claimed, epoch, until)
+  }
+  try {
+    if ([wanted, head?.clusterId].some((id) => (id ?? claimed.clusterId) !== claimed.clusterId))
+      throw new ClusterError(
+        'CLUSTER_EXISTS',
+        'the database holds another cluster than clusterId or the anchor names; check its address',
+      )
+    if (mark !== null) await removeStopMark(client, signal)
+    if (claimed.key !== first) await switchToKey(claimed, first, signal)
+    await remember(signal)
+  } catch (error) {
+    await claimed.log.close()
+    throw error
+  }
+  return { ...claimed, key: first, remember }
+}
+
+/** Opens the manager in a database. The first replica founds the cluster. */
+export async function openReplica(settings: ReplicaSettings, founding: Founding): Promise<Opened> {
+  const { directory } = founding
   // Otherwise an empty database would silently take the place of that manager's cluster.
   if (directory !== undefined && isFounded(directory))
     throw new ClusterError(
       'ENGINE_DIFFERS',
       'the directory holds a manager; move it into the database with restoreManager, and then leave the directory out',
     )
-  const first = deriveReplicaKey(unlockKeys[0])
-  const keys = [first, ...unlockKeys.slice(1).map(deriveReplicaKey)]
-  const client = log.connect()
-  const read = async (): Promise<Rows> => {
-    const claim = await readClaim(client, signal)
-    const mark = stopMarkIn(claim)
-    if (mark !== null && mark !== log.acceptRollback) throw rolledBack(mark)
-    return claim
-  }
+  const first = deriveReplicaKey(settings.unlockKeys[0])
+  const others = settings.unlockKeys.slice(1).map(deriveReplicaKey)
+  const client = settings.log.connect()
   try {
-    let claim = await read()
-    if (!isClaimed(claim)) {
-      if (log.clusterId !== null || isVisitor)
-        throw new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
-      if (stopMarkIn(claim) !== null) await removeStopMark(client, signal)
-      await found(client, first, founding)
-      claim = await read()
-    }
-    const claimed = await openClaimedLog(client, claim, keys, signal)
-    const { clusterId, nodeId } = claimed
-    try {
-      if (log.clusterId !== null && log.clusterId !== clusterId)
-        throw new ClusterError('CLUSTER_EXISTS', 'the database holds another cluster than clusterId; check its address')
-      if (stopMarkIn(claim) !== null) await removeStopMark(client, signal)
-      if (claimed.key !== first) await switchToKey(claimed, first, signal)
-    } catch (error) {
-      await claimed.log.close()
-      throw error
-    }
-    return { clusterId, nodeId, ...createReplicaParts({ ...claimed, key: first }, log.connect) }
+    const claimed = await openLog(client, settings, [first, ...others], founding)
+    const { clusterId, nodeId, remember } = claimed
+    return { clusterId, nodeId, ...createReplicaParts(claimed, { connect: settings.log.connect, remember }) }
   } catch (error) {
     await client.close()
-    throw error
+    throw namePostgres(error)
   }
 }

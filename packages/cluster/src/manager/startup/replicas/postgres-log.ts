@@ -1,3 +1,4 @@
+import type { RollbackAnchor } from '@leastwise/raftlog'
 import type { PostgresPool } from '../../../storage/postgres/database.ts'
 import { postgresClient } from '../../../storage/postgres/postgres-client.ts'
 import { checkArgument, knownOptions, noneUndefined } from '../../../system/options.ts'
@@ -11,6 +12,11 @@ export interface PostgresLogOptions {
   readonly pool?: PostgresPool
   /** The id of the cluster that the database must hold. An emptied database is then refused, and gets no new cluster. */
   readonly clusterId?: string
+  /**
+   * One anchor for all replicas, out of the database's reach, such as `remoteAnchor(…)` of `leastwise/raftlog`. It is
+   * advanced at each start, and before a change that takes a right away is acknowledged. An older database is refused.
+   */
+  readonly anchor?: RollbackAnchor
   /** Accepts a database that was rolled back, and the loss of later changes. The number is in the error. */
   readonly acceptRollback?: number
 }
@@ -35,8 +41,9 @@ export interface PostgresLogOptions {
  * ```
  */
 export function postgresLog(options: PostgresLogOptions): ReplicaLog {
-  const { connectionString, pool, clusterId, acceptRollback } = knownOptions('postgresLog', options, {
+  const { connectionString, pool, clusterId, anchor, acceptRollback } = knownOptions('postgresLog', options, {
     acceptRollback: 'a whole number from 1 up?',
+    anchor: 'an object?',
     clusterId: 'an id?',
     connectionString: 'a string?',
     pool: 'an object?',
@@ -47,10 +54,12 @@ export function postgresLog(options: PostgresLogOptions): ReplicaLog {
   if (target === undefined || target === '' || (connectionString !== undefined && pool !== undefined))
     throw new TypeError('postgresLog: give either a connectionString or a pool')
   if (pool !== undefined) checkArgument('postgresLog', 'pool.query', pool.query, 'a function')
+  if (anchor !== undefined) checkArgument('postgresLog', 'anchor.advance', anchor.advance, 'a function')
   return {
     kind: 'replicas',
     connect: () => postgresClient(target),
     clusterId: clusterId ?? null,
+    rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,
   }
 }

@@ -1,3 +1,4 @@
+import type { RollbackAnchor } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 
 /** A database that holds all state of a manager, so that identical replicas need no disk. `postgresLog` returns it. */
@@ -7,7 +8,9 @@ export interface ReplicaLog {
   readonly connect: () => EtcdClient
   /** The cluster that the database must hold. With null, an empty database gets a new cluster. */
   readonly clusterId: string | null
-  /** The number of the stop mark that the operator accepts, or null. */
+  /** Remembers the position of the log outside the database; null for none. */
+  readonly rollbackAnchor: RollbackAnchor | null
+  /** The number of the refusal that the operator overrides, or null. */
   readonly acceptRollback: number | null
 }
 
