@@ -11,6 +11,7 @@ const SECTIONS = [
   'A log of your own',
   'Signed work',
   'Connections to a manager',
+  'Proofs of requests',
   'Node protocol',
 ]
 

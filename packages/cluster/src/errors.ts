@@ -80,8 +80,28 @@ export const CLUSTER_ERROR_CODES = [
   'PEER_HUNG_UP',
   // The service does not admit the caller. Cause: Its function `admit` did not return `true`. Remedy: Let `admit` return `true`, and not a promise.
   'PEER_NOT_ADMITTED',
+  // Another node answers at this address. Cause: The address is wrong, or it has passed to another machine. Remedy: Compare the address and the id of the node.
+  'PEER_WRONG_NODE',
   // A node of another zone or role answers at this address. Cause: The address is wrong, or the zone or role that was asked for. Remedy: Compare them.
   'PEER_WRONG_ZONE',
+  // The body of a request could not be compared with its proof. Cause: A parser has read it, it is too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
+  'PROOF_BODY_UNCHECKED',
+  // The proof of a request is not valid at this time. Cause: It is older than a minute or than the start of the verifier, or the clocks of the managers differ. Remedy: Make the proof right before the request.
+  'PROOF_EXPIRED',
+  // The key of the certificate has not signed the proof. Cause: The proof was changed. Remedy: Send the header as `http.headers` gave it.
+  'PROOF_FORGED',
+  // The header `DPoP` is not the proof of a node. Cause: It was cut, sent twice, or made by other software. Remedy: Send the header once, as `http.headers` gave it.
+  'PROOF_MALFORMED',
+  // The proof is for another origin, path, query, method or body. Cause: The option `origin` is not the public one, or a proxy rewrites requests. Remedy: Read the reason that `onRefused` gets.
+  'PROOF_MISMATCH',
+  // The request has no proof. Cause: The caller is not a node, or a proxy removes the header `DPoP`. Remedy: Send it with `http.fetch` or `http.headers`.
+  'PROOF_MISSING',
+  // The proof may have been used already. Cause: A client or a proxy has repeated the request. Remedy: Make a new proof for each attempt.
+  'PROOF_REPLAYED',
+  // The node cannot verify the time of a proof. Cause: It has not reached a manager since its start. Remedy: See that a manager runs.
+  'PROOF_TIME_UNKNOWN',
+  // The proof does not fit the header line of a proxy. Cause: The path of the URL is very long. Remedy: Move data to the query or the body.
+  'PROOF_TOO_LARGE',
   // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
   'RECEIPTS_ALTERED',
   // Replicas on PostgreSQL do not have this feature. Cause: It needs a key file or a further manager. Remedy: Leave it out, or run the manager in a directory.

@@ -9,6 +9,7 @@ import { connect } from 'node:tls'
 import { type Node, openManager, openNode, type Peer, type Refusal } from '@leastwise/cluster'
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { openLines } from '../support/service-stacks.ts'
 
 // A node needs an in-memory file system.
 describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluster', () => {
@@ -84,6 +85,30 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(() => web.tls.agent({ zone: 'bil ling' })).toThrowCode('ZONE_MALFORMED')
     expect(() => web.tls.agent({} as never)).toThrow(TypeError)
     expect(() => web.tls.agent({ zones: 'api' } as never)).toThrow(/no option "zones"/)
+  })
+
+  it('a caller that names a node sends nothing to another node of the same zone', async () => {
+    const { port, heard } = await serve(() => true)
+    await using twin = await joinAs(manager, 'twin', 'api')
+    expect(JSON.parse(await ask(web, port, { nodeId: api.id }))).toMatchObject({ nodeId: web.id })
+    await expect(ask(web, port, { nodeId: twin.id })).rejects.toMatchObject({ code: 'PEER_WRONG_NODE' })
+    await expect(ask(web, port, { nodeId: api.id, zone: 'web' })).rejects.toMatchObject({ code: 'PEER_WRONG_ZONE' })
+    const wrong = undici.fetch(`https://127.0.0.1:${port}/`, {
+      dispatcher: web.tls.dispatcher(undici, { nodeId: twin.id }),
+    })
+    await expect(wrong).rejects.toMatchObject({ cause: { code: 'PEER_WRONG_NODE' } })
+    expect(heard).toHaveLength(1)
+    expect(web.tls.agent({ nodeId: api.id })).toBe(web.tls.agent({ nodeId: api.id }))
+    expect(() => web.tls.agent({ nodeId: 'api' })).toThrowCode('NODE_ID_MALFORMED')
+    expect(() => web.tls.agent({ nodeId: undefined, zone: 'api' })).toThrow(TypeError)
+  })
+
+  it('each kind of client calls a worker or a manager by its id', async () => {
+    const trustBundle = (): string => manager.trustBundle
+    const endOf = ({ tls, id }: Pick<Node, 'id' | 'tls'>) => ({ tls, trustBundle, callee: { nodeId: id } })
+    for (const callee of [api, manager])
+      for (const line of await openLines(endOf(web), endOf(callee), { onlyNodes: true }))
+        expect(await line.ask(), line.name).toBe('ok')
   })
 
   it('fetch calls a service of the given zone, and of no other zone', async () => {

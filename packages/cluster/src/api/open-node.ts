@@ -3,6 +3,7 @@ import { SwarmError } from '@leastwise/swarm'
 import type { NodeAnnouncement } from '../contract/events.ts'
 import { asError, ClusterError } from '../errors.ts'
 import { createEventStream, type EventStream } from '../events/event-stream.ts'
+import type { NodeHttp } from '../services/proofs/proof-types.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import { checkArgument, knownOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
@@ -19,6 +20,8 @@ export interface Node extends AsyncDisposable {
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
+  /** Proves this node's HTTP requests, also through a proxy that ends TLS, and verifies those of other nodes. */
+  readonly http: NodeHttp
   /**
    * The secrets that are granted to this node or its zone.
    *
@@ -148,7 +151,7 @@ export async function openNodeWith(
   })
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
-  const { credentials, evictions, secrets, tls } = await Promise.race([joining, tooEarly])
+  const { credentials, evictions, http, secrets, tls } = await Promise.race([joining, tooEarly])
   await Promise.race([firstList(evictions), tooEarly])
   const { nodeId, clusterId } = credentials
   let hasHandler = false
@@ -160,6 +163,7 @@ export async function openNodeWith(
     id: nodeId,
     clusterId,
     tls,
+    http,
     secrets,
     run: (given) => {
       checkArgument('node.run', 'handler', given, 'a function')

@@ -1,6 +1,6 @@
 import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
-import { allowRoles, type PeerIdentity, parseZone, type Role } from '@leastwise/identity'
+import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity'
 import {
   type ClosableDispatcher,
   type Connector,
@@ -13,14 +13,16 @@ import {
   hotDispatcher,
   hotGrpcChannel,
 } from '@leastwise/identity/node'
+import { LRUCache } from 'lru-cache'
 import { ClusterError } from '../errors.ts'
 import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
+import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
 /** The parts that all clients of one callee share. */
 interface Caller {
   readonly hot: HotTls
-  readonly servername: `swarm-${Role}`
+  readonly servername: `swarm-${Role | 'node'}`
   readonly agent: Agent
   /** The shared dispatchers, by the `undici` module that created them. */
   readonly dispatchers: WeakMap<
@@ -29,8 +31,9 @@ interface Caller {
   >
 }
 
-/** A {@link Callee} of either kind. */
+/** A {@link Callee} of any kind. */
 interface AnyCallee {
+  readonly nodeId?: string
   readonly zone?: string
   readonly role?: Role
 }
@@ -81,6 +84,39 @@ function markWrongRole(hot: HotTls, role: Role): void {
   })
 }
 
+/** Requires the node, and the zone and the role if they are given. */
+const requireNode =
+  ({ nodeId, zone, role }: AnyCallee): PeerCheck =>
+  (peer) => {
+    if (peer?.nodeId !== nodeId)
+      throw new ClusterError('PEER_WRONG_NODE', `the peer is not the node ${nodeId ?? ''}; nothing was sent to it`)
+    if ((zone !== undefined && peer?.zone !== zone) || (role !== undefined && peer?.role !== role))
+      throw new ClusterError('PEER_WRONG_ZONE', 'the node has another zone or role; nothing was sent to it')
+  }
+
+/**
+ * Returns a function that gives a TLS for each check. All of them are views of one TLS, which holds no reference to
+ * them. So a node that is no longer called takes no memory.
+ */
+function shareTls(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
+  const checks = new WeakMap<object, PeerCheck>()
+  let shared: HotTls | null = null
+  return (check) => {
+    const hot = (shared ??= guardedBy((peer, socket) => {
+      ;(checks.get(socket) ?? requireNode({ nodeId: '' }))(peer, socket)
+    }))
+    const dial: HotTls['dial'] = (where) => {
+      const socket = hot.dial(where)
+      checks.set(socket, check)
+      return socket
+    }
+    return Object.assign(Object.create(hot) as HotTls, { dial })
+  }
+}
+
+/** This many single nodes keep their shared agent. An agent that is dropped from the cache still works. */
+const MAX_CALLED_NODES = 4096
+
 /** The options for identity and trust. They come from the node's identity, so callers cannot set them. */
 const IDENTITY_OPTIONS = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
 
@@ -97,11 +133,13 @@ function checkSettings(call: string, name: string, settings: unknown): void {
  * @param ended - Returns the error for all further requests; null while requests are allowed.
  */
 export function createServiceClients(
-  guardedBy: (check: (peer: PeerIdentity | null) => void) => HotTls,
+  guardedBy: (check: PeerCheck) => HotTls,
   ended: () => Error | null,
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
   /** One entry for each callee. */
   const callers = new Map<string, Caller>()
+  let nodeCallers: LRUCache<string, Caller> | null = null
+  const tlsFor = shareTls(guardedBy)
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
     const { agent } = hotAgent(hot, options)
@@ -142,9 +180,25 @@ export function createServiceClients(
     }).dispatcher
   }
 
-  const callerOf = (call: string, { zone: given, role: named }: AnyCallee): Caller => {
+  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): Caller => {
+    // An id that is `undefined` must not turn the call into one for any node of the zone.
+    if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
+    const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
+    nodeCallers ??= new LRUCache({ max: MAX_CALLED_NODES })
+    const known = nodeCallers.get(name)
+    if (known !== undefined) return known
+    const hot = tlsFor(requireNode({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
+    const servername = 'swarm-node' as const
+    const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
+    nodeCallers.set(name, caller)
+    return caller
+  }
+
+  const callerOf = (call: string, callee: AnyCallee): Caller => {
+    if ('nodeId' in callee) return nodeCallerOf(call, callee)
+    const { zone: given, role: named } = callee
     if (given === undefined && named === undefined)
-      throw new TypeError(`${call}: give the zone or the role of the node that has to answer`)
+      throw new TypeError(`${call}: give the zone or the role of the node that has to answer, or its nodeId`)
     const zone = given === undefined ? null : parseZone(given)
     const role = named ?? 'worker'
     const name = `${role} ${zone ?? ''}`
@@ -192,4 +246,4 @@ export function createServiceClients(
   }
 }
 
-const NAMES = { role: "'worker' or 'manager'?", zone: 'a string?' } as const
+const NAMES = { role: "'worker' or 'manager'?", zone: 'a string?', nodeId: 'a string?' } as const

@@ -34,6 +34,9 @@ export interface Judge {
 /** Called when a connection begins, before its handshake. */
 export type Door = () => Judge
 
+/** Throws to refuse the peer of a new connection. */
+export type PeerCheck = (peer: PeerIdentity | null, socket: TLSSocket) => void
+
 /** Reports a connection that was refused or cut. */
 export type Refuse = (error: unknown, address: string, found: PeerIdentity | null) => void
 
@@ -50,7 +53,7 @@ export interface ServiceConnections {
    * Creates a separate TLS for each `check`, so that a connection is checked only by its own rule. `check` throws to
    * refuse a peer.
    */
-  readonly guardedBy: (check: (peer: PeerIdentity | null) => void, refused: Refuse) => Guarded
+  readonly guardedBy: (check: PeerCheck, refused: Refuse) => Guarded
   /** Accepts a socket, or the proxy that HTTP/2 puts in its place. */
   readonly peerOn: (socket: object | undefined) => Peer | null
   /** A new certificate drains the connections of the former one. */
@@ -106,7 +109,7 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
         if (ended !== null) throw ended
         peer = rules.identify(socket)
         const verdict = peer === null ? 'stay' : rules.judge(socket, peer)
-        check(peer)
+        check(peer, socket)
         if (verdict === 'drain') hot.finish(socket)
       } catch (error) {
         refused(error, address, peer)

@@ -37,8 +37,11 @@ export interface DispatcherOptions {
   readonly [option: string]: unknown
 }
 
-/** The node that a client wants to call: a worker of this zone, or `{ role: 'manager' }`. */
-export type Callee = { readonly zone: string } | { readonly role: Role }
+/**
+ * The node that a client wants to call: a worker of this zone, `{ role: 'manager' }`, or the one node with this id. If
+ * another node answers for an id, the request is not sent, and fails with `PEER_WRONG_NODE`.
+ */
+export type Callee = { readonly zone: string } | { readonly role: Role } | { readonly nodeId: string }
 
 /** Decides who may call a service. */
 export interface Admission {
@@ -109,7 +112,8 @@ export interface ServiceTls {
    *
    * @param options - The options of `new Agent`, such as `maxSockets`. With options, each call creates a new agent.
    * Without options, all calls for one callee share one agent.
-   * @throws IdentityError `ZONE_MALFORMED` if `zone` is not a valid zone name.
+   * @throws IdentityError `ZONE_MALFORMED` if `zone` is not a valid zone name, `NODE_ID_MALFORMED` if `nodeId` is not
+   * a whole id.
    */
   readonly agent: (callee: Callee, options?: Omit<HotAgentOptions, 'servername'>) => Agent
   /**

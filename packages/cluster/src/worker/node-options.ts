@@ -1,4 +1,5 @@
 import type { NodeEvent } from '../contract/events.ts'
+import { parseOrigins } from '../services/proofs/proof-url.ts'
 import { knownOptions } from '../system/options.ts'
 import { isTrust, type NodeTrust } from '../trust/node-trust.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
@@ -36,6 +37,11 @@ export interface NodeOptions {
   readonly token?: string
   /** The node's name in lists. The default is the host name of this machine. */
   readonly name?: string
+  /**
+   * The public origin that `http.peerOf` expects in proofs, such as `https://app.example`, or a list of them. If a
+   * proxy removes the start of each path, add that start.
+   */
+  readonly origin?: string | readonly string[]
   /** Directories that tasks may use although this process is not root. */
   readonly share?: readonly string[]
   /**
@@ -57,6 +63,7 @@ const OPTIONS = {
   managers: 'anything',
   name: 'a string?',
   onEvent: 'a function?',
+  origin: 'a string or a list of strings?',
   share: 'a list of strings?',
   signal: 'an AbortSignal?',
   token: 'a string or bytes?',
@@ -74,5 +81,6 @@ export function validateNodeOptions(options: NodeOptions): NodeOptions {
   if (name !== undefined && !NAME.test(name)) throw new TypeError('openNode: name has 1 to 253 printable characters')
   if (trust !== undefined && !isTrust(trust))
     throw new TypeError('openNode: trust has to be { root, ...systemTrust({ file, source }) }')
+  parseOrigins('openNode', options.origin)
   return options
 }

@@ -5,6 +5,7 @@ import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNode } from '../contract/events.ts'
 import { ClusterError } from '../errors.ts'
+import type { NodeHttp } from '../services/proofs/proof-types.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import { type Address, formatAddress, parseAddress } from '../system/address.ts'
 import { typedCredential } from '../system/typed-text.ts'
@@ -23,6 +24,7 @@ export interface JoinedNode {
   readonly credentials: NodeCredentials
   readonly evictions: HeldEvictions
   readonly tls: ServiceTls
+  readonly http: NodeHttp
   readonly secrets: NodeSecrets
 }
 

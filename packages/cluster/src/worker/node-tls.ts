@@ -1,14 +1,15 @@
-import { type HeldEvictions, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../contract/events.ts'
+import type { NodeHttp } from '../services/proofs/proof-types.ts'
 import { type Door, trustOfConnection } from '../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
-import type { SignedPolicy } from '../trust/node-trust.ts'
 import { signedManagers } from '../trust/signed-managers.ts'
+import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
-/** The TLS of a node. It relies on the data that managers have pushed, and never queries them. */
+/** The TLS and the proofs of a node. They rely on the data that managers have pushed, and never query them. */
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
+  readonly http: NodeHttp
   /** Call it when the node has a new certificate or trusts other roots. */
   readonly adopt: (credentials: NodeCredentials) => void
   /** Called for each message from a manager, with whether connections under a former root may drain. */
@@ -27,15 +28,12 @@ function trustOf({ trustBundle, certificateChain }: NodeCredentials) {
   return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
 }
 
-export interface NodeTlsOptions {
-  readonly evictions: HeldEvictions
-  readonly announce: AnnounceNode
-  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
-  readonly policy: SignedPolicy | null
-}
+export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
 
 /** If the managers have pushed no list of evictions for a day, no peer with a certificate is admitted. */
-export function createNodeTls(credentials: NodeCredentials, { evictions, announce, policy }: NodeTlsOptions): NodeTls {
+export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): NodeTls {
+  const { evictions, announce, policy } = options
+  let credentials = first
   let trust = trustOf(credentials)
   let formerRootsDrain = false
   const gate = createPeerGate({
@@ -55,15 +53,26 @@ export function createNodeTls(credentials: NodeCredentials, { evictions, announc
       judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,
     }
   }
-  const { tls, update, recheck, end } = createServiceTls(identityOf(credentials), { door, announce })
+  const services = createServiceTls(identityOf(credentials), { door, announce })
+  const roots = { ...changing, present: () => trust.roots }
+  const proofs = createNodeHttp({ ...options, roots, credentials: () => credentials })
+  const recheck = (): void => {
+    services.recheck()
+    proofs.recheck()
+  }
   policy?.follow(recheck)
   const leave = evictions.follow({ recheck })
   return {
-    tls,
-    end,
+    tls: services.tls,
+    http: proofs.http,
+    end: (reason) => {
+      services.end(reason)
+      proofs.end(reason)
+    },
     adopt: (next) => {
+      credentials = next
       trust = trustOf(next)
-      update(identityOf(next))
+      services.update(identityOf(next))
       recheck()
     },
     onFormerRoots: (drain) => {

@@ -4,6 +4,7 @@ import { type NodeDescription, SwarmError } from '@leastwise/swarm'
 import { runAgent } from '@leastwise/swarm/node'
 import { checkUnusedToken } from '../contract/unused-token.ts'
 import { ClusterError } from '../errors.ts'
+import { parseOrigins } from '../services/proofs/proof-url.ts'
 import { serveNodes } from '../services/service.ts'
 import { formatAddress } from '../system/address.ts'
 import { describeSystemError } from '../system/data-directory.ts'
@@ -12,6 +13,7 @@ import { beginTrust } from '../trust/node-trust.ts'
 import { linksToManagers } from '../trust/signed-managers.ts'
 import { announcementOf } from './agent-announcement.ts'
 import { createDeparture } from './departure.ts'
+import { createManagerTime } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
@@ -93,7 +95,9 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     }
     signal.addEventListener('abort', leave)
     if (signal.aborted) leave()
-    const own = createNodeTls(credentials, { evictions, announce, policy })
+    const time = createManagerTime(clock, life)
+    const origins = parseOrigins('openNode', settings.origin)
+    const own = createNodeTls(credentials, { evictions, announce, policy, time, origins })
     let endService = (): void => undefined
     try {
       const reportToken = token.isUsed
@@ -113,7 +117,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
           })
       refused.signal.throwIfAborted()
       if (serveAt !== null) endService = await serveNodes(serveAt, { tls: own.tls, announce })
-      joined?.({ credentials, evictions, secrets: reading.secrets, tls: own.tls })
+      joined?.({ credentials, evictions, http: own.http, secrets: reading.secrets, tls: own.tls })
       const agent = runAgent({
         credentials,
         managers: home.managers,
@@ -127,6 +131,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         saveManagers: home.saveManagers,
         ...(settings.onNetworkKeys === undefined ? {} : { onNetworkKeys: settings.onNetworkKeys }),
         onFormerRoots: own.onFormerRoots,
+        onManagerTime: time.measure,
         onDeparture: departure.onDeparture,
         ...linksToManagers(policy, openLink),
         clock,

@@ -18,8 +18,8 @@ export interface TlsIdentity {
 // - trust bundle | none | none | the digest in the join token, which proves the answer
 // - first certificate | `swarm-ca` | none | trust bundle
 // - everything else | `swarm-manager` | the node's | trust bundle; our agent also wants `O` = its cluster and `OU` = `swarm-manager`
-/** The name under which a client expects a manager: `swarm-ca` before it has an identity, `swarm-manager` afterwards (Docker Swarm). `swarm-worker` stands for any worker. */
-export type ManagerServerName = 'swarm-ca' | 'swarm-manager' | 'swarm-worker'
+/** The name under which a client expects a manager: `swarm-ca` before it has an identity, `swarm-manager` afterwards (Docker Swarm). `swarm-worker` stands for any worker, and `swarm-node` for a node of either role. */
+export type ManagerServerName = 'swarm-ca' | 'swarm-manager' | 'swarm-node' | 'swarm-worker'
 
 /** Of TLS 1.2 only what has forward secrecy and authenticates what it encrypts; all of TLS 1.3 has, and goes first. */
 const CIPHERS = [

@@ -10,8 +10,9 @@ import {
   parseCertificate,
   parseCertificateChain,
   parseNodeSubject,
+  verifyPeerSync,
 } from '@leastwise/identity'
-import { type PeerTrust, peerOf } from '@leastwise/identity/node'
+import { type PeerTrust, peerOf, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { codeOf } from '../../errors.ts'
 import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -32,6 +33,8 @@ export interface Identifying {
   readonly identify: (socket: TLSSocket, roots?: readonly Certificate[]) => PeerIdentity | null
   /** Verifies the chain of an open connection again. @throws IdentityError, also for an issuer that was withdrawn. */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
+  /** Verifies a chain that did not come with a connection. It does not check whether an issuer was withdrawn. */
+  readonly verifyChain: (chain: readonly Certificate[], roots: readonly Certificate[]) => PeerIdentity
   /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was withdrawn, before or after it connected. */
   readonly issuerCounts: Authorizer
 }
@@ -99,6 +102,11 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
 
   return {
     verify,
+    verifyChain: (chain, roots) => {
+      const peer = verifyPeerSync(chain, { ...trust(roots), verifier: systemVerifier, digest: systemDigest })
+      checkId(peer)
+      return peer
+    },
     identify: (socket, roots = trustedRoots()) => {
       let peer: PeerIdentity | null
       try {

@@ -1,8 +1,9 @@
 import type { Server } from 'node:http'
 import type { Http2SecureServer } from 'node:http2'
+import type { RequestVerifier } from '../../services/proofs/proof-types.ts'
 
 /** The part of a manager that works with the application's own HTTP server. */
-export interface ManagerHttp {
+export interface ManagerHttp extends RequestVerifier {
   /** The option `url` in its normal form; null without it. */
   readonly url: string | null
   /**

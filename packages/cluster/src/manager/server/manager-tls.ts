@@ -1,34 +1,25 @@
-import type { Certificate, Membership } from '@leastwise/identity'
-import type { Announce } from '../../contract/events.ts'
-import { type ChangingTrust, type Door, trustOfConnection } from '../../services/service-connections.ts'
+import type { Membership } from '@leastwise/identity'
+import type { RequestVerifier } from '../../services/proofs/proof-types.ts'
+import { type Door, trustOfConnection } from '../../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../../services/service-tls.ts'
 import { tlsOf } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import type { Identifying } from '../nodes/identify.ts'
-import type { Standing } from '../nodes/standing.ts'
+import { createManagerProofs, type ManagerProofsOptions } from './manager-proofs.ts'
 
 /**
- * A manager's TLS for the services of its host. A member node is identified by its certificate. Every other peer is
- * anonymous.
+ * A manager's TLS and its verifier of proofs, for the services of its host. A member node is identified by its
+ * certificate. Every other peer is anonymous.
  */
-export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'> {
+export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
-export interface ManagerTlsOptions {
-  readonly identifying: Identifying
-  readonly standing: Standing
-  readonly members: () => Membership
-  readonly roots: ChangingTrust<readonly Certificate[]>
-  readonly announce: Announce
-}
-
-export function createManagerTls(first: ManagerIdentity, options: ManagerTlsOptions): ManagerTls {
-  const { identifying, standing, members, roots, announce } = options
+export function createManagerTls(first: ManagerIdentity, options: ManagerProofsOptions): ManagerTls {
+  const { identifying, standing, store, roots, announce } = options
   const door: Door = () => {
     const verified = trustOfConnection(roots)
     // A node may renew while this handshake is in progress.
-    let atBegin: Membership | null = members()
+    let atBegin: Membership | null = store.state().membership
     return {
       identify: (socket) => {
         const { result: peer } = verified((trusted) => identifying.identify(socket, trusted))
@@ -43,13 +34,22 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerTlsOpti
       },
     }
   }
-  const { tls, end, update, recheck } = createServiceTls(tlsOf(first), { door, announce })
+  const services = createServiceTls(tlsOf(first), { door, announce })
+  const proofs = createManagerProofs(options)
+  const recheck = (): number => {
+    proofs.recheck()
+    return services.recheck()
+  }
   return {
-    tls,
-    end,
+    tls: services.tls,
+    peerOf: proofs.peerOf,
+    end: (reason) => {
+      services.end(reason)
+      proofs.end(reason)
+    },
     recheck,
     adopt: (identity) => {
-      update(tlsOf(identity))
+      services.update(tlsOf(identity))
       recheck()
     },
   }

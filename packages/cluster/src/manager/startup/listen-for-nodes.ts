@@ -4,6 +4,7 @@ import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@le
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
 import type { TunnelServer } from '@leastwise/swarm/node'
 import { codeOf } from '../../errors.ts'
+import { parseOrigins } from '../../services/proofs/proof-url.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
 import { pinnedKey } from '../ca/issuing/pinned-key.ts'
 import { renewOwn } from '../ca/issuing/renew-own.ts'
@@ -121,7 +122,10 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
     identifying,
     standing,
     announce,
-    members: () => store.state().membership,
+    store,
+    clock,
+    signal,
+    origins: parseOrigins('openManager', settings.origin ?? (url === '' ? [] : new URL(url).origin)),
     roots: { present: trustedRoots, formerRootsDrain: () => formerRootsDrain(foundedCluster(store.state())) },
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()

@@ -2,6 +2,7 @@ import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/
 import type { Anchoring } from '@leastwise/raftlog'
 import type { ManagerEvent } from '../../contract/events.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
+import { parseOrigins } from '../../services/proofs/proof-url.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
 import { checkMember, knownOptions } from '../../system/options.ts'
@@ -18,6 +19,11 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
   readonly url?: string
+  /**
+   * The public origin that `http.peerOf` expects in proofs, such as `https://app.example`, or a list of them. The
+   * default is the origin of `url`. If a proxy removes the start of each path, add that start.
+   */
+  readonly origin?: string | readonly string[]
   /** Needed once the manager is locked, and always with `postgresLog`. Replicas take `[next, old]` while the key is changed. */
   readonly unlockKey?: string | readonly string[]
   /** Where secrets are kept outside of the cluster, such as `{ vault: vaultSource(…) }` of `leastwise/sources`. Give each manager the same. */
@@ -72,6 +78,7 @@ const OPTIONS = {
   networkKeys: 'true or false?',
   onEvent: 'a function?',
   operatorListen: 'a string?',
+  origin: 'a string or a list of strings?',
   ownCa: 'an object?',
   root: 'an object?',
   signal: 'an AbortSignal?',
@@ -107,5 +114,6 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
     throw new TypeError('openManager: listen is undefined; give a string, or give url')
   if (listen === undefined && advertise !== undefined)
     throw new TypeError('openManager: advertise needs listen; leave it out, since nodes are told the url')
+  parseOrigins('openManager', options.origin)
   return options
 }

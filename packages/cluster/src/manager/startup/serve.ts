@@ -86,7 +86,7 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     store,
     clock,
     services: services.tls,
-    http: { url: settings.url ?? null, attach: attachTo(tunnels, signal) },
+    http: { url: settings.url ?? null, attach: attachTo(tunnels, signal), peerOf: services.peerOf },
     events,
     serveOperators: async (at) => {
       const { port } = await listen(operatorServer(), at)

@@ -75,6 +75,10 @@ const ROLES: ReadonlyMap<string, Role> = new Map([
   ['swarm-worker', 'worker'],
 ])
 
+/** The name of the role that a certificate claims. The claim is verified afterwards. */
+const roleNameIn = ({ subjectaltname = '' }: PeerCertificate): string =>
+  subjectaltname.split(', ').includes('DNS:swarm-manager') ? 'swarm-manager' : 'swarm-worker'
+
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/gu
 
 /** Returns the roots in a bundle that TLS has accepted. A root that we cannot parse is not trusted. */
@@ -110,7 +114,8 @@ export function managerCheck(
   { clusterId, evictions, authorize }: ManagerTrust = {},
 ): (name: string, certificate: PeerCertificate) => Error | undefined {
   let rules: Omit<ManagerRules, 'now'> | null = null
-  return (name, certificate) => {
+  return (wanted, certificate) => {
+    const name = wanted === 'swarm-node' ? roleNameIn(certificate) : wanted
     const mismatch = checkServerIdentity(name, certificate)
     const role = ROLES.get(name)
     if (mismatch !== undefined || role === undefined) return mismatch

@@ -1,0 +1,87 @@
+import {
+  type Certificate,
+  type Clock,
+  changedNodes,
+  IdentityError,
+  nodeOf,
+  type PeerIdentity,
+} from '@leastwise/identity'
+import type { Announce } from '../../contract/events.ts'
+import { codeOf } from '../../errors.ts'
+import { PROOF_LIFETIME_MS } from '../../services/proofs/replay-guard.ts'
+import { createRequestVerifier, type OwnedRequestVerifier } from '../../services/proofs/request-verifier.ts'
+import type { ChangingTrust } from '../../services/service-connections.ts'
+import type { Identifying } from '../nodes/identify.ts'
+import type { Standing } from '../nodes/standing.ts'
+import { watchMembers } from '../nodes/watch-members.ts'
+import { SUPERSEDED_GRACE_MS } from '../nodes/watch-membership.ts'
+import { revokedIssuers } from '../state/revoked-issuers.ts'
+import type { Store } from '../state/store.ts'
+
+export interface ManagerProofsOptions {
+  readonly origins: readonly string[]
+  readonly store: Store
+  readonly identifying: Identifying
+  readonly standing: Standing
+  readonly roots: ChangingTrust<readonly Certificate[]>
+  readonly clock: Clock
+  readonly announce: Announce
+  /** Fires when the manager stops. */
+  readonly signal: AbortSignal
+}
+
+/** Records when each certificate stopped being accepted, by its fingerprint, for as long as a proof may need it. */
+async function recordSuperseded(times: Map<string, number>, { store, clock, signal }: ManagerProofsOptions) {
+  let before = store.state().membership
+  for await (const { membership: after } of watchMembers(store, signal)) {
+    const now = clock.now()
+    for (const [fingerprint, at] of times) {
+      if (now - at <= SUPERSEDED_GRACE_MS + PROOF_LIFETIME_MS) break
+      times.delete(fingerprint)
+    }
+    for (const nodeId of changedNodes(before, after)) {
+      const kept = nodeOf(after, nodeId)?.accepted ?? []
+      for (const { fingerprint, serial } of nodeOf(before, nodeId)?.accepted ?? [])
+        if (fingerprint !== undefined && !kept.some((each) => each.serial === serial)) times.set(fingerprint, now)
+    }
+    before = after
+  }
+}
+
+/** Verifies proofs by the members in the log. A proof that crosses a renewal of its node stays valid. */
+export function createManagerProofs(options: ManagerProofsOptions): OwnedRequestVerifier {
+  const { origins, store, identifying, standing, roots, clock, announce } = options
+  const startedAt = Promise.resolve(clock.now())
+  const isRevokedIssuer = revokedIssuers(store.state, clock.now)
+  const supersededAt = new Map<string, number>()
+  if (origins.length > 0) recordSuperseded(supersededAt, options).catch(() => undefined)
+
+  /** A certificate leaves the node's list when its key is withdrawn, and when the role of the node changes. */
+  const isOnlyRenewed = ({ nodeId, serial, fingerprint = '' }: PeerIdentity, madeAt: number | null): boolean =>
+    nodeOf(store.state().membership, nodeId)?.certificates.some((each) => each.serial === serial) === true &&
+    (madeAt === null || madeAt <= (supersededAt.get(fingerprint) ?? -Infinity) + SUPERSEDED_GRACE_MS)
+
+  return createRequestVerifier({
+    origins,
+    roots,
+    clock,
+    announce,
+    startedAt: async () => await startedAt,
+    catchUp: async () => {
+      await store.upToDate()
+    },
+    identify: identifying.verifyChain,
+    judge: ({ peer, chain }, madeAt) => {
+      try {
+        standing.authorize(peer)
+      } catch (error) {
+        if (codeOf(error) !== 'PEER_UNKNOWN' || !isOnlyRenewed(peer, madeAt)) throw error
+      }
+      if (chain.slice(1).some(isRevokedIssuer))
+        throw new IdentityError(
+          'PEER_ISSUER_REVOKED',
+          "the issuer of the peer's certificate was withdrawn; it must renew",
+        )
+    },
+  })
+}

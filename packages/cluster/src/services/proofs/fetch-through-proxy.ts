@@ -1,0 +1,49 @@
+import { type Agent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { request as httpsRequest } from 'node:https'
+import { Readable } from 'node:stream'
+
+/** A request whose body is in memory. */
+export interface BufferedRequest {
+  readonly method: string
+  readonly headers: Headers
+  readonly body: Uint8Array<ArrayBuffer> | null
+  readonly redirect: 'error' | 'manual'
+  readonly signal: AbortSignal | null
+}
+
+const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304])
+const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
+/** The global `fetch` gives up after the same silence. */
+const IDLE_MS = 300_000
+
+function responseOf(message: IncomingMessage, url: string, { redirect }: BufferedRequest): Response {
+  const { statusCode: status = 0, statusMessage: statusText = '', headersDistinct } = message
+  if (redirect === 'error' && REDIRECTS.has(status)) throw new Error('unexpected redirect')
+  const headers = Object.entries(headersDistinct).flatMap(([name, values = []]) =>
+    values.map((value): [string, string] => [name, value]),
+  )
+  const body = WITHOUT_BODY.has(status) ? null : (Readable.toWeb(message) as ReadableStream<Uint8Array>)
+  if (body === null) message.resume()
+  return Object.defineProperty(new Response(body, { status, statusText, headers }), 'url', { value: url })
+}
+
+/** Like `fetch`, through the agent of a forward proxy. The global `fetch` does not read `HTTPS_PROXY`. */
+export async function fetchThroughProxy(url: string, request: BufferedRequest, agent: Agent): Promise<Response> {
+  const { method, body, signal } = request
+  // This client does not decompress.
+  const headers = { ...Object.fromEntries(request.headers), 'accept-encoding': 'identity' }
+  const send = url.startsWith('https:') ? httpsRequest : httpRequest
+  const sent = send(url, { method, headers, agent, timeout: IDLE_MS, ...(signal === null ? {} : { signal }) })
+  try {
+    const message = await new Promise<IncomingMessage>((resolve, reject) => {
+      sent.on('timeout', () => sent.destroy(new Error('the server sent nothing for five minutes')))
+      sent.on('response', resolve).on('error', reject)
+      sent.end(body ?? undefined)
+    })
+    return responseOf(message, url, request)
+  } catch (cause) {
+    sent.destroy()
+    signal?.throwIfAborted()
+    throw new TypeError('fetch failed', { cause })
+  }
+}

@@ -1,0 +1,126 @@
+import type { Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { ClusterError } from '../../errors.ts'
+import { PROOF_HEADER } from './proof-format.ts'
+import type { RequestVerifier } from './proof-types.ts'
+
+type AnyRequest = Parameters<RequestVerifier['peerOf']>[0]
+type NodeRequest = Exclude<AnyRequest, Request>
+
+/** What a verifier needs of a request, whichever server made it. */
+export interface IncomingRequest {
+  readonly method: string
+  readonly pathAndQuery: string
+  /** Null without the header. */
+  readonly proof: string | null
+  /** The IP address of the connection; empty if it is not known. */
+  readonly address: string
+  /** Returns the whole body, and leaves it in the request for the next reader. */
+  readonly peekBody: (maxBytes: number) => Promise<Uint8Array>
+}
+
+const NO_BODY = new Uint8Array()
+
+const unchecked = (problem: string): ClusterError =>
+  new ClusterError('PROOF_BODY_UNCHECKED', `the body cannot be compared with the proof, since ${problem}`)
+const alreadyRead = (): ClusterError => unchecked('it was read already; call peerOf first, or pass the option body')
+const tooLarge = (maxBytes: number): ClusterError => unchecked(`it has over ${maxBytes} bytes; raise maxBodyBytes`)
+const cutOff = (): ClusterError => unchecked('the connection ended; send the request again')
+
+function hasBody(request: NodeRequest): boolean {
+  const { 'content-length': length, 'transfer-encoding': encoding } = request.headers
+  if (encoding !== undefined) return true
+  if (length !== undefined) return Number(length) !== 0
+  return 'stream' in request && !request.stream.endAfterHeaders
+}
+
+/** Whether the last byte has arrived. The public properties of a stream say that only after the event `end`. */
+const hasArrived = (stream: Readable): boolean =>
+  (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
+
+async function peekStream(request: NodeRequest, maxBytes: number): Promise<Uint8Array> {
+  if (!hasBody(request)) return NO_BODY
+  if (request.readableDidRead || request.readableFlowing === true || request.readableEncoding !== null)
+    throw alreadyRead()
+  if (Number(request.headers['content-length']) > maxBytes) throw tooLarge(maxBytes)
+  if (hasArrived(request) && request.readableLength === 0) return NO_BODY
+  if (request.destroyed) throw cutOff()
+  return await new Promise((resolve, reject) => {
+    const chunks: Buffer[] = []
+    let size = 0
+    const stop = (): void => {
+      request.off('readable', read).off('close', onClose)
+    }
+    const onClose = (): void => {
+      stop()
+      reject(cutOff())
+    }
+    const read = (): void => {
+      while (request.readableLength > 0) {
+        const chunk = request.read() as Buffer
+        chunks.push(chunk)
+        size += chunk.length
+      }
+      if (size > maxBytes) {
+        stop()
+        request.resume()
+        reject(tooLarge(maxBytes))
+      } else if (hasArrived(request)) {
+        stop()
+        const body = Buffer.concat(chunks)
+        // The stream would emit `end` in the next tick. It does not if it has data again by then.
+        request.unshift(body)
+        // The stream notices only in the next tick that it has no listener.
+        process.nextTick(resolve, body)
+      }
+    }
+    request.on('readable', read).on('close', onClose)
+  })
+}
+
+async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8Array> {
+  if (request.body === null) return NO_BODY
+  if (request.bodyUsed || request.body.locked) throw alreadyRead()
+  const reader = (request.clone().body as ReadableStream<Uint8Array>).getReader()
+  const chunks: Uint8Array[] = []
+  for (let size = 0; size <= maxBytes; ) {
+    const { done, value } = await reader.read().catch(() => {
+      throw cutOff()
+    })
+    if (done) return Buffer.concat(chunks)
+    chunks.push(value)
+    size += value.length
+  }
+  // The promise resolves only when the original body is cancelled, too.
+  reader.cancel().catch(() => undefined)
+  throw tooLarge(maxBytes)
+}
+
+function viewNodeRequest(request: NodeRequest): IncomingRequest {
+  // Express and Fastify keep the URL here when they rewrite `url`.
+  const original: unknown = Reflect.get(request, 'originalUrl')
+  const proof = request.headers[PROOF_HEADER]
+  return {
+    method: request.method ?? '',
+    pathAndQuery: typeof original === 'string' ? original : (request.url ?? ''),
+    proof: proof === undefined ? null : String(proof),
+    address: (request.socket as Socket | null)?.remoteAddress ?? '',
+    peekBody: async (maxBytes) => await peekStream(request, maxBytes),
+  }
+}
+
+/** @throws TypeError for anything but a request. */
+export function viewRequest(request: AnyRequest): IncomingRequest {
+  if (request instanceof Readable && 'headers' in request) return viewNodeRequest(request)
+  // Frameworks have their own classes for `Request`.
+  if (typeof Reflect.get(Object(request), 'clone') !== 'function')
+    throw new TypeError('http.peerOf: give a request of node:http, node:http2 or fetch; with Fastify, give request.raw')
+  const { pathname, search } = new URL(request.url)
+  return {
+    method: request.method,
+    pathAndQuery: pathname + search,
+    proof: request.headers.get(PROOF_HEADER),
+    address: '',
+    peekBody: async (maxBytes) => await peekFetchBody(request, maxBytes),
+  }
+}

@@ -1,0 +1,150 @@
+import { createHash, createPrivateKey, randomUUID, webcrypto } from 'node:crypto'
+import { type Certificate, parseCertificate, parseCertificateChain } from '@leastwise/identity'
+import { ClusterError } from '../../errors.ts'
+import type { ProofTarget } from './proof-url.ts'
+
+// A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and the further claims `qsh` and `bsh`.
+//
+// The signed bytes are base64url text that begins with `eyJ`. Nothing else that a node's key signs has that form: DER
+// begins with 0x30, a TLS handshake has bytes that are not text, and our statements begin with their own label.
+
+export const PROOF_HEADER = 'dpop'
+const TYPE = 'dpop+jwt'
+/** Nodes have P-256 keys. The algorithm never comes from the proof. */
+const ALGORITHM = 'ES256'
+const CURVE = { name: 'ECDSA', namedCurve: 'P-256' }
+
+/** By default, nginx accepts header lines of 8 KiB. */
+// Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
+const MAX_PROOF_CHARS = 8000
+/** A leaf, two intermediates and the root. */
+const MAX_CERTIFICATES = 4
+
+const COMPACT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
+const PROOF_ID = /^[\w-]{16,64}$/
+
+/** What a node says about one request. */
+export interface Claims {
+  /** The random id of the proof. */
+  readonly jti: string
+  /** The method. */
+  readonly htm: string
+  /** The URL without its query. */
+  readonly htu: string
+  /** When the proof was made, in epoch seconds with a fraction, by the manager's clock. */
+  readonly iat: number
+  /** The SHA-256 of the query. A digest keeps the header small. */
+  readonly qsh: string
+  /** The SHA-256 of the body; missing if the proof is valid with any body. */
+  readonly bsh?: string
+}
+
+export const hashContent = (content: Uint8Array | string): string =>
+  createHash('sha256').update(content).digest('base64url')
+
+let loading: Promise<typeof import('jose')> | null = null
+const loadJose = async () => await (loading ??= import('jose'))
+
+const malformed = (problem: string): ClusterError =>
+  new ClusterError('PROOF_MALFORMED', `the proof ${problem}; send the header of http.headers once, and unchanged`)
+
+function checkSize(proof: string): void {
+  if (proof.length > MAX_PROOF_CHARS)
+    throw new ClusterError('PROOF_TOO_LARGE', `the proof has over ${MAX_PROOF_CHARS} characters; use a shorter path`)
+}
+
+/** The last 65 bytes of a P-256 key in DER are its uncompressed point. */
+const pointOf = ({ publicKey }: Certificate): Buffer<ArrayBuffer> => Buffer.from(publicKey.subarray(-65))
+
+function jwkOf(leaf: Certificate) {
+  const point = pointOf(leaf)
+  return { kty: 'EC', crv: 'P-256', x: point.toString('base64url', 1, 33), y: point.toString('base64url', 33) }
+}
+
+/** The request that a proof is made for. */
+export interface ProvenRequest {
+  readonly method: string
+  readonly target: ProofTarget
+  readonly body: Uint8Array | string | undefined
+  /** Epoch milliseconds. */
+  readonly now: number
+}
+
+export type SignProof = (request: ProvenRequest) => Promise<string>
+
+/** Returns a function that makes proofs with one key and certificate. */
+export async function createProofSigner(identity: {
+  readonly privateKey: Uint8Array
+  readonly certificateChain: string
+}): Promise<SignProof> {
+  const { CompactSign } = await loadJose()
+  const key = createPrivateKey({ key: Buffer.from(identity.privateKey), format: 'der', type: 'pkcs8' })
+  const chain = parseCertificateChain(identity.certificateChain)
+  const [leaf] = chain
+  if (leaf?.keyType !== 'p256') throw malformed('needs a P-256 key')
+  const x5c = chain.map(({ der }) => Buffer.from(der).toString('base64'))
+  const header = { typ: TYPE, alg: ALGORITHM, jwk: jwkOf(leaf), x5c }
+  return async ({ method, target, body, now }) => {
+    const claims: Claims = {
+      jti: randomUUID(),
+      htm: method,
+      htu: target.resource,
+      iat: Math.floor(now) / 1000,
+      qsh: hashContent(target.query),
+      ...(body === undefined ? {} : { bsh: hashContent(body) }),
+    }
+    const proof = await new CompactSign(new TextEncoder().encode(JSON.stringify(claims)))
+      .setProtectedHeader(header)
+      .sign(key)
+    checkSize(proof)
+    return proof
+  }
+}
+
+/** Checks the size and the form of a proof, and returns its first part. A doubled header fails by its comma. */
+export function headerOf(proof: string): string {
+  checkSize(proof)
+  if (!COMPACT_FORM.test(proof)) throw malformed('is not one signed JWT')
+  return proof.slice(0, proof.indexOf('.'))
+}
+
+function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(Buffer.from(json).toString())) as Readonly<Record<string, unknown>>
+  } catch {
+    throw malformed('is not JSON')
+  }
+}
+
+const isChain = (value: unknown): value is readonly string[] =>
+  Array.isArray(value) && value.length <= MAX_CERTIFICATES && value.every((one) => typeof one === 'string')
+
+/** Returns the certificates in the first part of a proof. They are not verified yet. */
+export function parseChain(header: string): readonly [Certificate, ...Certificate[]] {
+  const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
+  if (typ !== TYPE || alg !== ALGORITHM || !isChain(x5c) || Object.keys(others).length > 0)
+    throw malformed('has another type, algorithm or header')
+  // The copy keeps a cached certificate from holding on to Node's pool of buffers.
+  const [leaf, ...issuers] = x5c.map((der) => parseCertificate(new Uint8Array(Buffer.from(der, 'base64'))))
+  const isItsKey = ([name, value]: readonly [string, string]): boolean => Reflect.get(Object(jwk), name) === value
+  if (leaf?.keyType !== 'p256' || !Object.entries(jwkOf(leaf)).every(isItsKey))
+    throw malformed('does not name the P-256 key of its certificate')
+  return [leaf, ...issuers]
+}
+
+export const importKey = async (leaf: Certificate): Promise<webcrypto.CryptoKey> =>
+  await webcrypto.subtle.importKey('raw', pointOf(leaf), CURVE, false, ['verify'])
+
+/** Verifies the signature of a proof, and returns its claims. */
+export async function verifySignature(proof: string, key: webcrypto.CryptoKey): Promise<Claims> {
+  const { compactVerify } = await loadJose()
+  const { payload } = await compactVerify(proof, key, { algorithms: [ALGORITHM] }).catch(() => {
+    throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
+  })
+  const { jti, htm, htu, iat, qsh, bsh } = parseObject(payload)
+  const hasId = typeof jti === 'string' && PROOF_ID.test(jti)
+  const hasTarget = typeof htm === 'string' && typeof htu === 'string' && typeof qsh === 'string'
+  if (!hasId || !hasTarget || typeof iat !== 'number' || (bsh !== undefined && typeof bsh !== 'string'))
+    throw malformed('lacks a claim')
+  return { jti, htm, htu, iat, qsh, ...(bsh === undefined ? {} : { bsh }) }
+}

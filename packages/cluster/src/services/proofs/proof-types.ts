@@ -1,0 +1,95 @@
+import type { IncomingMessage } from 'node:http'
+import type { Http2ServerRequest } from 'node:http2'
+import type { Peer } from '../service-connections.ts'
+import type { Refusal } from '../service-types.ts'
+
+/** The node that has proven a request. */
+export interface RequestPeer extends Peer {
+  /**
+   * Aborts when the node is evicted or changes its role, when the certificate of the proof expires or is withdrawn, and
+   * when the verifier is closed. A renewal does not abort it. Use it to close a WebSocket or an endless response.
+   *
+   * All requests with one certificate share one signal, so remove your listener when the connection ends.
+   * `addAbortSignal(peer.signal, socket)` of `node:stream` does both.
+   */
+  readonly signal: AbortSignal
+}
+
+/** Options of {@link RequestVerifier.peerOf}. */
+export interface PeerOfOptions {
+  /**
+   * The body as it arrived, if a parser has read it already. A proof without a digest is then refused, unless the body
+   * is empty.
+   */
+  readonly body?: string | Uint8Array
+  /** The largest body that `peerOf` reads by itself. The default is 1 MiB. */
+  readonly maxBodyBytes?: number
+  /** Called with the reason before `peerOf` returns `null`. An error that it throws is an uncaught exception. */
+  readonly onRefused?: (refusal: Refusal) => void
+}
+
+/** Verifies the proofs that nodes send with their requests. */
+export interface RequestVerifier {
+  /**
+   * Returns the node that made this request, or `null` if the request has no valid proof. The event `peer-refused`
+   * reports each invalid proof. Pass a request of `node:http`, `node:http2` or Express, that of an `upgrade` event,
+   * `request.raw` of Fastify, or a `Request` of `fetch`.
+   *
+   * - **Origin.** The proof must name the option `origin`, or else the origin of a manager's `url`. No header of the
+   *   request changes that.
+   * - **Body.** If the proof has a digest, `peerOf` reads the body, checks it, and leaves it in the request for the
+   *   next reader. So call it before a body parser, or pass `body`. Otherwise the request is refused.
+   * - **Once.** A second request with the same proof is refused, and so is a proof from before this verifier started.
+   *   A second call with the same request object is allowed.
+   * - **Time.** A proof is valid for a minute by the manager's clock. If it is dated up to 5 seconds ahead, the call
+   *   waits until that time. A node refuses all proofs until it has reached a manager once since its start.
+   *
+   * @throws TypeError if no origin is configured.
+   *
+   * @example
+   * ```ts
+   * import { openManager, openNode } from 'leastwise'
+   *
+   * const app = await openManager({ directory: 'app', listen: '127.0.0.1:0', origin: 'https://app.example' })
+   * const { token } = await app.tokens.create({ role: 'worker' })
+   * const agent = await openNode({ directory: 'agent', managers: [app.address], token })
+   *
+   * const sent = { method: 'POST', url: 'https://app.example/jobs', body: 'done' }
+   * const request = new Request(sent.url, { ...sent, headers: await agent.http.headers(sent) })
+   * assert.equal((await app.http.peerOf(request))?.nodeId, agent.id)
+   * assert.equal(await request.text(), 'done')
+   * await agent.close()
+   * await app.close()
+   * ```
+   */
+  readonly peerOf: (
+    request: Http2ServerRequest | IncomingMessage | Request,
+    options?: PeerOfOptions,
+  ) => Promise<RequestPeer | null>
+}
+
+/** Proves the requests of a node, also through a proxy that ends TLS, and verifies those of other nodes. */
+export interface NodeHttp extends RequestVerifier {
+  /**
+   * Like the global `fetch`, with a proof of the method, the URL and the body. It reads the whole body before it sends.
+   * It heeds `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
+   *
+   * A redirect is returned and not followed, because a proxy could otherwise get a proof for any URL.
+   *
+   * @throws TypeError for `redirect: 'follow'`, and the errors of {@link NodeHttp.headers} and of `fetch`.
+   */
+  readonly fetch: (input: Request | URL | string, init?: RequestInit) => Promise<Response>
+  /**
+   * Returns the headers that prove one request, for another HTTP or WebSocket client. Call it again for each retry.
+   *
+   * @param request - `url` is absolute, with its query. Without `body` the proof is valid with any body, so pass `''`
+   * for a request that has none.
+   * @throws ClusterError `NODE_CLOSED`, `PROOF_TOO_LARGE`.
+   * @throws SwarmError `NODE_EVICTED`.
+   */
+  readonly headers: (request: {
+    readonly method: string
+    readonly url: URL | string
+    readonly body?: string | Uint8Array
+  }) => Promise<Record<string, string>>
+}

@@ -1,0 +1,58 @@
+/** A URL in the two parts that a proof binds. Both are normalized. */
+export interface ProofTarget {
+  /** The URL without its query. */
+  readonly resource: string
+  /** The query without its question mark. */
+  readonly query: string
+}
+
+const UNRESERVED = /^[\w.~-]$/
+/** Matches an escape, or a character that some clients escape and others do not. */
+const VARIABLE = /%[\dA-Fa-f]{2}|["'<>[\]^`{|}]/g
+
+function normalizeCharacter(found: string): string {
+  if (found.length === 1) return `%${found.charCodeAt(0).toString(16).toUpperCase()}`
+  const character = String.fromCharCode(Number.parseInt(found.slice(1), 16))
+  return UNRESERVED.test(character) ? character : found.toUpperCase()
+}
+
+/**
+ * Splits a path with its query, and normalizes the escapes (RFC 3986, section 6.2.2). Dot segments, doubled slashes and
+ * escaped slashes are kept. A router takes `/admin/../jobs` for a path below `/admin`, so a proof for `/jobs` must not
+ * match it.
+ */
+export function parseTarget(base: string, pathAndQuery: string): ProofTarget {
+  const normal = pathAndQuery.replace(VARIABLE, normalizeCharacter)
+  const mark = normal.indexOf('?')
+  return mark < 0
+    ? { resource: base + normal, query: '' }
+    : { resource: base + normal.slice(0, mark), query: normal.slice(mark + 1) }
+}
+
+/** A WebSocket begins with an HTTP request, so its URL counts as an HTTP URL. Returns null for other schemes. */
+function parseHttpUrl(given: URL | string): URL | null {
+  const text = String(given).replace(/^ws(s?):/i, 'http$1:')
+  const url = URL.canParse(text) ? new URL(text) : null
+  return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null
+}
+
+/** @throws TypeError unless the URL is an absolute HTTP or WebSocket URL. */
+export function parseRequestUrl(call: string, given: URL | string): ProofTarget {
+  const url = parseHttpUrl(given)
+  if (url === null) throw new TypeError(`${call}: url has to be absolute, such as https://app.example/jobs`)
+  return parseTarget(url.origin, url.pathname + url.search)
+}
+
+/**
+ * Parses the option `origin`. Each result is an origin, followed by the path that a proxy removes, if there is one.
+ *
+ * @throws TypeError for a value that is not an HTTP URL, or that has credentials, a query or a fragment.
+ */
+export function parseOrigins(call: string, given: readonly string[] | string | undefined): readonly string[] {
+  return [given ?? []].flat().map((text) => {
+    const url = parseHttpUrl(text)
+    if (url === null || url.href !== url.origin + url.pathname)
+      throw new TypeError(`${call}: origin has to be a URL without a query, such as https://app.example`)
+    return parseTarget(url.origin, url.pathname.replace(/\/$/, '')).resource
+  })
+}

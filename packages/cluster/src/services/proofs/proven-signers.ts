@@ -1,0 +1,120 @@
+import type { webcrypto } from 'node:crypto'
+import type { Certificate, Clock, PeerIdentity } from '@leastwise/identity'
+import { LRUCache } from 'lru-cache'
+import { asError } from '../../errors.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { type ChangingTrust, trustOfConnection } from '../service-connections.ts'
+import { type Claims, headerOf, importKey, parseChain, verifySignature } from './proof-format.ts'
+
+type Roots = readonly Certificate[]
+type Chain = readonly [Certificate, ...Certificate[]]
+
+/** A node whose chain of certificates was verified. */
+export interface ProvenSigner {
+  readonly peer: PeerIdentity
+  readonly chain: Chain
+  readonly key: webcrypto.CryptoKey
+  /** The roots under which the chain was verified. */
+  readonly roots: Roots
+  /** The period in which all certificates of the chain are valid, in epoch milliseconds. */
+  readonly from: number
+  readonly to: number
+}
+
+/** How a manager or node decides whose proofs it accepts. */
+export interface SignerRules {
+  readonly roots: ChangingTrust<Roots>
+  /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
+  readonly identify: (chain: Chain, roots: Roots) => PeerIdentity
+  /**
+   * Throws if the node or its certificate has lost its rights. The result is never cached.
+   *
+   * @param madeAt - The time of a new proof; null for a request that was accepted earlier.
+   */
+  readonly judge: (signer: Pick<ProvenSigner, 'chain' | 'peer'>, madeAt: number | null) => void
+}
+
+/** The nodes whose proofs a verifier has seen. */
+export interface ProvenSigners {
+  /** Verifies the chain and the signature of a proof. */
+  readonly verify: (proof: string) => Promise<{ readonly signer: ProvenSigner; readonly claims: Claims }>
+  /** Returns the signal that aborts when this certificate loses its rights. */
+  readonly signalOf: (signer: ProvenSigner) => AbortSignal
+  /** Aborts the signals of the certificates that have lost their rights. */
+  readonly recheck: () => void
+}
+
+/** The cache holds chains with this many characters in total, which is about 10,000 nodes. */
+const CACHED_CHARS = 16 * 1024 * 1024
+
+export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSigners {
+  const cache = new LRUCache<string, ProvenSigner>({
+    maxSize: CACHED_CHARS,
+    sizeCalculation: (_signer, header) => header.length,
+  })
+  /** One entry for each certificate whose signal the host has asked for. */
+  const watched = new Map<string, { readonly signal: AbortSignal; readonly recheck: () => void }>()
+
+  const isCurrent = ({ roots, from, to }: ProvenSigner, trusted: Roots): boolean => {
+    const now = clock.now()
+    return roots === trusted && from <= now && now <= to
+  }
+
+  const identify = async (header: string, roots: Roots): Promise<ProvenSigner> => {
+    const chain = parseChain(header)
+    const peer = rules.identify(chain, roots)
+    const now = clock.now()
+    // A root or a cross-signed root that has expired was not on the verified path.
+    const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
+    const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
+    const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
+    return { peer, chain, roots, from, to, key: await importKey(chain[0]) }
+  }
+
+  const watch = (name: string, first: ProvenSigner): AbortSignal => {
+    const controller = createSharedAbort()
+    const { signal } = controller
+    const verified = trustOfConnection(rules.roots)
+    let signer = first
+    const recheck = (): void => {
+      try {
+        rules.judge(signer, null)
+        verified((roots) => {
+          if (isCurrent(signer, roots)) return
+          rules.identify(signer.chain, roots)
+          signer = { ...signer, roots }
+        })
+      } catch (error) {
+        watched.delete(name)
+        controller.abort(asError(error))
+      }
+    }
+    const abortAtExpiry = async (): Promise<void> => {
+      for (recheck(); !signal.aborted; recheck())
+        await clock.sleep(Math.max(signer.peer.notAfter - clock.now(), 0) + 1, { signal })
+    }
+    watched.set(name, { signal, recheck })
+    abortAtExpiry().catch(() => undefined)
+    return signal
+  }
+
+  return {
+    verify: async (proof) => {
+      const header = headerOf(proof)
+      const roots = rules.roots.present()
+      const known = cache.get(header)
+      const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(header, roots)
+      const claims = await verifySignature(proof, signer.key)
+      // Certificates are public, so a chain is cached only after its key has signed.
+      if (signer !== known) cache.set(header, signer)
+      return { signer, claims }
+    },
+    signalOf: (signer) => {
+      const name = `${signer.peer.nodeId} ${signer.peer.serial}`
+      return watched.get(name)?.signal ?? watch(name, signer)
+    },
+    recheck: () => {
+      for (const { recheck } of [...watched.values()]) recheck()
+    },
+  }
+}

@@ -1,0 +1,55 @@
+import { forwardProxyFor } from '@leastwise/swarm/node'
+import { knownOptions } from '../../system/options.ts'
+import { fetchThroughProxy } from './fetch-through-proxy.ts'
+import { createProofSigner, PROOF_HEADER, type SignProof } from './proof-format.ts'
+import type { NodeHttp } from './proof-types.ts'
+import { parseRequestUrl } from './proof-url.ts'
+
+type Identity = Parameters<typeof createProofSigner>[0]
+
+export interface ProvingClientOptions {
+  /** Returns the same object until the node has new credentials. It throws when the node has ended. */
+  readonly identity: () => Identity
+  /** Returns the manager's time in epoch milliseconds. */
+  readonly now: () => Promise<number>
+}
+
+const METHOD = /^[A-Za-z-]{1,32}$/
+
+export function createProvingClient({ identity, now }: ProvingClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
+  const signers = new WeakMap<Identity, Promise<SignProof>>()
+
+  const prove = async (call: string, request: Parameters<NodeHttp['headers']>[0]): Promise<string> => {
+    const { method, url, body } = request
+    if (!METHOD.test(method)) throw new TypeError(`${call}: method has to be an HTTP method, such as GET`)
+    const target = parseRequestUrl(call, url)
+    const time = await now()
+    const own = identity()
+    const signer = signers.get(own) ?? createProofSigner(own)
+    signers.set(own, signer)
+    return await (await signer)({ method: method.toUpperCase(), target, body, now: time })
+  }
+
+  return {
+    headers: async (request) => {
+      knownOptions('http.headers', request, { method: 'a string', url: 'anything', body: 'a string or bytes?' })
+      return { [PROOF_HEADER]: await prove('http.headers', request) }
+    },
+    fetch: async (input, init = {}) => {
+      if (init.redirect === 'follow')
+        throw new TypeError('http.fetch follows no redirect; check its location, and call http.fetch again')
+      // A request encodes each kind of body, and sets the content type for it.
+      const request = new Request(input, init)
+      const { url, headers } = request
+      const method = request.method.toUpperCase()
+      const body = request.body === null ? null : new Uint8Array(await request.arrayBuffer())
+      headers.set(PROOF_HEADER, await prove('http.fetch', { method, url, body: body ?? '' }))
+      const redirect = request.redirect === 'error' ? 'error' : 'manual'
+      // The signal of a `Request` stops following the caller's signal when the request is garbage-collected.
+      const signal = init.signal ?? (input instanceof Request ? input.signal : null)
+      const sent = { method, headers, body, redirect, signal } as const
+      const proxy = 'dispatcher' in init ? null : await forwardProxyFor(url, signal ?? new AbortController().signal)
+      return await (proxy === null ? fetch(url, { ...init, ...sent }) : fetchThroughProxy(url, sent, proxy.agent))
+    },
+  }
+}

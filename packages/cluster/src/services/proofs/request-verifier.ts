@@ -1,0 +1,175 @@
+import type { Clock, PeerIdentity } from '@leastwise/identity'
+import type { PeerRefused } from '../../contract/events.ts'
+import { asError, ClusterError, codeOf } from '../../errors.ts'
+import { tell } from '../../events/listener.ts'
+import { knownOptions } from '../../system/options.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { viewOf } from '../service-connections.ts'
+import { type IncomingRequest, viewRequest } from './incoming-request.ts'
+import { type Claims, hashContent } from './proof-format.ts'
+import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
+import { parseTarget } from './proof-url.ts'
+import { createProvenSigners, type ProvenSigner, type SignerRules } from './proven-signers.ts'
+import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
+
+// Limit (Proofs of requests): time by which a proof is dated ahead | $ | `PROOF_EXPIRED`
+const MAX_AHEAD_MS = 5000
+// Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
+const DEFAULT_MAX_BODY_BYTES = 1_048_576
+
+const OPTIONS = { body: 'a string or bytes?', maxBodyBytes: 'a whole number?', onRefused: 'a function?' } as const
+
+export interface RequestVerifierOptions extends SignerRules {
+  /** The results of `parseOrigins`. */
+  readonly origins: readonly string[]
+  /** The manager's clock. */
+  readonly clock: Clock
+  /** Returns when this verifier started, by that clock. It rejects if the manager's time is not known. */
+  readonly startedAt: () => Promise<number>
+  /** Reads the newest entries of the log. It is called before a node is refused as unknown. */
+  readonly catchUp?: () => Promise<void>
+  readonly announce: (refused: PeerRefused) => void
+}
+
+/** {@link RequestVerifier}, with the methods by which its node or manager controls it. */
+export interface OwnedRequestVerifier extends RequestVerifier {
+  /** Call it when trust, members or evictions change. */
+  readonly recheck: () => void
+  /** Aborts the signals of all peers, and refuses all further requests. */
+  readonly end: (reason: Error) => void
+}
+
+/** A request whose proof was accepted. */
+interface Accepted {
+  readonly signer: ProvenSigner
+  readonly claims: Claims
+  /** Resolves with the digest of the body that was read from the request, or that the host has passed. */
+  bodyDigest?: Promise<string>
+}
+
+const mismatch = (problem: string): ClusterError => new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
+
+function checkTarget({ htm, htu, qsh }: Claims, request: IncomingRequest, origins: readonly string[]): void {
+  const { resource: path, query } = parseTarget('', request.pathAndQuery)
+  if (!origins.some((origin) => htu.startsWith(`${origin}/`)))
+    throw mismatch(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
+  if (!path.startsWith('/') || !origins.some((origin) => htu === origin + path))
+    throw mismatch('another path; see that no proxy rewrites it')
+  if (qsh !== hashContent(query)) throw mismatch('another query; see that no proxy rewrites it')
+  if (htm !== request.method) throw mismatch('another method; make a proof for each request')
+}
+
+function checkTime(madeAt: number, now: number, startedAt: number): void {
+  const expired = (problem: string): ClusterError => new ClusterError('PROOF_EXPIRED', `the proof ${problem}`)
+  if (madeAt > now + MAX_AHEAD_MS) throw expired('is dated ahead; compare the clocks of the managers')
+  if (madeAt < now - PROOF_LIFETIME_MS) throw expired('is older than a minute; make it right before the request')
+  if (madeAt < startedAt) throw expired('is from before the start of this verifier; make a new one')
+}
+
+async function checkBody(accepted: Accepted, request: IncomingRequest, options: PeerOfOptions): Promise<void> {
+  const { body, maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = options
+  const { bsh } = accepted.claims
+  if (bsh === undefined) {
+    if (body !== undefined && body.length > 0) throw mismatch('a request without a body; pass the body to http.headers')
+    return
+  }
+  if (body !== undefined) accepted.bodyDigest = Promise.resolve(hashContent(body))
+  accepted.bodyDigest ??= request.peekBody(maxBodyBytes).then(hashContent)
+  if ((await accepted.bodyDigest) !== bsh) throw mismatch('another body; see that no proxy or parser changes it')
+}
+
+export function createRequestVerifier(options: RequestVerifierOptions): OwnedRequestVerifier {
+  const { origins, clock, catchUp, announce } = options
+  const over = createSharedAbort()
+  const judge: SignerRules['judge'] = (signer, madeAt) => {
+    over.signal.throwIfAborted()
+    options.judge(signer, madeAt)
+  }
+  const signers = createProvenSigners({ ...options, judge }, clock)
+  const replays = createReplayGuard()
+  /** The outcome for each request object, so that a second call does not count as a replay. */
+  const seen = new WeakMap<object, { readonly accepted: Promise<Accepted>; readonly found: Found }>()
+
+  const accept = async (request: IncomingRequest, found: Found): Promise<Accepted> => {
+    if (request.proof === null)
+      throw new ClusterError('PROOF_MISSING', 'the request has no proof; send it with http.fetch or http.headers')
+    const startedAt = await options.startedAt()
+    const { signer, claims } = await signers.verify(request.proof)
+    found.peer = signer.peer
+    const madeAt = Math.round(claims.iat * 1000)
+    checkTarget(claims, request, origins)
+    checkTime(madeAt, clock.now(), startedAt)
+    try {
+      judge(signer, madeAt)
+    } catch (error) {
+      // The node may have joined or renewed through another manager just now.
+      if (catchUp === undefined || codeOf(error) !== 'PEER_UNKNOWN') throw error
+      await catchUp()
+      checkTime(madeAt, clock.now(), startedAt)
+      judge(signer, madeAt)
+    }
+    replays.take({ nodeId: signer.peer.nodeId, id: claims.jti, madeAt }, clock.now())
+    // No proof is accepted before its time. So every accepted proof is older than the next start of this verifier.
+    while (clock.now() < madeAt) {
+      checkTime(madeAt, clock.now(), startedAt)
+      await clock.sleep(madeAt - clock.now(), { signal: over.signal })
+    }
+    return { signer, claims }
+  }
+
+  const peerOf: RequestVerifier['peerOf'] = async (given, settings = {}) => {
+    const { onRefused } = knownOptions('http.peerOf', settings, OPTIONS)
+    const request = viewRequest(given)
+    if (origins.length === 0)
+      throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
+    const earlier = seen.get(given)
+    const found = earlier?.found ?? { peer: null, isAnnounced: false }
+    const accepting = earlier?.accepted ?? accept(request, found)
+    seen.set(given, { accepted: accepting, found })
+    try {
+      const accepted = await accepting
+      await checkBody(accepted, request, settings)
+      const { signer } = accepted
+      // The node may have been evicted while its body arrived.
+      judge(signer, null)
+      if (signer.roots !== options.roots.present()) options.identify(signer.chain, options.roots.present())
+      return createPeer(signer.peer, () => signers.signalOf(signer))
+    } catch (error) {
+      const [peer, code, { address }] = [viewOf(found.peer), codeOf(error) ?? 'INTERNAL', request]
+      // A request without a proof is normal while a host still accepts its former token.
+      if (request.proof !== null && !found.isAnnounced)
+        announce({ event: 'peer-refused', code, from: address, ...peer })
+      found.isAnnounced = true
+      if (onRefused !== undefined) tell(onRefused, { peer, address, code, reason: asError(error).message })
+      return null
+    }
+  }
+
+  return {
+    peerOf,
+    recheck: signers.recheck,
+    end: (reason) => {
+      over.abort(reason)
+      signers.recheck()
+    },
+  }
+}
+
+/** What is known about a request, also if it was refused. */
+interface Found {
+  peer: PeerIdentity | null
+  isAnnounced: boolean
+}
+
+/** The signal is created at its first use, since most requests need none. */
+function createPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
+  let signal: AbortSignal | null = null
+  return {
+    nodeId,
+    role,
+    ...(zone === undefined ? {} : { zone }),
+    get signal() {
+      return (signal ??= signalOf())
+    },
+  }
+}

@@ -1,0 +1,57 @@
+import { type Clock, type ClockSkew, certainSkewMs } from '@leastwise/identity'
+import { ClusterError } from '../errors.ts'
+import { deadlineOf } from '../system/deadline.ts'
+import { sleepUntilWoken } from '../system/sleepers.ts'
+
+/** How long a node that has just started waits for the manager's time. */
+const FIRST_READING_MS = 5000
+
+/** The manager's time on a node, whose own clock may be wrong. */
+export interface ManagerTime extends Clock {
+  /** Takes a measurement of the manager's clock. Null means that the manager does not tell its time. */
+  readonly measure: (skew: ClockSkew | null) => void
+  /** Resolves after the first measurement, or when the wait for it is over. Until then `now` is the node's own time. */
+  readonly settled: () => Promise<void>
+  /** Returns when the node started, by the manager's clock. @throws ClusterError `PROOF_TIME_UNKNOWN` */
+  readonly startedAt: () => Promise<number>
+}
+
+/** @param life - Fires when the node ends. */
+export function createManagerTime(clock: Clock, life: AbortSignal): ManagerTime {
+  // The monotonic clock is used, since the system clock is often corrected soon after a machine starts.
+  const createdAt = performance.now()
+  const sleepers = new Set<() => void>()
+  let offsetMs = 0
+  let startedAt: number | null = null
+  let waiting: Promise<void> | null = null
+
+  const wait = async (): Promise<void> => {
+    using deadline = deadlineOf(life, FIRST_READING_MS, clock)
+    await sleepUntilWoken(sleepers, deadline.signal)
+  }
+  const settled = async (): Promise<void> => {
+    if (startedAt === null) await (waiting ??= wait())
+  }
+
+  return {
+    now: () => clock.now() + offsetMs,
+    sleep: clock.sleep,
+    settled,
+    measure: (skew) => {
+      // A clock that agrees with the measurement is more exact than the measurement. Otherwise each bound is chosen so
+      // that no proof is accepted twice: the earliest for the present, and the latest for the start.
+      const { leastMs, mostMs } = skew === null || certainSkewMs(skew) === 0 ? { leastMs: 0, mostMs: 0 } : skew
+      offsetMs = leastMs
+      startedAt ??= Math.floor(clock.now() + mostMs - (performance.now() - createdAt))
+      for (const wake of [...sleepers]) wake()
+    },
+    startedAt: async () => {
+      await settled()
+      if (startedAt !== null) return startedAt
+      throw new ClusterError(
+        'PROOF_TIME_UNKNOWN',
+        'this node has not reached a manager since its start, so it cannot date a proof; see that a manager runs',
+      )
+    },
+  }
+}

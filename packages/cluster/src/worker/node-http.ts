@@ -1,0 +1,83 @@
+import {
+  type Certificate,
+  type HeldEvictions,
+  IdentityError,
+  listedIssuers,
+  notEvicted,
+  verifyPeerSync,
+} from '@leastwise/identity'
+import { systemVerifier } from '@leastwise/identity/node'
+import type { NodeCredentials } from '@leastwise/swarm'
+import type { AnnounceNode } from '../contract/events.ts'
+import type { NodeHttp } from '../services/proofs/proof-types.ts'
+import { createProvingClient } from '../services/proofs/proving-client.ts'
+import { createRequestVerifier, type OwnedRequestVerifier } from '../services/proofs/request-verifier.ts'
+import type { ChangingTrust } from '../services/service-connections.ts'
+import type { SignedPolicy } from '../trust/node-trust.ts'
+import { signedManagers } from '../trust/signed-managers.ts'
+import type { ManagerTime } from './manager-time.ts'
+
+export interface NodeHttpOptions {
+  readonly evictions: HeldEvictions
+  readonly announce: AnnounceNode
+  /** Decides which managers are accepted; null accepts every manager that the CA has certified. */
+  readonly policy: SignedPolicy | null
+  /** The origins at which other nodes reach this one. */
+  readonly origins: readonly string[]
+  readonly credentials: () => NodeCredentials
+  readonly roots: ChangingTrust<readonly Certificate[]>
+  readonly time: ManagerTime
+}
+
+/** The proofs of a node. Like its TLS, it relies on the evictions that managers have pushed. */
+export function createNodeHttp(
+  options: NodeHttpOptions,
+): Pick<OwnedRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {
+  const { credentials, roots, time, origins, evictions, policy, announce } = options
+  const listed = { readView: () => evictions.view, now: time.now }
+  const isRevokedIssuer = listedIssuers(listed)
+  const checkNotEvicted = notEvicted({ ...listed, whenStale: 'refuse' })
+  const checkSigned = policy === null ? null : signedManagers(policy)
+  const { peerOf, recheck, end } = createRequestVerifier({
+    origins,
+    roots,
+    announce,
+    clock: time,
+    startedAt: time.startedAt,
+    identify: (chain, trusted) =>
+      verifyPeerSync(chain, {
+        roots: trusted,
+        clusterId: evictions.clusterId,
+        now: time.now(),
+        verifier: systemVerifier,
+      }),
+    judge: ({ peer, chain: [leaf, ...issuers] }) => {
+      checkNotEvicted(peer)
+      if (issuers.some(isRevokedIssuer))
+        throw new IdentityError(
+          'PEER_ISSUER_REVOKED',
+          "the issuer of the peer's certificate was withdrawn; it must renew",
+        )
+      checkSigned?.(peer, leaf)
+    },
+  })
+  let ended: Error | null = null
+  const client = createProvingClient({
+    identity: () => {
+      if (ended !== null) throw ended
+      return credentials()
+    },
+    now: async () => {
+      await time.settled()
+      return time.now()
+    },
+  })
+  return {
+    http: { ...client, peerOf },
+    recheck,
+    end: (reason) => {
+      ended = reason
+      end(reason)
+    },
+  }
+}

@@ -1,0 +1,51 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { codeOf } from '../../../packages/cluster/src/errors.ts'
+import { createReplayGuard } from '../../../packages/cluster/src/services/proofs/replay-guard.ts'
+
+const SMALL = { share: 4, leastShare: 2, total: 12 }
+
+describe('the memory of used proofs', () => {
+  it('never takes a proof twice, whatever it has dropped and however the clock moves', () => {
+    const step = fc.record({ node: fc.nat(3), proof: fc.nat(25), moveMs: fc.integer({ min: -40_000, max: 70_000 }) })
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
+        const guard = createReplayGuard(SMALL)
+        const times = new Map<string, number>()
+        const taken: string[] = []
+        let now = 0
+        for (const { node, proof, moveMs } of steps) {
+          now += proof % 3 === 0 ? moveMs : 1
+          const id = `${node} ${proof}`
+          const madeAt = times.get(id) ?? now
+          times.set(id, madeAt)
+          try {
+            guard.take({ nodeId: String(node), id, madeAt }, now)
+            taken.push(id)
+          } catch (error) {
+            if (codeOf(error) !== 'PROOF_REPLAYED') throw error
+          }
+        }
+        expect(new Set(taken).size).toBe(taken.length)
+      }),
+    )
+  })
+
+  it('stays bounded under a flood, and still takes the delayed proofs of other nodes', () => {
+    const guard = createReplayGuard(SMALL)
+    for (let at = 1; at <= 5000; at += 1)
+      for (const nodeId of ['loud', 'louder']) guard.take({ nodeId, id: String(at), madeAt: at }, at)
+    expect(guard.size()).toBeLessThanOrEqual(16)
+    guard.take({ nodeId: 'quiet', id: '1', madeAt: 1 }, 5000)
+    expect(() => {
+      guard.take({ nodeId: 'loud', id: '1', madeAt: 1 }, 5000)
+    }).toThrowCode('PROOF_REPLAYED')
+  })
+
+  it('drops the proofs of nodes that have left', () => {
+    const guard = createReplayGuard()
+    for (let node = 0; node < 1000; node += 1) guard.take({ nodeId: String(node), id: 'a', madeAt: 0 }, 0)
+    guard.take({ nodeId: 'last', id: 'a', madeAt: 61_000 }, 61_000)
+    expect(guard.size()).toBe(1)
+  })
+})
