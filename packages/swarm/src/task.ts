@@ -53,7 +53,7 @@ export interface ContainerSpec {
   readonly unsupported?: readonly string[]
 }
 
-/** One piece of work for one node. */
+/** A task, as it is assigned to one node. */
 export interface Task {
   readonly id: string
   readonly nodeId: string

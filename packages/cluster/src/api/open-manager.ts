@@ -27,7 +27,7 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
   readonly clusterId: string
   /** The address at which nodes reach this manager: `HOST:PORT`, or the URL if the option `listen` is not set. */
   readonly address: string
-  /** PEM of the cluster's roots, for clients that have no identity here. */
+  /** The cluster's root certificates in PEM, for clients that have no identity in the cluster. */
   readonly trustBundle: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls

@@ -8,7 +8,8 @@ const PATIENCE_MS = 30_000
 const LOOK_MS = 50
 
 /**
- * Waits until no other command changes an operator's directory. If two published at once, one change would be lost.
+ * Waits until no other command changes an operator's directory. If two commands published at once, one change would be
+ * lost.
  *
  * @returns a function that releases the directory.
  * @throws ClusterError `ALREADY_RUNNING` if the other command does not end.

@@ -19,7 +19,7 @@ import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
 import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
-/** The parts that all clients of one callee share. */
+/** The objects that all clients of one target (a zone or a role) share. */
 interface Caller {
   readonly hot: HotTls
   readonly servername: `swarm-${Role | 'node'}`
@@ -45,13 +45,14 @@ interface AgentInternals {
   addRequest: (request: ClientRequest, ...rest: readonly unknown[]) => void
 }
 
-/** The method by which an agent tells a request that it gets no connection. */
+/** The method by which an HTTP agent tells a request that it will not get a connection. */
 interface WaitingRequest {
   onSocket: (socket: undefined, error: Error) => void
 }
 
 /**
- * Gives an early hang-up the code `PEER_HUNG_UP`. In TLS 1.3, a refused client sees only that the connection closes.
+ * Gives the code `PEER_HUNG_UP` to a connection that closes before the response. In TLS 1.3, a refused client sees only
+ * that the connection closes.
  */
 function markHangUp(request: ClientRequest): void {
   let isAnswered = false
@@ -71,7 +72,10 @@ function markHangUp(request: ClientRequest): void {
   })
 }
 
-/** TLS refuses a node of another role by its server name. That error gets the same code as a wrong zone. */
+/**
+ * TLS refuses a node of another role because its server name does not match. This function gives that error the same
+ * code as a wrong zone.
+ */
 function markWrongRole(hot: HotTls, role: Role): void {
   const { dial } = hot
   Object.assign(hot, {
@@ -117,7 +121,7 @@ function shareTls(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) =
 /** This many single nodes keep their shared agent. An agent that is dropped from the cache still works. */
 const MAX_CALLED_NODES = 4096
 
-/** The options for identity and trust. They come from the node's identity, so callers cannot set them. */
+/** The TLS options that define identity and trust. They come from the node's identity, so callers cannot set them. */
 const IDENTITY_OPTIONS = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
 
 function checkSettings(call: string, name: string, settings: unknown): void {
@@ -127,7 +131,7 @@ function checkSettings(call: string, name: string, settings: unknown): void {
 }
 
 /**
- * The clients of {@link ServiceTls}.
+ * Creates the client methods of {@link ServiceTls}.
  *
  * @param guardedBy - Returns the TLS for connections whose peer passes `check`.
  * @param ended - Returns the error for all further requests; null while requests are allowed.
@@ -136,7 +140,7 @@ export function createServiceClients(
   guardedBy: (check: PeerCheck) => HotTls,
   ended: () => Error | null,
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
-  /** One entry for each callee. */
+  /** One entry for each target (a zone or a role). */
   const callers = new Map<string, Caller>()
   let nodeCallers: LRUCache<string, Caller> | null = null
   const tlsFor = shareTls(guardedBy)

@@ -8,7 +8,7 @@ import { asError, codeOf } from '../errors.ts'
 export interface Peer {
   readonly nodeId: string
   readonly role: Role
-  /** Missing for a node without a zone. */
+  /** The node's zone. Absent for a node without a zone. */
   readonly zone?: string
 }
 
@@ -19,7 +19,8 @@ export function viewOf(peer: PeerIdentity | null): Peer | null {
 }
 
 /**
- * `drain` means that the connection was valid at its start, and is outdated only by a renewal or a planned rotation.
+ * The result of checking an open connection. `drain` lets it finish its requests and then closes it: the connection was
+ * valid at its start, and only a renewal or a planned rotation has made it outdated.
  */
 export type Verdict = 'drain' | 'stay'
 
@@ -27,11 +28,11 @@ export type Verdict = 'drain' | 'stay'
 export interface Judge {
   /** Authenticates the peer. Returns null for a peer without a certificate. */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
-  /** Called after the handshake, and again when trust, members or evictions change. */
+  /** Checks the peer after the handshake, and again when the trusted roots, the members or the evictions change. */
   readonly judge: (socket: TLSSocket, peer: PeerIdentity) => Verdict
 }
 
-/** Called when a connection begins, before its handshake. */
+/** Creates the verifier for a connection. It is called when the connection begins, before the handshake. */
 export type Door = () => Judge
 
 /** Throws to refuse the peer of a new connection. */
@@ -40,7 +41,7 @@ export type PeerCheck = (peer: PeerIdentity | null, socket: TLSSocket) => void
 /** Reports a connection that was refused or cut. */
 export type Refuse = (error: unknown, address: string, found: PeerIdentity | null) => void
 
-/** The TLS of one server or callee. */
+/** The TLS of one server, or of the clients of one target. */
 export interface Guarded {
   readonly hot: HotTls
   /** Like {@link HotTls.serve}. The returned function also unregisters this TLS. */
@@ -56,13 +57,13 @@ export interface ServiceConnections {
   readonly guardedBy: (check: PeerCheck, refused: Refuse) => Guarded
   /** Accepts a socket, or the proxy that HTTP/2 puts in its place. */
   readonly peerOn: (socket: object | undefined) => Peer | null
-  /** A new certificate drains the connections of the former one. */
+  /** Switches to a new identity. Connections with the former certificate finish their requests and are then closed. */
   readonly update: (identity: TlsIdentity) => void
   /** Verifies every open connection again. Returns how many were cut. */
   readonly recheck: () => number
-  /** Cuts all connections. From now on every request fails with this error, and every caller is refused. */
+  /** Closes all connections. From now on every request fails with this error, and every caller is refused. */
   readonly end: (reason: Error) => void
-  /** The reason that was passed to `end`; null before that call. */
+  /** Returns the reason that was passed to `end`; null before that call. */
   readonly ended: () => Error | null
 }
 
@@ -76,7 +77,10 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
   let identity = first
   let ended: Error | null = null
   const all = new Set<OwnedHotTls>()
-  /** The connections with nodes. Each function verifies its connection again, and returns true if it has cut it. */
+  /**
+   * The open connections with nodes. Each function verifies its connection again, and returns true if it has closed the
+   * connection.
+   */
   const open = new Map<TLSSocket, () => boolean>()
   const anonymous = new Set<TLSSocket>()
   // The peer is stored on the socket, so it is visible through the HTTP/2 proxy. Each identity has its own symbol, so
@@ -164,15 +168,15 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
 
 /** The trusted roots and related data, which can change. */
 export interface ChangingTrust<Trust> {
-  /** Returns the same object until the trust changes. */
+  /** Returns the current trust. The result is the same object until the trust changes. */
   readonly present: () => Trust
   /** True if the last root was removed by a planned rotation. False if its key was exposed. */
   readonly formerRootsDrain: () => boolean
 }
 
 /**
- * Verifies one connection against the current trust. After a planned rotation it falls back to the last trust under
- * which the connection started or passed, and the verdict is `drain`.
+ * Verifies one connection against the current trust. If that fails after a planned root rotation, the connection is
+ * verified against the last trust that it passed or started with. The verdict is then `drain`.
  */
 export function trustOfConnection<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
   let known = present()

@@ -52,7 +52,7 @@ function selectContext(this: unknown, name: string, done: (error: null, context?
 const handshakeFailure = (error: Error & { readonly reason?: string }): Error =>
   Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: codeOf(error) })
 
-/** Throws unless the host's `admit` returns `true`. */
+/** Throws unless the application's `admit` returns `true`. */
 function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
   let answer: unknown
   try {

@@ -15,7 +15,7 @@ import type {
 } from '@leastwise/identity/node'
 import type { Peer } from './service-connections.ts'
 
-/** Why a connection was refused. */
+/** A refused connection, with the reason. */
 export interface Refusal {
   /** The node; `null` if the peer was not authenticated as a node of this cluster. */
   readonly peer: Peer | null
@@ -26,7 +26,7 @@ export interface Refusal {
   readonly reason: string
 }
 
-/** The part of the module `undici` that is used. Pass the module itself. */
+/** The part of the module `undici` that this package uses. Pass the whole module. */
 export interface UndiciModule<Dispatcher> {
   readonly Agent: new (options: { readonly connect: Connector }) => Dispatcher
 }
@@ -69,7 +69,7 @@ export type Connection = Pick<IncomingMessage, 'socket'> | TLSSocket
  * - **Fixed.** Key, certificate, roots and server name come from the node. TLS is 1.2 or newer, and no session is
  *   resumed. The handshake of an agent may take 10 seconds.
  *
- * How each protocol drains:
+ * An outdated connection drains: it finishes its open requests, and is then closed. How each protocol drains:
  *
  * - **HTTP/1.1** drains with `Connection: close` in the next response. Do not set that header yourself.
  * - **HTTP/2 and gRPC** drain with a GOAWAY frame. A client of `node:http2` opens a new session when `session.closed`
@@ -140,12 +140,12 @@ export interface ServiceTls {
   ) => Channel
 }
 
-/** The part of a `@grpc/grpc-js` server that is used. */
+/** The part of a `@grpc/grpc-js` server that this package uses. */
 export interface GrpcServer {
   createConnectionInjector: (credentials: never) => GrpcInjector
 }
 
-/** The part of the module `@grpc/grpc-js` that servers use. Pass the module itself. */
+/** The part of the module `@grpc/grpc-js` that servers use. Pass the whole module. */
 export interface GrpcServerModule {
   readonly ServerCredentials: { readonly createInsecure: () => unknown }
 }

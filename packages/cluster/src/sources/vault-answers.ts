@@ -7,7 +7,7 @@ type Fields = Readonly<Record<string, unknown>>
 /** An answer from Vault. Error messages never quote it, since it may hold a secret value. */
 export interface VaultAnswer {
   readonly status: number
-  /** Null if the body is not a JSON object. */
+  /** The parsed body; null if it is not a JSON object. */
   readonly json: Fields | null
   /** The value of the header `Retry-After`; null if that header is missing or invalid. */
   readonly retryAfterMs: number | null

@@ -42,7 +42,7 @@ export function vaultToken(
   let last: string | null = null
   const current = async (): Promise<string | null> => {
     if (tokenFile === undefined) return token === undefined ? null : validated(token.trim())
-    // A file that is rewritten in place is empty for a moment.
+    // The previous token is kept if the file is empty. A file that is rewritten in place is empty for a moment.
     last = parseTokenFile(await readCredentialFile(tokenFile, 'the token file of the source')) ?? last
     if (last === null) throw sourceFailed('the token file of the source is empty; write a token into it')
     return last

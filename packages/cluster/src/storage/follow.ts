@@ -74,7 +74,7 @@ const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
  */
 class Following<State, Value> implements AsyncIterableIterator<Value, void, void> {
   readonly #group: FollowerGroup<State>
-  /** Null after the iteration has ended. */
+  /** The follower; null after the iteration has ended. */
   #follower: Follower<State, Value> | null
   #begin: (() => Promise<void>) | null
   #hasJoined = false

@@ -147,7 +147,7 @@ export async function openLogStore<State, Command, Event>(
       await log.saveSnapshot(kept)
       await log.compact(kept.index)
     } catch (error) {
-      // A change of the data key may have saved a later snapshot meanwhile.
+      // The error is ignored if a change of the data key has saved a later snapshot meanwhile.
       if ((log.snapshotAt?.index ?? 0n) < kept.index) throw error
     } finally {
       isKeeping = false

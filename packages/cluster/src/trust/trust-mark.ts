@@ -9,7 +9,7 @@ import { systemFiles } from '@leastwise/identity/node'
  */
 export interface TrustMark {
   readonly isSet: () => boolean
-  /** Sets the mark. It is durable when the call resolves. */
+  /** Sets the marker. The change is durable when the call resolves. */
   readonly set: () => Promise<void>
 }
 

@@ -12,7 +12,10 @@ export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
   readonly http: NodeHttp
   /** Call it when the node has a new certificate or trusts other roots. */
   readonly adopt: (credentials: NodeCredentials) => void
-  /** Called for each message from a manager, with whether connections under a former root may drain. */
+  /**
+   * Called for each message from a manager. `drain` says whether connections under a former root may finish their
+   * requests.
+   */
   readonly onFormerRoots: (drain: boolean) => void
   readonly close: () => void
 }
@@ -30,7 +33,10 @@ function trustOf({ trustBundle, certificateChain }: NodeCredentials) {
 
 export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
 
-/** If the managers have pushed no list of evictions for a day, no peer with a certificate is admitted. */
+/**
+ * Creates the TLS of a node. If the managers have sent no list of evictions for a day, every peer with a certificate is
+ * refused.
+ */
 export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): NodeTls {
   const { evictions, announce, policy } = options
   let credentials = first
@@ -47,7 +53,7 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
   const door: Door = () => {
     const verified = trustOfConnection(changing)
     return {
-      // The gate checks the evictions later, so that a peer that it refuses is known by name.
+      // Evictions are checked in a later step, so that the refusal of an evicted peer can name that peer.
       identify: (socket) =>
         verified((by) => peerOf(socket, { ...by, clusterId: evictions.clusterId, now: Date.now() })).result,
       judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,

@@ -11,7 +11,7 @@ import { command } from './define-command.ts'
 
 type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
 
-/** Large enough for all receipts that a manager keeps. */
+/** The size limit for a receipts file. It is large enough for all receipts that a manager keeps. */
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
 async function* checked(given: Given, file: string, target: Parameters<LocalCall['parts']>[0]) {

@@ -15,7 +15,7 @@ const externalCaOptions = [
   'external-ca-auth-key-file',
 ] as const
 
-/** A flag that says that the external CA signs under the next root. */
+/** The flag which says that the external CA has the key of the next root, not of the current one. */
 const FOR_NEXT_ROOT = 'external-ca-for-next-root'
 
 const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)

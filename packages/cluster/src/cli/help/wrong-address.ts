@@ -2,7 +2,10 @@ import { codeOf } from '../../errors.ts'
 import { parseAddress, parseHostAndPort } from '../../system/address.ts'
 
 const ADDRESS_OPTIONS = /^--(advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
-/** A longer value may be a token in place of an address, so it is not repeated. */
+/**
+ * An invalid address is repeated in the error only up to this length. A longer value may be a token that was given by
+ * mistake.
+ */
 const MAX_SHOWN_CHARS = 60
 /** Matches strings that may hold a credential: a token, a key, or a URL with a user, a query or a fragment. */
 const CREDENTIALS = /SWM(?:TKN|KEY)|[@?#]/i

@@ -37,8 +37,8 @@ export function lineOf(
 }
 
 /**
- * Lines within this time are written together. When a thousand nodes join at once, one write per line takes longer than
- * admitting them.
+ * Lines that are printed within this time share one write. When a thousand nodes join at once, one write per line would
+ * take longer than admitting the nodes.
  */
 const TOGETHER_MS = 20
 

@@ -31,7 +31,7 @@ export interface ManagerKeys {
   readonly wrapper: () => KeyWrapper
   /** The store for the log's encrypted data keys. */
   readonly keyStore: KeyStore
-  /** Returns the companion (other data in the key file) with this name, or null if there is none. */
+  /** Returns the companion (an extra entry of the key file) with this name, or null if there is none. */
   readonly companion: (name: string) => Uint8Array | null
   /**
    * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with it. The same

@@ -24,18 +24,20 @@ export interface Identifying {
   /**
    * Authenticates the peer. Returns null for a peer without a certificate.
    *
-   * A node whose issuer was withdrawn is admitted for a renewal, if it presents exactly the certificate that the log
-   * has for it. An attacker with the issuer's key can sign another certificate for the node, but not that one. A node
-   * that presents one of its earlier certificates is admitted as anonymous, so that it can fetch its new certificate.
+   * A node whose issuer was revoked is admitted for a renewal, if it presents exactly the certificate that the log has
+   * for it. An attacker with the issuer's key can sign another certificate for the node, but not that one. A node that
+   * presents one of its earlier certificates is admitted as anonymous, so that it can fetch its new certificate.
    *
    * @throws IdentityError for any other problem.
    */
   readonly identify: (socket: TLSSocket, roots?: readonly Certificate[]) => PeerIdentity | null
-  /** Verifies the chain of an open connection again. @throws IdentityError, also for an issuer that was withdrawn. */
+  /**
+   * Verifies the chain of an open connection again. @throws IdentityError, including for an issuer that was revoked.
+   */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
   /** Verifies a chain that did not come with a connection. It does not check whether an issuer was withdrawn. */
   readonly verifyChain: (chain: readonly Certificate[], roots: readonly Certificate[]) => PeerIdentity
-  /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was withdrawn, before or after it connected. */
+  /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was revoked, before or after it connected. */
   readonly issuerCounts: Authorizer
 }
 
@@ -76,7 +78,10 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
       ...(spiffe === null ? {} : { trustDomain: spiffe }),
     }
   }
-  /** An intermediate is constrained to the trust domain, not to a path. So the ID must be compared with the node's. */
+  /**
+   * The name constraints of an intermediate cover only the trust domain, not the path. So the SPIFFE ID must be
+   * compared with the node's id.
+   */
   const checkId = ({ spiffeId, nodeId }: PeerIdentity): void => {
     const { spiffe } = state()
     if (spiffe === null || spiffeId === undefined || spiffeId === spiffeIdOfNode(spiffe, nodeId)) return

@@ -28,7 +28,10 @@ const LABEL = 'leastwise sightings v1'
 const INFO = new TextEncoder().encode(LABEL)
 const NONCE = new Uint8Array(12)
 const KEY_BYTES = 32
-/** A larger file is not read. This is room for two boxes of 100,000 nodes with the longest host names. */
+/**
+ * The size limit for reading the file. It fits two encrypted copies of a list of 100,000 nodes with the longest host
+ * names.
+ */
 const MAX_FILE_BYTES = 128 * 1024 * 1024
 /** The latest timestamp that JavaScript supports. */
 const LAST_INSTANT = 8.64e15

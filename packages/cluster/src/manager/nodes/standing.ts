@@ -33,7 +33,7 @@ export interface Standing {
   readonly noteMember: (peer: PeerIdentity, state: Membership) => void
   /**
    * Like `authorize`, but returns `superseded` for an accepted peer whose node merely uses a newer certificate now.
-   * Throws after an eviction, a change of role, or the withdrawal of a key or an issuer.
+   * Throws after an eviction, a change of role, or the revocation of a key or an issuer.
    */
   readonly judgeOpen: (peer: PeerIdentity) => 'current' | 'superseded'
   /**
@@ -67,7 +67,10 @@ export function createStanding(
     const node = nodeOf(state, peer.nodeId)
     if (node !== null) epochs.set(peer, node.roleEpoch)
   }
-  /** A certificate leaves this list when its key is withdrawn, and when the role of its node changes. */
+  /**
+   * Whether the node's record still lists this certificate. A certificate is removed from that list when its key is
+   * revoked, and when the node's role changes.
+   */
   const isListed = ({ nodeId, serial }: PeerIdentity): boolean =>
     nodeOf(members(), nodeId)?.certificates.some((each) => each.serial === serial) === true
   /** The peers that connected with a certificate of an earlier role, in order to renew it. */

@@ -22,6 +22,6 @@ export interface OperationContext extends Omit<ManagerParts, 'announce' | 'prese
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
   /** The address at which nodes reach this manager. */
   readonly address: string
-  /** How many connections of a node are open. */
+  /** Returns the number of open connections of a node. */
   readonly connectionsOf: (nodeId: string) => number
 }

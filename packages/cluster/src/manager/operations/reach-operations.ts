@@ -37,7 +37,7 @@ export function reachOperations(context: OperationContext): readonly Handler[] {
       if (!change) return { id: nodeId, steps }
       const after: RadiusStep[] = []
       for (const step of steps) {
-        // These two steps need no human decision.
+        // These two steps are done automatically, because they need no decision by an operator.
         if (step.kind === 'identity') await evict(context, step.id)
         if (step.kind === 'token') await revoke(context, step.id)
         // The removal of a manager that could read the key of the root starts a rotation.

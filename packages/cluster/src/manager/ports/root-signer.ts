@@ -25,9 +25,9 @@ export type LocalRootSigner = AsyncDisposable & RootSigner & Required<Pick<RootS
 
 /** The location of the key of the current or next root, when that key is not in the log. */
 export interface KeyOutside {
-  /** Null if there is no external CA. */
+  /** The settings of the external CA; null if there is none. */
   readonly externalCa: ExternalCaSettings | null
-  /** Null if there is neither a hardware token nor a file of keys. */
+  /** The signer for a root key in an HSM or in a file; null if there is none. */
   readonly rootSigner: LocalRootSigner | null
 }
 
@@ -35,7 +35,7 @@ export interface KeyOutside {
 export interface ExternalRootOptions {
   /** The signing endpoints of cfssl, such as `https://ca.example:8888/api/v1/cfssl/sign`. */
   readonly urls: readonly string[]
-  /** PEM of the root that a new cluster is founded on. */
+  /** The root certificate for a new cluster, in PEM. */
   readonly root?: string | undefined
   /** PEM of the roots for the servers' own certificates, if the cluster's root has not issued these. */
   readonly serverRoots?: string | undefined

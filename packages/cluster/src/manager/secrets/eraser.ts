@@ -65,7 +65,8 @@ export function createEraser({
       else isOwed = true
     },
     close: async () => {
-      // In a shared log the other managers do the erasure, and that log may be unreachable now.
+      // Only a log on this disk is erased at the stop. A shared log may be unreachable now, and the other managers
+      // erase it.
       if (isOwed && engine.kind === 'file') await flush()
     },
     run: async (signal) => {

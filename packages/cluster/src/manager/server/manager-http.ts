@@ -4,11 +4,11 @@ import type { RequestVerifier } from '../../services/proofs/proof-types.ts'
 
 /** The part of a manager that works with the application's own HTTP server. */
 export interface ManagerHttp extends RequestVerifier {
-  /** The option `url` in its normal form; null without it. */
+  /** The normalized option `url`; null if that option is not set. */
   readonly url: string | null
   /**
    * Serves nodes and operators at the path of `url`, until the manager is closed. They run their mutual TLS inside a
-   * WebSocket, so a proxy reads nothing.
+   * WebSocket, so a proxy cannot read the traffic.
    *
    * The server's own listeners get every other request and upgrade, and none for this path. A second call with the
    * same server does nothing. Close the manager before you wait for `server.close()`, which waits for WebSockets. An

@@ -33,7 +33,7 @@ export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
   readonly openListener?: OpenNodeDoor
   /** Accepts connections at the manager's URL; null if it has none. */
   readonly tunnels: TunnelServer | null
-  /** Fires when the manager stops. */
+  /** Aborts when the manager stops. */
   readonly signal: AbortSignal
 }
 
@@ -52,7 +52,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   const standing = createStanding(clusterId, () => store.state().membership, identifying.issuerCounts)
   const identify = (socket: TLSSocket): PeerIdentity | null => {
     const peer = identifying.identify(socket)
-    // The certificate of a rejected peer says nothing about the node that it names.
+    // The certificate of a rejected peer is not evidence that the named node has connected.
     if (peer !== null && standing.arrived(peer)) {
       rotation.saw(socket)
       noteUse(store, peer)
@@ -83,7 +83,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   const logs = createLogBroker({ clock, random: systemRandom })
   const pushing = createPushing({ clusterId, store, identity: keys.identity, clock })
   const renewal = createTrigger()
-  // The certificate from the founding has no SPIFFE ID, so the manager needs a new one.
+  // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
   if (store.state().spiffe !== null && !isWorkload(keys.identity())) renewal.request()
   const adopt = (identity: ManagerIdentity): void => {
     tls.update(tlsOf(identity))
@@ -111,7 +111,7 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
       return next
     },
   })
-  // The driver must exist before the first connection, since it is told of each connection.
+  // The rotation driver must exist before the first connection, since it is notified of each connection.
   const rotation = createRotationDriver({
     ...parts,
     identity,

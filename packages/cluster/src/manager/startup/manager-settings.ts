@@ -25,7 +25,7 @@ export type ManagerSettings = Converted & Omit<AnyManagerOptions, keyof Converte
 
 /** The settings that are parsed, have a default, or differ between a program and the command. */
 interface Converted {
-  /** Null for a manager that has no port of its own. */
+  /** The address to listen on; null for a manager without a port of its own. */
   readonly listen: Address | null
   /** The address for remote operators; null for none. */
   readonly operatorListen: Address | null
@@ -39,7 +39,7 @@ interface Converted {
   readonly anchoring: Anchoring | null
   /** The location of the root key; null if the key is in the log. */
   readonly root: RootPlace | null
-  /** A CA to found the cluster on; null creates a new one. */
+  /** The operator's own CA for a new cluster. If null, a new root is created. */
   readonly ownCa: OwnCa | null
   readonly issueFrom: IssueFrom
   /** The external stores of secrets, by name. */

@@ -2,8 +2,8 @@ import { type Certificate, listedIssuers, managerOfIntermediate, nodeOf, viewOf 
 import type { ClusterState } from './cluster-state.ts'
 
 /**
- * Returns a test that is true for a withdrawn intermediate, and for any intermediate of a node that is not a manager
- * now. Certificates that such an intermediate issued are refused.
+ * Returns a function that is true for a revoked intermediate, and for any intermediate of a node that is no longer a
+ * manager. Certificates from such an intermediate are refused.
  */
 export function revokedIssuers(state: () => ClusterState, now: () => number): (issuer: Certificate) => boolean {
   const isListed = listedIssuers({ readView: () => viewOf(state().evictions), now })

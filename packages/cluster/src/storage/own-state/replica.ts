@@ -93,7 +93,8 @@ export class Replica {
     if (start.checkpoint === null) return [decodeState(rule.initial.text), rule.version]
     const value = decodeState(start.checkpoint.text)
     if (value !== undefined) return [value, start.version]
-    // Release 0.2 stored any result of `evolve`, even `undefined`.
+    // A snapshot of release 0.2 may hold no state, because that release stored any result of `evolve`, even
+    // `undefined`.
     const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')
     const recover = rule.recover ?? current.recover
     if (recover === null) throw error
@@ -104,7 +105,7 @@ export class Replica {
     const { rules, encoded, failed } = this.#origin
     const held = this.#held
     this.#held = null
-    // A migrated state cannot take further events of the previous version.
+    // A state that was already migrated cannot be used for further events of the previous version.
     const isUsable = (next: History | undefined): boolean =>
       next === undefined || this.#ruleFor(next.version) === rules.current
     const { start, steps } = history.since((at, next) => (at === held?.at || encoded.has(at)) && isUsable(next))

@@ -76,7 +76,7 @@ interface Started {
   stopReason: StopReason | null
   /** Whether new secrets may have arrived before the task was running. */
   hasNewSecrets: boolean
-  /** Null before the task runs, and after its exit. */
+  /** The running task; null before it starts, and after it has exited. */
   launched: LaunchedTask | null
   readonly ended: Promise<void>
 }

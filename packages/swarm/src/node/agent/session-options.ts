@@ -26,7 +26,7 @@ export interface AgentSessionOptions {
   readonly worker: Worker
   /** The node's eviction list; `null` if the node does not use eviction lists. */
   readonly evictions: HeldEvictions | null
-  /** PEM of the roots that the node trusts now. */
+  /** Returns the root certificates that the node trusts now, in PEM. */
   readonly trustBundle: () => Uint8Array
   readonly clock: Clock
   readonly random: RandomSource

@@ -20,7 +20,7 @@ export interface RequestedKey {
 }
 export interface CertifiedKey {
   readonly privateKey: Uint8Array
-  /** PEM of the intermediate. */
+  /** The intermediate's certificate, in PEM. */
   readonly certificate: string
 }
 

@@ -21,7 +21,7 @@ export type SignForManagersOptions = Pick<ManagerParts, 'announce' | 'issuing' |
   Partial<Pick<ManagerParts, 'sleep'>>
 
 const STEP_MS = 250
-/** This timer need not keep the process alive: the manager's listeners do that. */
+/** Sleeps without keeping the process alive. The manager's listeners already keep it alive. */
 const restFor: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }

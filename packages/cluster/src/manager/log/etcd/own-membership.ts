@@ -13,7 +13,7 @@ export interface OwnMembership {
    * the log's data key.
    */
   readonly number: number
-  /** The secret part of the box key, 32 bytes. */
+  /** The private key with which the manager decrypts the log's data key, 32 bytes. */
   readonly secretKey: Uint8Array
   /**
    * Identifies the newest data key that the manager has seen; null until another manager has given it access to the

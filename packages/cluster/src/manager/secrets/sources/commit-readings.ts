@@ -29,8 +29,8 @@ interface Change {
 }
 
 /**
- * Each manager may have its own copy of a source, and the kubelet updates a volume up to 90 seconds late. For this time
- * a manager does not restore a value that another manager has replaced.
+ * For this time, a manager does not restore a value that another manager has replaced. Each manager may have its own
+ * copy of a source, and Kubernetes updates a volume up to 90 seconds late.
  */
 const LAG_MS = 120_000
 

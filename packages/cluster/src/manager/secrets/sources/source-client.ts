@@ -15,7 +15,7 @@ export type Readings = ReadonlyMap<string, Error | Secret>
 export interface OutsideValue {
   /** The value. The receiver must dispose of it. */
   readonly value: Secret
-  /** Null for a value that does not expire. */
+  /** The value's lease; null for a value that does not expire. */
   readonly lease: HeldLease | null
 }
 
@@ -40,7 +40,7 @@ export interface ReadingClient extends Client {
 export interface LeasingClient extends Client {
   readonly kind: 'leasing'
   readonly lease: (from: string) => Promise<OutsideValue & { readonly lease: HeldLease }>
-  /** Null for a lease that has ended. */
+  /** Renews a lease. Returns null if the lease has ended. */
   readonly renew: (id: string) => Promise<HeldLease | null>
   readonly revoke: (id: string) => Promise<void>
 }

@@ -12,7 +12,7 @@ export interface StaleSecret extends Failure {
 /** The result of one attempt to update a secret from its source. */
 export interface Outcome {
   readonly id: string
-  /** Null if the secret has the value of its source. */
+  /** The error of the attempt; null if the secret has the value of its source. */
   readonly error: Error | null
 }
 

@@ -152,6 +152,6 @@ export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
 export interface Signed {
   readonly statement: Uint8Array
   readonly signature: Uint8Array
-  /** PEM chain of the manager that signed, leaf first. */
+  /** The signing manager's certificate chain in PEM, with its own certificate first. */
   readonly chain: string
 }
