@@ -29,7 +29,7 @@ export interface ClusterIds {
   readonly nodeId: string
 }
 
-/** The log as one unlock key has opened it. */
+/** The shared log, opened with one unlock key. */
 export interface ClaimedLog extends ClusterIds {
   readonly client: EtcdClient
   readonly log: SharedLog
@@ -38,7 +38,7 @@ export interface ClaimedLog extends ClusterIds {
 
 const CLUSTER = keyOf('claim/cluster')
 
-/** The row that lets the unlock key with this id find the log. */
+/** Returns the key of the database row with which this unlock key finds the log. */
 const keyRowOf = (id: string): string => keyOf(`claim/keys/${id}`)
 
 export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<Rows> =>
@@ -52,7 +52,10 @@ interface KeyRow extends ClusterIds, KeyPin {
   readonly retired: readonly string[]
 }
 
-/** Any writer of the database can make a log for a public box key. The pin shows which log is the cluster's. */
+/**
+ * Writes the row of an unlock key. The row includes the data key's fingerprint, which identifies the cluster's real
+ * log. That is needed because any writer of the database could create a log for a public key.
+ */
 export function putKeyRow(
   { id, rowSecret }: ReplicaKey,
   { clusterId, nodeId, log }: ClusterIds & { readonly log: SharedLog },
@@ -84,7 +87,7 @@ export interface NewClaim extends ClusterIds {
   readonly identity: ManagerIdentity
 }
 
-/** Adds the manager's identity to the state. The former addresses and releases of managers no longer apply. */
+/** Adds the manager's identity to the state. The former addresses and versions of managers no longer apply. */
 function withIdentity({ state, identity: { privateKey, certificateChain } }: NewClaim): ClusterState {
   const commands: ClusterCommand[] = [
     ...[...state.managers.keys()].map(
@@ -96,8 +99,9 @@ function withIdentity({ state, identity: { privateKey, certificateChain } }: New
 }
 
 /**
- * Builds the log in memory, and copies it into the database unless that has a cluster. The last transaction writes the
- * head and the claim. It also deletes what interrupted attempts have left, so a crash blocks nothing.
+ * Builds the log in memory, and copies it into the database unless the database already has a cluster. The last
+ * transaction writes the log's head and registers the cluster. It also deletes the data of interrupted attempts, so a
+ * crash does not block the next attempt.
  *
  * @returns false if the database has a cluster or a stop mark.
  */
@@ -157,14 +161,14 @@ export async function openClaimedLog(
     try {
       return { client, log: await openEtcdLog(options, { signal }), key, clusterId, nodeId }
     } catch (error) {
-      // A crash has left the row of a retired key.
+      // The row belongs to a retired unlock key, and a crash prevented its removal.
       if (codeOf(error) !== 'MEMBER_UNKNOWN') throw error
     }
   }
   throw wrongKey()
 }
 
-/** Lets another unlock key open the log, and goes on under that key. It can be repeated. */
+/** Gives another unlock key access to the log, and continues with that key. The call can be repeated. */
 export async function switchToKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
   const { client, log } = claimed
   const retired = keyRowIn(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []

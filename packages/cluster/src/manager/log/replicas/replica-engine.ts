@@ -19,7 +19,10 @@ import { countLackingKey, hearPresence, type Replica, tellPresence } from './rep
 import { followRows, keyOf, readRows } from './rows.ts'
 import { rolledBack, STOP_MARK, writeStopMark } from './stop-mark.ts'
 
-/** Presence and task output make no entries, so their old versions are also dropped by time. */
+/**
+ * The interval at which old row versions are deleted. A timer is needed because connection reports and task output add
+ * rows without adding log entries.
+ */
 const COMPACT_MS = 10_000
 /** How long a replica that stops waits for a database that does not answer. */
 const FAREWELL_MS = 3000
@@ -92,7 +95,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
   const closing = new AbortController()
   const { signal: closed } = closing
   const [told, heard] = [createLatch(), createLatch()]
-  /** The work that still writes when the replica stops: it gives back leases, or leaves the stop mark. */
+  /** The writes that must finish when the replica stops: releasing leases, and writing the rollback marker. */
   const farewells: Promise<unknown>[] = []
   const awaitedAtClose = async (work: Promise<void>): Promise<void> => {
     farewells.push(work)
@@ -104,7 +107,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
     await using other = connect()
     await writeStopMark(other, systemClock.now(), closed)
   }
-  /** Stops the replica after a rollback, and gives the errors of the shared log the words of a replica. */
+  /** Stops the replica after a rollback of the database, and rewords the errors of the shared log for replicas. */
   const judge = (error: unknown): unknown => {
     if (codeOf(error) === 'MEMBER_UNKNOWN') return wrongKey()
     if (codeOf(error) !== 'LOG_ROLLED_BACK') return namePostgres(error)

@@ -92,7 +92,8 @@ async function openLog(
 /** Opens the manager in a database. The first replica founds the cluster. */
 export async function openReplica(settings: ReplicaSettings, founding: Founding): Promise<Opened> {
   const { directory } = founding
-  // Otherwise an empty database would silently take the place of that manager's cluster.
+  // The directory must not hold a manager. Otherwise a new cluster in an empty database would silently replace that
+  // manager's cluster.
   if (directory !== undefined && isFounded(directory))
     throw new ClusterError(
       'ENGINE_DIFFERS',

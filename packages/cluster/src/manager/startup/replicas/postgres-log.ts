@@ -8,7 +8,10 @@ import type { ReplicaLog } from './replica-log.ts'
 export interface PostgresLogOptions {
   /** `postgres://USER:PASSWORD@HOST/DATABASE`, as the package `pg` reads it. A replica opens up to four connections. */
   readonly connectionString?: string
-  /** A `Pool` of `pg` that stays open when the manager closes. Leave it a free connection, or leases expire. */
+  /**
+   * A `Pool` of the package `pg`. It stays open when the manager closes. Keep one of its connections free, or the
+   * replica's leases expire.
+   */
   readonly pool?: PostgresPool
   /** The id of the cluster that the database must hold. An emptied database is then refused, and gets no new cluster. */
   readonly clusterId?: string
@@ -17,7 +20,10 @@ export interface PostgresLogOptions {
    * advanced at each start, and before a change that takes a right away is acknowledged. An older database is refused.
    */
   readonly anchor?: RollbackAnchor
-  /** Accepts a database that was rolled back, and the loss of later changes. The number is in the error. */
+  /**
+   * Accepts a database that was rolled back, and the loss of the later changes. The error message gives the number to
+   * pass.
+   */
   readonly acceptRollback?: number
 }
 
