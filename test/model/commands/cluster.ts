@@ -46,6 +46,19 @@ const replaceNode = (name: Machine): Command =>
     await system.openNode(name)
   })
 
+/** Lets an idle, connected node leave, and its machine join again as a new node. */
+const leave = (name: Machine): Command =>
+  command(`let node ${name} leave and another one join`, async (model, system) => {
+    await system.manager()
+    const machine = system.machines[name]
+    const isBusy = model.tasks.some(({ nodeId, end }) => nodeId === machine.id && end === null)
+    if (machine.node === null || machine.reconnect !== null || isBusy) return
+    model.evicted.push(machine.id)
+    await system.drive(machine.node.leave())
+    Object.assign(machine, { life: machine.life + 1, id: '', node: null })
+    await system.openNode(name)
+  })
+
 const createToken = (isRevoked: boolean): Command =>
   command(`create a token${isRevoked ? ' and revoke it' : ''}`, async (model, system) => {
     const manager = await system.manager()
@@ -67,6 +80,7 @@ export const clusterCommands: readonly fc.Arbitrary<Command>[] = [
   machine.map(restartNode),
   machine.map(toggleNetwork),
   machine.map(replaceNode),
+  machine.map(leave),
   fc.boolean().map(createToken),
   ...[1, 2].map(() => fc.constantFrom(1, 1000, 30_000, 3_600_000).map(advance)),
   ...[1, 2].map(() => fc.constant(command('wait until the cluster is quiet', settle))),
