@@ -329,6 +329,21 @@ export function severalManagersContract(
       expect([first.state('tickets').count, second.state('tickets').count]).toEqual([80, 80])
     })
 
+    it('let a node read at one of them what the other one has just imported and granted', async () => {
+      let engine: SharedEngine | undefined
+      const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))
+      const first = await open('first')
+      const node = await joinWorker(first)
+      await expect(node.secrets.get('db')).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
+      const second = await joinManager(first, 'second', {})
+      engine?.delayNews?.()
+      await second.secrets.import('db=heron')
+      await second.secrets.grant('db', { nodeId: node.id })
+      expect(String(await node.secrets.get('db'))).toBe('heron')
+      await second.sync()
+      expect(second.secrets.inspect('db').versions).toMatchObject([{ granted: [node.id] }])
+    })
+
     it('each see the changes that the other one has acknowledged', async () => {
       let engine: SharedEngine | undefined
       const { open, joinManager, joinWorker } = await clusterOn(async (directory) => (engine = await create(directory)))

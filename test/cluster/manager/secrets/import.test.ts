@@ -102,6 +102,7 @@ describe('secrets.import', () => {
     expect(await run('import', file, '--zone', 'agents')).toMatch(/SMTP\s+created/)
     expect(await run('grant', 'SMTP', '--node', node.id)).toContain(`granted to node ${node.id}`)
     expect(String(await node.secrets.get('SMTP'))).toBe('correct horse')
+    expect(await run('inspect', 'SMTP')).toContain(`\nGRANTS   node ${node.id}\n`)
     expect(await run('explain', 'SMTP')).toContain(`node ${node.id}`)
     expect(await run('receipts')).toContain(`granted to node ${node.id}`)
     const files = readdirSync(join(root, 'node'), { recursive: true, withFileTypes: true }).filter((one) =>

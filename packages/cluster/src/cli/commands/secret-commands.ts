@@ -170,7 +170,7 @@ export const secretCommands: readonly OperatorCommand[] = [
           ['CREATED', instant(secret.createdAt)],
           ['CHANGED', instant(secret.updatedAt)],
           ['USED BY', secret.users.join(', ') || '-'],
-          ...(secret.grants === undefined ? [] : [['GRANTED TO', granteesInWords(secret)] as const]),
+          ...(secret.grants === undefined ? [] : [['GRANTS', granteesInWords(secret)] as const]),
         ],
       )}\n\n${holdersTable(secret.versions ?? [])}`,
   }),
