@@ -1,3 +1,5 @@
+import { isError } from '@leastwise/base'
+
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Cause: The manager was started twice, or another service has the port. Remedy: Stop it, or choose another port.
@@ -146,6 +148,8 @@ export const CLUSTER_ERROR_CODES = [
   'TOO_MANY_WAITS',
   // The cluster has another SPIFFE trust domain than the one that was given. Cause: A typing error. The name is set once. Remedy: Leave the option out, or give that name.
   'TRUST_DOMAIN_DIFFERS',
+  // This operating system or runtime cannot do that. Cause: A task starts a program on Windows, or the runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
+  'UNSUPPORTED_SYSTEM',
   // The command line is wrong. Cause: An option is missing or unknown. Remedy: Run `leastwise help COMMAND`.
   'USAGE',
 ] as const
@@ -166,14 +170,14 @@ export class ClusterError extends Error {
 
 /** Returns the `code` of any error that has one, including errors of the operating system. */
 export function codeOf(error: unknown): string | null {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : null
+  return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : null
 }
 
 /** Returns the part of an error that may leave the process: the code and message of a coded error, or `INTERNAL`. */
 export function toPublicError(error: unknown): { readonly code: string; readonly message: string } {
   const code = codeOf(error)
   if (
-    error instanceof Error &&
+    isError(error) &&
     code !== null &&
     // Node's own errors about arguments quote those arguments.
     !code.startsWith('ERR_') &&
@@ -187,4 +191,4 @@ export function toPublicError(error: unknown): { readonly code: string; readonly
 
 /** Returns the thrown value if it is an `Error`, and a generic error otherwise. */
 export const asError = (thrown: unknown): Error =>
-  thrown instanceof Error ? thrown : new Error('a value that is not an Error was thrown')
+  isError(thrown) ? thrown : new Error('a value that is not an Error was thrown')

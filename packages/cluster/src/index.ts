@@ -1,3 +1,4 @@
+export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 export type { Journal, JournalOptions } from './api/journal.ts'
 export type { Manager } from './api/open-manager.ts'
 export type { Node } from './api/open-node.ts'

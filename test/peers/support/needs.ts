@@ -28,6 +28,8 @@ const PACKAGES = {
   'softhsm2-util': 'softhsm2',
   strace: 'strace',
   tinyproxy: 'tinyproxy-bin',
+  'wine-stable': 'wine',
+  'wineserver-stable': 'wine',
 } as const
 
 /** Those that Debian has not; conda-forge has them. */

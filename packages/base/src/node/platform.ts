@@ -75,7 +75,8 @@ const PIPE_PREFIX = '\\\\.\\pipe\\leastwise-'
 
 /**
  * Windows only: listens on a named pipe in place of a socket at `path`. All users share the names of pipes. So the name
- * is random, and a file at `path` holds it for as long as the server listens.
+ * is random, and a file at `path` holds it for as long as the server listens. Every user may read from
+ * the pipe, and only this account and administrators may write to it. So the server must send nothing unasked.
  *
  * @returns false if a running process listens there.
  */

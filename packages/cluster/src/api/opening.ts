@@ -3,6 +3,7 @@ import type { ManagerOptions } from '../manager/startup/manager-options.ts'
 import type { Restored, RestoreOptions } from '../manager/startup/restore.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { checkArgument, knownOptions, noneUndefined } from '../system/options.ts'
+import { withinRuntime } from '../system/runtime.ts'
 import type { NodeOptions } from '../worker/node-options.ts'
 import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
@@ -34,7 +35,7 @@ export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
   const managers = await import('./open-manager.ts')
-  return await managers.openManager(options)
+  return await withinRuntime('openManager', options, async () => await managers.openManager(options))
 }
 
 /**
@@ -57,7 +58,7 @@ export async function openManager<
  */
 export async function openNode(options: NodeOptions): Promise<Node> {
   const nodes = await import('./open-node.ts')
-  return await nodes.openNode(options)
+  return await withinRuntime('openNode', options, async () => await nodes.openNode(options))
 }
 
 /**
@@ -82,7 +83,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
   const journals = await import('./journal.ts')
-  return await journals.openJournal(options)
+  return await withinRuntime('openJournal', options, async () => await journals.openJournal(options))
 }
 
 /**
@@ -106,7 +107,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
  */
 export async function restoreManager(options: RestoreOptions): Promise<Restored> {
   const restoring = await import('../manager/startup/restore.ts')
-  return await restoring.restoreManager(options)
+  return await withinRuntime('restoreManager', options, async () => await restoring.restoreManager(options))
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type IncomingMessage, request } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { setTimeout as pause } from 'node:timers/promises'
+import { socketAddress } from '@leastwise/base/node'
 import type { ListPage } from '../contract/answers.ts'
 import { MAX_BODY_BYTES, type OperatorCall } from '../contract/wire-form.ts'
 import { asError, ClusterError, codeOf } from '../errors.ts'
@@ -74,7 +75,7 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
   if (typeof target === 'string')
     return {
       send: request,
-      where: { socketPath: operatorSocket(target) },
+      where: { socketPath: socketAddress(operatorSocket(target)) },
       failure: (error) => notRunning(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')

@@ -10,13 +10,15 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { isError } from '@leastwise/base'
+import { hasModeBits } from '@leastwise/base/node'
 import { ClusterError, codeOf } from '../errors.ts'
 import { adoptDirectory, type DirectoryUser } from './volumes/adopt-directory.ts'
 import { hasStrictFileRules } from './volumes/file-rules.ts'
 
 /** Whether the error, or one of its causes, is a full disk. */
 export function isFull(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause) {
+  for (let at = error; isError(at); at = at.cause) {
     const code = codeOf(at)
     if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'DISK_FULL') return true
   }
@@ -128,7 +130,7 @@ function checkExisting(path: string, program: DirectoryUser): void {
       `${path} belongs to user ${stat.uid}; run as that user, or choose another directory`,
     )
   }
-  if (isStrict && (stat.mode & 0o077) !== 0) {
+  if (isStrict && hasModeBits(stat, 0o077)) {
     throw new ClusterError('DATA_DIRECTORY_OPEN', `other users can enter the directory ${path}; run chmod 700 on it`)
   }
   // This is checked before a token is spent, or a cluster is created whose keys cannot be saved.

@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
+import { isWindows, listenOnPipe, lockFile } from '@leastwise/base/node'
 import { codeOf } from '../errors.ts'
 
 /** True when another process answers on the socket. */
@@ -67,6 +68,7 @@ async function claim(own: string, path: string): Promise<boolean> {
  * @returns false if a running process has the socket. The server is then closed.
  */
 export async function listenAlone(server: Server, path: string): Promise<boolean> {
+  if (isWindows()) return await listenOnPipe(server, path)
   // The name is random, because processes in two containers can have the same id.
   const own = beside(path, randomBytes(4).toString('hex'))
   await new Promise<void>((resolve, reject) => {
@@ -97,6 +99,8 @@ export async function holdSocket(
   path: string,
   onConnection: (caller: Socket) => void = (caller) => caller.destroy(),
 ): Promise<(() => void) | null> {
+  // On Windows no connection is served, because every user may read from a named pipe.
+  if (isWindows()) return lockFile(`${path}.lock`)
   const server = createServer(onConnection)
   if (!(await listenAlone(server, path))) return null
   server.unref()

@@ -1,4 +1,5 @@
 import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
+import { hasModeBits, isWindows } from '@leastwise/base/node'
 import { ClusterError, codeOf } from '../errors.ts'
 import { acceptMountedKey, tightenKeyInVolume } from './volumes/mounted-key.ts'
 
@@ -8,7 +9,7 @@ import { acceptMountedKey, tightenKeyInVolume } from './volumes/mounted-key.ts'
  */
 function isShared({ mode, uid }: Stats): boolean {
   const handed = uid === 0 && process.getuid?.() !== 0
-  return (mode & (handed ? 0o037 : 0o077)) !== 0
+  return hasModeBits({ mode }, handed ? 0o037 : 0o077)
 }
 
 /**
@@ -35,6 +36,7 @@ export function readOwnFile(
 }
 
 export function syncDirectory(path: string): void {
+  if (isWindows()) return
   const directory = openSync(path, 'r')
   try {
     fsyncSync(directory)

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { isWindows } from '@leastwise/base/node'
 import { ClusterError } from '../errors.ts'
 import { dataDirectoryIn } from './volumes/adopt-directory.ts'
 
@@ -11,7 +12,7 @@ const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 /** The path of a socket inside a data directory, which only its owner may enter. */
 function socketIn(dataDirectory: string, name: string): string {
   const path = join(dataDirectory, name)
-  if (Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
+  if (!isWindows() && Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
     throw new ClusterError(
       'SOCKET_PATH_TOO_LONG',
       `the path of the socket ${name} would have ${Buffer.byteLength(path)} bytes and the system allows ${MAX_SOCKET_PATH_BYTES}; use a data directory with a shorter path`,

@@ -1,6 +1,8 @@
 import { existsSync, rmdirSync } from 'node:fs'
+import { hasProcFile, isWindows } from '@leastwise/base/node'
 import { SecretsError } from '@leastwise/secrets'
 import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/node'
+import { ClusterError } from '../../errors.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 
 /**
@@ -14,7 +16,7 @@ import type { DeliveryMount } from './delivery-place.ts'
 export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
 
 /** Whether this system can verify that a directory is in memory only. Only Linux lists its mounts for that. */
-export const canVerifyTmpfs = (): boolean => existsSync('/proc/self/mountinfo')
+export const canVerifyTmpfs = (): boolean => hasProcFile('/proc/self/mountinfo')
 
 /** The capabilities of a machine on which every task runs with the rights of this process. */
 export const WITHOUT_ISOLATION: IsolationCapabilities = {
@@ -48,6 +50,11 @@ export function openTaskDirectories(root: string, { mayHoldSecrets }: DiskMountO
   return {
     ...mount,
     place: async (taskId, directory, files, options) => {
+      if (isWindows())
+        throw new ClusterError(
+          'UNSUPPORTED_SYSTEM',
+          'tasks cannot start programs on Windows; run a function with node.run, or use a node on Linux',
+        )
       if (files.length > 0 && !mayHoldSecrets)
         throw new SecretsError(
           'NOT_TMPFS',

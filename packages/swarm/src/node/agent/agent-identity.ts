@@ -157,6 +157,7 @@ export function createRenewal(
       handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
     })
     return await certify(link, {
+      reopen: () => linkTo(address(), current()),
       key,
       ...(again ? { fetchInstead } : {}),
       trustBundle: current().trustBundle,

@@ -19,6 +19,8 @@ export interface RecoverOptions {
   readonly credentials: NodeCredentials
   /** The same key for every attempt, so that the manager recognizes a request that it has already granted. */
   readonly key: PendingKey
+  /** Opens another connection to the manager, in case the first one goes silent. */
+  readonly reopen?: () => ManagerLink
   readonly clock: Clock
   readonly random: RandomSource
   readonly signal: AbortSignal
@@ -31,7 +33,7 @@ export interface RecoverOptions {
  * and the errors of a renewal.
  */
 export async function recover(link: ManagerLink, options: RecoverOptions): Promise<NodeCredentials> {
-  const { credentials, key, clock, random, signal } = options
+  const { credentials, key, reopen, clock, random, signal } = options
   const { nodeId, clusterId, trustBundle } = credentials
   const serial = parseCertificateChain(credentials.certificateChain)[0]?.serial ?? ''
   const issue = async (): Promise<string> => {
@@ -50,6 +52,7 @@ export async function recover(link: ManagerLink, options: RecoverOptions): Promi
   return await certify(link, {
     key,
     issue,
+    ...(reopen === undefined ? {} : { reopen }),
     trustBundle,
     expected: { nodeId, clusterId, role: null },
     clock,
@@ -72,7 +75,7 @@ export async function recoverWhenApproved(options: RecoverWhenApprovedOptions): 
   for (;;) {
     try {
       using link = open()
-      return await recover(link, options)
+      return await recover(link, { ...options, reopen: open })
     } catch (error) {
       if (codeOf(error) !== 'RECOVERY_AWAITS_APPROVAL') throw error
     }

@@ -1,0 +1,58 @@
+import { fsyncSync } from 'node:fs'
+import { isError } from '@leastwise/base'
+import { ClusterError, codeOf } from '../errors.ts'
+
+const DENIED = 'ERR_ACCESS_DENIED'
+/** No process has a file with this number open. */
+const UNUSED_DESCRIPTOR = 0x7fff_ffff
+
+const deniedError = (what: string, cause: unknown): ClusterError =>
+  new ClusterError('UNSUPPORTED_SYSTEM', `Node's permission model forbids ${what}; run without --permission`, { cause })
+
+/** Newer versions of Node forbid `fsync` under the permission model, whatever files are allowed. */
+function requireFsync(): void {
+  if (!('permission' in process)) return
+  try {
+    fsyncSync(UNUSED_DESCRIPTOR)
+  } catch (error) {
+    if (codeOf(error) === DENIED) throw deniedError('fsync, without which no file is durable', error)
+  }
+}
+
+/** The calls that fail or hang under other runtimes, by the runtime's name in `process.versions`. */
+const UNSUPPORTED = [
+  { version: 'bun', runtime: 'Bun', call: 'openManager', reason: 'nodes cannot connect to it' },
+  { version: 'deno', runtime: 'Deno', call: 'openNode', reason: 'it cannot connect to a manager' },
+] as const
+
+function requireRuntime(call: string): void {
+  const found = UNSUPPORTED.find((each) => each.call === call && each.version in process.versions)
+  if (found === undefined) return
+  const { runtime, reason } = found
+  throw new ClusterError('UNSUPPORTED_SYSTEM', `${call} does not work under ${runtime}, since ${reason}; use Node`)
+}
+
+/**
+ * Runs a call that opens a manager, node or journal. A limit of the runtime gives an error that names it, in place of
+ * one about the disk.
+ *
+ * @param options - The caller's options, not validated yet. With a `directory`, the call needs durable files.
+ */
+export async function withinRuntime<Opened>(
+  call: string,
+  options: unknown,
+  open: () => Promise<Opened>,
+): Promise<Opened> {
+  requireRuntime(call)
+  if ((Object(options) as { readonly directory?: unknown }).directory !== undefined) requireFsync()
+  try {
+    return await open()
+  } catch (error) {
+    const seen = new Set<unknown>()
+    for (let at = error; isError(at) && !seen.has(at); at = at.cause) {
+      if (codeOf(at) === DENIED) throw deniedError('an access that this call needs', error)
+      seen.add(at)
+    }
+    throw error
+  }
+}
