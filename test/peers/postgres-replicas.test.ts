@@ -173,7 +173,15 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     expect(await leastwise('backup', file)).toMatchObject({ code: 0 })
     vi.stubEnv('LEASTWISE_POSTGRES_URL', target.database.url)
     expect(await leastwise('restore', file)).toMatchObject({ code: 0 })
-    expect((await target.open({ unlockKey })).nodes.list()).toMatchObject([{ id: manager.id }])
+    const restored = await target.open({ unlockKey })
+    expect(restored.nodes.list()).toMatchObject([{ id: manager.id }])
+    const next = createUnlockKey()
+    vi.stubEnv('LEASTWISE_UNLOCK_KEY', `${next},${unlockKey}`)
+    expect((await leastwise('autolock', 'rotate')).stderr).toMatch(/^leastwise: REPLICA_LACKS_KEY/)
+    await restored.close()
+    expect(await leastwise('autolock', 'rotate')).toMatchObject({ code: 0 })
+    await expect(target.open({ unlockKey })).rejects.toThrowCode('KEYS_WRONG')
+    expect((await target.open({ unlockKey: next })).id).toBe(manager.id)
   })
 
   describe('and a database that changes behind their back', () => {

@@ -4,6 +4,7 @@ import { readStatus } from '../../contract/operations/health.ts'
 import { rotateAutolock, startAutolock, stopAutolock, unlockManager } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
+import { typedCredential } from '../../system/typed-text.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import { typedUnlockKey } from '../flags/unlock-key.ts'
 import { conditionInWords } from '../output/condition-in-words.ts'
@@ -32,6 +33,7 @@ const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
   'LOCKED',
   'MANAGER_NOT_RUNNING',
   'NOT_LOCKED',
+  'REPLICA_LACKS_KEY',
   'STARTING',
   'UNLOCK_KEY_MALFORMED',
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
@@ -108,6 +110,11 @@ export const clusterCommands: readonly OperatorCommand[] = [
       if (mode !== 'on' && mode !== 'off' && mode !== 'rotate')
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
       if (mode === 'off') return requestOf(stopAutolock, {})
+      if (mode === 'rotate' && given.options['postgres'] === true) {
+        // Replicas get their keys from the environment, so the new key is the first one there.
+        const [unlockKey = ''] = (await import('../flags/postgres-flags.ts')).postgresOptions(given).unlockKey
+        return requestOf(rotateAutolock, { unlockKey: typedCredential('unlock key', unlockKey) })
+      }
       // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
       // would otherwise be lost.
       const [{ createUnlockKey, formatUnlockKey }, { systemRandom }] = await Promise.all([

@@ -56,7 +56,10 @@ export interface KeyMethods {
   readonly autolock: {
     /**
      * Encrypts the manager's keys under this unlock key, which replaces an earlier one. Store the key first: nothing
-     * else opens the manager after a restart.
+     * else opens the manager after a restart. Replicas on PostgreSQL must all have it as their first key; if the call
+     * fails there, repeat it.
+     *
+     * @throws ClusterError `REPLICA_LACKS_KEY`
      */
     readonly on: (options: { readonly unlockKey: string }) => Promise<void>
     readonly off: () => Promise<void>

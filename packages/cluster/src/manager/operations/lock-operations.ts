@@ -3,7 +3,7 @@ import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tok
 import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
-import { ClusterError, codeOf } from '../../errors.ts'
+import { ClusterError } from '../../errors.ts'
 import { lockWith, wrapperOf } from '../../storage/lock-wrapper.ts'
 import { unpins } from '../ca/issuing/pinned-key.ts'
 import { type Handler, handle } from './handler.ts'
@@ -32,10 +32,12 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
       // An earlier call in the queue may have changed the lock meanwhile.
       check()
       if (engine.replicas !== undefined) {
+        // Nothing finishes this change later, so a failure must reach the caller, who must have the key by then.
+        if (given === undefined) throw new ClusterError('USAGE', 'replicas create no unlock key; give the new one')
+        await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)
         // The new identity is written only after the old unlock key has lost its access to the log.
-        const stays =
-          (await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)) ??
-          (await renew().then(endFormer, (error: unknown) => codeOf(error) ?? 'INTERNAL'))
+        await renew()
+        const stays = await endFormer()
         recheck()
         return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
       }

@@ -7,12 +7,11 @@ export interface Replicas {
   /** Resolves when this replica has first tried to exchange its list of nodes with the others. */
   readonly introduced: Promise<void>
   /**
-   * Makes this the only unlock key, and changes the data key.
+   * Makes this the only unlock key, and changes the data key. The call can be repeated after a failure.
    *
-   * @returns null, or the code of the error that left an earlier key valid. The new key works in both cases.
    * @throws ClusterError `REPLICA_LACKS_KEY` while another replica runs with another key.
    */
-  readonly keepOnlyKey: (unlockKey: string, snapshot: SnapshotSource) => Promise<string | null>
+  readonly keepOnlyKey: (unlockKey: string, snapshot: SnapshotSource) => Promise<void>
   /** Returns a reader of task output that asks the replica to which the node is connected. */
   readonly outputThrough: (
     here: Pick<LogBroker, 'read'>,

@@ -176,13 +176,8 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
           )
         await switchToKey({ ...claimed, key }, next, closed)
         key = next
-        try {
-          await retireOtherKeys({ ...claimed, key }, snapshot, closed)
-          await remember(closed)
-          return null
-        } catch (error) {
-          return codeOf(error) ?? 'INTERNAL'
-        }
+        await retireOtherKeys({ ...claimed, key }, snapshot, closed)
+        await remember(closed)
       },
     },
     close: async () => {
