@@ -8,7 +8,8 @@ export const CLUSTER_ERROR_CODES = [
   'ADDRESS_INVALID',
   // This machine cannot listen on this address. Cause: The address belongs to another machine, or the port is below 1024. Remedy: Choose another address or port.
   'ADDRESS_REFUSED',
-  // No other manager lets this one read the shared log. Cause: No manager leads, or this one was removed. Remedy: Start another manager, then this one again.
+  // No other manager has given this manager access to the shared log. Cause: No manager is the leader, or this manager
+  // was removed. Remedy: Start another manager, then restart this one.
   'ADMISSION_REFUSED',
   // The data directory already holds a manager. Cause: A backup is restored over it. Remedy: Restore into another directory.
   'ALREADY_FOUNDED',
@@ -16,7 +17,8 @@ export const CLUSTER_ERROR_CODES = [
   'ALREADY_LOCKED',
   // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, or use another directory.
   'ALREADY_RUNNING',
-  // The command may have been carried out, and its answer is lost. Cause: The manager ended, or standard output cannot be written. Remedy: Check whether it took effect before you repeat it.
+  // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
+  // written. Remedy: Check whether it took effect before you repeat it.
   'ANSWER_LOST',
   // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then found the cluster.
   'CLOCK_WRONG',
@@ -28,11 +30,12 @@ export const CLUSTER_ERROR_CODES = [
   'DATA_DIRECTORY_FOREIGN',
   // The parent of the data directory does not exist. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
   'DATA_DIRECTORY_MISSING',
-  // Other users can enter the data directory. Cause: It was made by hand. Remedy: Run `chmod 700` on it.
+  // Other users can enter the data directory. Cause: The directory was created manually. Remedy: Run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. `status` says `read-only`. Cause: The log, or something else on this disk, has grown. Remedy: Free some space, and restart the manager.
+  // No space is left on the disk. `status` says `read-only`. Cause: The log or other files have filled the disk.
+  // Remedy: Free some space, and restart the manager.
   'DISK_FULL',
   // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added. Remedy: Start it with the options of its first start.
   'ENGINE_DIFFERS',
@@ -44,7 +47,8 @@ export const CLUSTER_ERROR_CODES = [
   'EXTERNAL_CA_NEEDED',
   // Standard input, a request or an answer is over its limit. Cause: A large file is given as a secret. Remedy: Send less.
   'INPUT_TOO_LARGE',
-  // This manager has no intermediate to issue from yet. Cause: No manager that has the key of the root was running to sign one. Remedy: Start one. Requests wait until then.
+  // This manager has no intermediate to issue from yet. Cause: No manager with the root key was running to sign the
+  // intermediate. Remedy: Start a manager that has the root key. Requests wait until then.
   'INTERMEDIATE_MISSING',
   // An internal error occurred. The answer gives no details. Cause: A bug. Remedy: Look at the output of the manager, and report it.
   'INTERNAL',
@@ -54,7 +58,8 @@ export const CLUSTER_ERROR_CODES = [
   'LOCKED',
   // No manager runs with this data directory, or the program has closed it. Cause: It was not started, or `--data` is wrong. Remedy: Start it, or correct `--data`.
   'MANAGER_NOT_RUNNING',
-  // A manager of the cluster runs a release that could not read this. Cause: Not all managers are updated. Remedy: Update the manager that the message names, or remove it.
+  // A manager of the cluster runs a release that cannot read this change. Cause: Not all managers are updated. Remedy:
+  // Update the manager that the message names, or remove it.
   'MANAGER_TOO_OLD',
   // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity belongs to another cluster, or another server impersonates the manager. Remedy: Check the address. If it is right, suspect the network.
   'MANAGER_UNTRUSTED',
@@ -74,7 +79,8 @@ export const CLUSTER_ERROR_CODES = [
   'NOT_FOUND',
   // Autolock is off, or the manager is unlocked already. Cause: It was unlocked twice. Remedy: Nothing.
   'NOT_LOCKED',
-  // The file is not a valid operator identity. Cause: It lacks what `operator issue` printed, is open to other users, or has expired. Remedy: Do what the message says. `operator request` starts a new one.
+  // The file is not a valid operator identity. Cause: The file lacks the output of `operator issue`, is readable by
+  // other users, or has expired. Remedy: Do what the message says. `operator request` starts a new one.
   'OPERATOR_IDENTITY_UNFIT',
   // The manager ended the connection, or allows this command only on its own machine. Cause: The identity belongs to another cluster or an old root, or `backup` was run from another machine. Remedy: Get a new identity, or run the command on the machine of the manager.
   'OPERATOR_REFUSED',
@@ -84,7 +90,8 @@ export const CLUSTER_ERROR_CODES = [
   'PEER_NOT_ADMITTED',
   // Another node answers at this address. Cause: The address is wrong, or it has passed to another machine. Remedy: Compare the address and the id of the node.
   'PEER_WRONG_NODE',
-  // A node of another zone or role answers at this address. Cause: The address is wrong, or the zone or role that was asked for. Remedy: Compare them.
+  // A node of another zone or role answers at this address. Cause: The address is wrong, or the requested zone or role
+  // is wrong. Remedy: Compare the request with the node at that address.
   'PEER_WRONG_ZONE',
   // The body of a request could not be compared with its proof. Cause: A parser has read it, it is too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
   'PROOF_BODY_UNCHECKED',
@@ -110,9 +117,11 @@ export const CLUSTER_ERROR_CODES = [
   'REPLICAS_UNSUPPORTED',
   // A running replica would stop if the old unlock key were retired. Cause: The new key is not its first key, or it was killed in the last seconds. Remedy: Start each replica with `unlockKey: [next, old]`, then try again.
   'REPLICA_LACKS_KEY',
-  // This needs the key of the root, which this manager does not have. Cause: An external CA, an HSM or another manager has it. Remedy: Do it where the key is.
+  // The operation needs the root key, which this manager does not have. Cause: An external CA, an HSM or another
+  // manager has the key. Remedy: Run the operation where the key is.
   'ROOT_KEY_OUTSIDE',
-  // The log has a root that was not signed by a trusted one. Cause: A writer without the key of the root changed the log. Remedy: Find out who can write to the log, and restore a backup.
+  // The log has a root that no trusted root has signed. Cause: A writer without the key of the root changed the log.
+  // Remedy: Find out who can write to the log, and restore a backup.
   'ROOT_NOT_VOUCHED',
   // The rotation of the secret has stopped. Both values are valid. Cause: The node of a task is offline, its program was not notified, or the command at the source failed. Remedy: Do what the message says, then run `secret rotate` with `--continue` or `--back`.
   'ROTATION_STOPPED',
@@ -124,9 +133,12 @@ export const CLUSTER_ERROR_CODES = [
   'SOURCE_FAILED',
   // The manager has not opened its state yet. Cause: The command came too early. Remedy: Try again in a moment.
   'STARTING',
-  // A snapshot cannot hold a state of your own, so the log keeps its events and grows. Only the event `background-failed` has this code. Cause: `evolve` has put a value into a large state that is not plain data, such as `NaN`. Remedy: Commit an event that removes the value, or correct `evolve`.
+  // A snapshot cannot store one of your application's states, so the log keeps that state's events and grows. Only the
+  // event `background-failed` has this code. Cause: `evolve` has put a value into a large state that is not plain data,
+  // such as `NaN`. Remedy: Commit an event that removes the value, or correct `evolve`.
   'STATE_NOT_KEPT',
-  // The states of your own in a manager, or the state of a journal, would take more than 256 MiB. Cause: They only grow, or hold a value that is not plain data. Remedy: Commit events that remove data.
+  // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
+  // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was downgraded. Remedy: Use a manager that runs the new version, or update this one.
   'STATE_TOO_NEW',
@@ -134,9 +146,12 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
-  // The operators have not signed the task, or not with its secrets. The message says why. Cause: The command is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or `leastwise trust renew`. See [content trust](../guides/content-trust.md).
+  // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The command
+  // is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or
+  // `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
-  // The node has not joined yet, and has no join token. Cause: It is its first start. Remedy: Give it one with `--token-file FILE`.
+  // The node has not joined yet, and has no join token. Cause: The node starts for the first time. Remedy: Pass a token
+  // with `--token-file FILE`.
   'TOKEN_NEEDED',
   // The join token belongs to another cluster than the identity in the data directory. Cause: The cluster was founded again, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
   'TOKEN_OF_ANOTHER_CLUSTER',
@@ -146,7 +161,8 @@ export const CLUSTER_ERROR_CODES = [
   'TOO_MANY_MANAGERS',
   // A client has too many waits open. Cause: It connects by address, and waits for many tasks one by one. Remedy: Read `task-ended` from `events()`.
   'TOO_MANY_WAITS',
-  // The cluster has another SPIFFE trust domain than the one that was given. Cause: A typing error. The name is set once. Remedy: Leave the option out, or give that name.
+  // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The name is set once.
+  // Remedy: Leave the option out, or give that name.
   'TRUST_DOMAIN_DIFFERS',
   // This operating system or runtime cannot do that. Cause: A task starts a program on Windows, or the runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
   'UNSUPPORTED_SYSTEM',
@@ -173,13 +189,16 @@ export function codeOf(error: unknown): string | null {
   return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : null
 }
 
-/** Returns the part of an error that may leave the process: the code and message of a coded error, or `INTERNAL`. */
+/**
+ * Returns the fields of an error that are safe to send to another process: the code and message of a coded error, or
+ * else `INTERNAL`.
+ */
 export function toPublicError(error: unknown): { readonly code: string; readonly message: string } {
   const code = codeOf(error)
   if (
     isError(error) &&
     code !== null &&
-    // Node's own errors about arguments quote those arguments.
+    // Node's own errors about invalid arguments quote those arguments, which may be secrets.
     !code.startsWith('ERR_') &&
     /^[A-Z][A-Z0-9]*_?[A-Z0-9_]*$/.test(code) &&
     error.name.endsWith('Error')

@@ -25,7 +25,7 @@ export function isFull(error: unknown): boolean {
   return false
 }
 
-/** Resolves the descriptor path of an open directory to its real path, which people can use. */
+/** Resolves the `/proc/self/fd` path of an open directory to its real path, for error messages. */
 function nameOf(path: string): string {
   if (!path.startsWith('/proc/self/fd/')) return path
   try {
@@ -72,7 +72,8 @@ export function describeSystemError(error: unknown, given: string): unknown {
 function statOf(path: string): Stats {
   const own = process.getuid?.()
   const link = lstatSync(path)
-  // Another user who can write to the parent directory could redirect this process into any of its own directories.
+  // Another user who can write to the parent directory could use a link to redirect this process into another of this
+  // user's directories.
   if (link.isSymbolicLink() && own !== undefined && link.uid !== 0 && link.uid !== own)
     throw new ClusterError(
       'DATA_DIRECTORY_FOREIGN',
@@ -133,7 +134,7 @@ function checkExisting(path: string, program: DirectoryUser): void {
   if (isStrict && hasModeBits(stat, 0o077)) {
     throw new ClusterError('DATA_DIRECTORY_OPEN', `other users can enter the directory ${path}; run chmod 700 on it`)
   }
-  // This is checked before a token is spent, or a cluster is created whose keys cannot be saved.
+  // Write access is checked now, before a join token is used up or a cluster is founded whose keys cannot be saved.
   accessSync(path, constants.W_OK | constants.X_OK)
   if (!isStrict && user !== undefined) adoptDirectory(path, program, user)
 }

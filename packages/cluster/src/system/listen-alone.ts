@@ -63,7 +63,8 @@ async function claim(own: string, path: string): Promise<boolean> {
 /**
  * Listens on an exclusive socket. If several processes start at once, only one gets it.
  *
- * The socket gets its name only when it listens. So a socket that does not answer belongs to a dead process.
+ * The socket gets its final name only after it has begun to listen. So a socket that does not answer belongs to a dead
+ * process.
  *
  * @returns false if a running process has the socket. The server is then closed.
  */

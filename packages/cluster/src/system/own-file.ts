@@ -4,8 +4,8 @@ import { ClusterError, codeOf } from '../errors.ts'
 import { acceptMountedKey, tightenKeyInVolume } from './volumes/mounted-key.ts'
 
 /**
- * Whether a user other than the owner can access the file of a critical key. If root owns the file and this process is
- * not root, the group may read it: Kubernetes hands over secrets that way.
+ * Whether a user other than the owner can access a key file. If root owns the file and this process is not root, the
+ * group may read it, because Kubernetes mounts secrets that way.
  */
 function isShared({ mode, uid }: Stats): boolean {
   const handed = uid === 0 && process.getuid?.() !== 0

@@ -9,7 +9,7 @@ import { dataDirectoryIn } from './volumes/adopt-directory.ts'
  */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
-/** The path of a socket inside a data directory, which only its owner may enter. */
+/** Returns the path of a socket inside a data directory. Only the directory's owner can reach the socket. */
 function socketIn(dataDirectory: string, name: string): string {
   const path = join(dataDirectory, name)
   if (!isWindows() && Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
@@ -21,7 +21,7 @@ function socketIn(dataDirectory: string, name: string): string {
   return path
 }
 
-/** Where a manager listens for its operator. */
+/** Returns the path of the socket on which a manager listens for local operators. */
 export const operatorSocket = (dataDirectory: string): string =>
   socketIn(dataDirectoryIn(dataDirectory), 'operator.sock')
 

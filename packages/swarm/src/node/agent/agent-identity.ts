@@ -18,20 +18,23 @@ import type { RunAgentOptions } from './run-agent-options.ts'
 
 export const isEviction = (error: unknown): boolean => codeOf(error) === 'NODE_EVICTED'
 
-/** The credentials of a running node, and the links to managers that use them. */
+/** The credentials of a running node, and the connections to managers that use these credentials. */
 export interface AgentIdentity {
   readonly current: () => NodeCredentials
   readonly expired: () => boolean
-  /** Fires when the manager needs a new registration to learn of a change. */
+  /** Fires after a change that the manager learns of only through a new registration. */
   readonly trustChanged: Trigger
   /** Adopts a trust bundle that a manager has sent. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
   /** Adopts a new certificate. */
   readonly adopt: (given: NodeCredentials) => Promise<NodeCredentials>
   readonly linkTo: (address: string, held: NodeCredentials) => ManagerLink
-  /** Opens a link without a client certificate. */
+  /** Opens a connection to a manager without a client certificate. */
   readonly linkAnonymously: (address: string, held: NodeCredentials) => ManagerLink
-  /** Looks for bridges to a manager's root, if `error` says that TLS has refused the manager. */
+  /**
+   * If `error` says that TLS has refused the manager, fetches cross-signed roots that link the manager's root to a
+   * trusted one.
+   */
   readonly learnBridges: (error: unknown, address: string, signal: AbortSignal) => Promise<void>
 }
 
@@ -41,8 +44,8 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
   const trustChanged = createTrigger()
   let credentials: NodeCredentials = options.credentials
 
-  // These bridges were in the chain of a manager that TLS refused. They are valid only with the bundle that signed
-  // them.
+  // The cross-signed roots from the chain of a manager that TLS refused. They are valid only with the trust bundle that
+  // signed them.
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
     ...ownBridges(held, clock.now()),
@@ -97,7 +100,7 @@ interface RenewalParts {
   /** Returns the address of the current manager. */
   readonly address: () => string
   readonly emit: (event: AgentEvent) => void
-  /** Ends the agent. The renewal loop itself retries after every error. */
+  /** Called when the node was evicted, to end the agent. The renewal loop itself retries after every error. */
   readonly onEvicted: (error: unknown) => void
 }
 
@@ -107,9 +110,9 @@ export interface AgentRenewal {
   readonly askForRenewal: () => void
   /** True when an earlier request may have been granted. */
   readonly wasAsked: () => boolean
-  /** Fires after each renewal, for the session that must move to the new certificate. */
+  /** Fires after each renewal. The session listens to it, because it must move to the new certificate. */
   readonly certified: Trigger
-  /** Fires after each renewal, for the wait of a node whose certificate has expired. */
+  /** Fires after each renewal. A node with an expired certificate waits for it before it reconnects. */
   readonly expiryEnded: Trigger
 }
 
@@ -151,7 +154,8 @@ export function createRenewal(
     const again = nextKey.wasAsked()
     const key = await nextKey.take()
     using link = linkTo(address(), current())
-    // The deadline of a call is too short for a handshake and an answer of a busy manager.
+    // The handshake gets its own timeout. The timeout of a call is too short for both a handshake and the answer of a
+    // busy manager.
     using handshakeWait = linkSignals(signal)
     await within(Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_MS, handshakeWait)]), signal).finally(() => {
       handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))

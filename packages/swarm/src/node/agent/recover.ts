@@ -17,7 +17,10 @@ export const RECOVERY_POLL_MS = 60_000
 export interface RecoverOptions {
   /** The expired credentials. */
   readonly credentials: NodeCredentials
-  /** The same key for every attempt, so that the manager recognizes a request that it has already granted. */
+  /**
+   * The new key. It must be the same for every attempt, so that the manager recognizes a request that it has already
+   * granted.
+   */
   readonly key: PendingKey
   /** Opens another connection to the manager, in case the first one goes silent. */
   readonly reopen?: () => ManagerLink
