@@ -113,9 +113,12 @@ export const CLUSTER_ERROR_CODES = [
   'PROOF_TOO_LARGE',
   // No manager of the cluster has written this file of receipts. Cause: It was changed or truncated, or the cluster has replaced its root. Remedy: Export it again with `secret receipts --json`, or name the old root with `--root`.
   'RECEIPTS_ALTERED',
-  // Replicas on PostgreSQL do not have this feature. Cause: It needs a key file or a further manager. Remedy: Leave it out, or run the manager in a directory.
+  // Replicas on PostgreSQL do not have this feature. Cause: The feature needs a key file or an additional manager.
+  // Remedy: Do not use the feature, or run the manager in a directory.
   'REPLICAS_UNSUPPORTED',
-  // A running replica would stop if the old unlock key were retired. Cause: The new key is not its first key, or it was killed in the last seconds. Remedy: Start each replica with `unlockKey: [next, old]`, then try again.
+  // A running replica would stop if the old unlock key were retired. Cause: The new key is not the replica's first key,
+  // or the replica was killed in the last few seconds. Remedy: Start each replica with `unlockKey: [next, old]`, then
+  // try again.
   'REPLICA_LACKS_KEY',
   // The operation needs the root key, which this manager does not have. Cause: An external CA, an HSM or another
   // manager has the key. Remedy: Run the operation where the key is.
@@ -159,7 +162,8 @@ export const CLUSTER_ERROR_CODES = [
   'TOO_MANY_INTERMEDIATES',
   // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.
   'TOO_MANY_MANAGERS',
-  // A client has too many waits open. Cause: It connects by address, and waits for many tasks one by one. Remedy: Read `task-ended` from `events()`.
+  // A client has too many waits open. Cause: The client connects by address, and waits for many tasks one by one.
+  // Remedy: Read `task-ended` from `events()`.
   'TOO_MANY_WAITS',
   // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The name is set once.
   // Remedy: Leave the option out, or give that name.

@@ -141,9 +141,11 @@ function checkExisting(path: string, program: DirectoryUser): void {
 
 /**
  * Makes sure that `path` is a directory in which no other user can read keys, or a link to one. Creates the missing
- * parts of the path. Under strict file rules it creates only the last part, and refuses what it would have to tighten.
+ * parts of the path. Under strict file rules it creates only the last part, and refuses a directory whose permissions
+ * are too wide.
  *
- * @returns a function for a refused start. It removes the directories that this call created, if they are still empty.
+ * @returns a function to call if the start fails. It removes the directories that this call created, if they are still
+ * empty.
  */
 export function prepareDataDirectory(path: string, program: DirectoryUser = 'manager'): () => void {
   try {

@@ -14,7 +14,7 @@ async function isAnswered(path: string): Promise<boolean> {
       resolve(true)
     })
     probe.on('error', (error) => {
-      // A busy process has a full queue of connections.
+      // `EAGAIN` means that the process is running, but its queue of connections is full.
       resolve(codeOf(error) === 'EAGAIN')
     })
   })
@@ -31,10 +31,15 @@ function publish(own: string, path: string): boolean {
   }
 }
 
-/** A temporary name beside `path`. It is no longer than any final name, whose length was checked. */
+/**
+ * Returns a temporary name in the directory of `path`. It is no longer than any final name, whose length was checked.
+ */
 const beside = (path: string, hex: string): string => join(dirname(path), `.${hex.slice(0, 8)}`)
 
-/** Identifies the file of that name. The inode alone does not, because a new file may reuse it. */
+/**
+ * Returns a string that identifies the file at this path. The inode alone is not enough, because a new file may reuse
+ * it.
+ */
 function fileAt(path: string): string | null {
   const found = lstatSync(path, { bigint: true, throwIfNoEntry: false })
   return found === undefined ? null : `${found.ino} ${found.mtimeNs}`

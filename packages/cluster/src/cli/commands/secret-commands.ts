@@ -29,7 +29,7 @@ const showVersion = ({ id, name, valueVersion }: SecretAnswer): string => `${id}
 
 const SOME = 3
 
-/** The limit of a request to a manager. */
+/** The size limit for the imported file. It equals the limit of a request to a manager. */
 const MAX_FILE_BYTES = 1024 * 1024
 
 const granteesInWords = ({ grants = [] }: SecretAnswer): string =>

@@ -219,7 +219,10 @@ export function createRenewal(
   }
 
   let isUnreachable = false
-  /** An expired node can do no work. So it asks again soon, however long its manager has been away. */
+  /**
+   * A node with an expired certificate can do no work. So it retries soon, however long its manager has been
+   * unreachable.
+   */
   const wake: Trigger['wake'] = async ({ signal }) => {
     if (!isUnreachable || !expired()) {
       await rotation.wake({ signal })
