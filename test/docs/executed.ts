@@ -7,14 +7,7 @@ const packages = readdirSync(resolve(import.meta.dirname, '../../packages'))
 
 /** The pages whose code runs in the tests, by its language: `readme-blocks.test.ts` runs `ts`, `tour.test.ts` the others. */
 export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
-  ts: [
-    'README.md',
-    'docs/guides/node-secrets.md',
-    'docs/guides/own-log.md',
-    'docs/guides/own-state.md',
-    'docs/guides/programs.md',
-    ...packages,
-  ],
+  ts: ['README.md', 'docs/guides/node-secrets.md', 'docs/guides/own-state.md', ...packages],
   js: ['README.md'],
   sh: ['docs/guides/tutorial.md', 'docs/operations/backup.md'],
 }

@@ -33,7 +33,8 @@ const inPages: readonly Example[] = EXECUTED['ts']!.flatMap((page) =>
 
 /** Gives the example of a method what it takes for granted: `assert`, an open `manager`, and a `node` if it names one. */
 function withCluster(text: string): string {
-  if (/ = await open(Manager|Journal)\(/.test(text)) return `import assert from 'node:assert/strict'\n${text}`
+  if (/ = await (\w+\.)?openManager\(/.test(text) || !/\b(manager|node)\./.test(text))
+    return `import assert from 'node:assert/strict'\n${text}`
   const hasNode = /\bnode\./.test(text) && !text.includes('const node')
   return [
     "import assert from 'node:assert/strict'",
@@ -49,19 +50,27 @@ function withCluster(text: string): string {
   ].join('\n')
 }
 
-const SOURCE = 'packages/cluster/src'
-const inComments: readonly Example[] = readdirSync(join(ROOT, SOURCE), { recursive: true, encoding: 'utf8' })
+const SOURCE = 'packages'
+const inComments: readonly Example[] = readdirSync(join(ROOT, SOURCE))
+  .flatMap((name) =>
+    readdirSync(join(ROOT, SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map(
+      (file) => `${name}/src/${file}`,
+    ),
+  )
   .filter((name) => name.endsWith('.ts'))
   .flatMap((name) => {
     const source = readFileSync(join(ROOT, SOURCE, name), 'utf8')
     if (!source.includes('@example')) return []
-    return blocks(source.replaceAll(/^ +\* ?/gm, '')).map((block) => ({
-      ...block,
-      text: withCluster(block.text),
-      page: `${SOURCE}/${name}`,
-      title: `${SOURCE}/${name}:${block.line}`,
-      file: join(DIR, `${name.replaceAll(/[^a-z]+/gi, '-')}-${block.line}.ts`),
-    }))
+    const comments = source.replaceAll(/^ +\* ?/gm, '')
+    return blocks(comments)
+      .filter(({ language, line }) => language === 'ts' && comments.split('\n')[line - 3] === '@example')
+      .map((block) => ({
+        ...block,
+        text: withCluster(block.text),
+        page: `${SOURCE}/${name}`,
+        title: `${SOURCE}/${name}:${block.line}`,
+        file: join(DIR, `${name.replaceAll(/[^a-z]+/gi, '-')}-${block.line}.ts`),
+      }))
   })
 const examples = [...inPages, ...inComments]
 const executed = examples.filter(({ flags }) => !flags.includes('no-run'))

@@ -1,3 +1,5 @@
+// A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model
+// It runs 25 sequences unless given. A failure prints the commands and the law; MODEL_SHRINK=1 shortens it.
 import fc from 'fast-check'
 import { describe, it } from 'vitest'
 import { clusterCommands } from './commands/cluster.ts'

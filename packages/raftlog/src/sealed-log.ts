@@ -66,6 +66,25 @@ export interface Repair {
  * - An append is durable before it resolves. After a crash all of its entries are there, or none.
  * - An unfinished last write is cut off and reported (`repair`). Other damage is refused, and nothing is changed.
  * - After `rotateDek` and `lock` no file is under the old key. After `rewrap` the old wrapper opens nothing.
+ *
+ * @example
+ * ```ts
+ * import { memoryLog } from 'leastwise/raftlog' // createLog and openLog give the same interface on a disk
+ *
+ * const text = new TextEncoder()
+ * const log = memoryLog()
+ * await log.saveState({ term: 1n, vote: 'node-2', commit: 0n })
+ * await log.append([text.encode('a'), text.encode('b'), text.encode('c')], { term: 1n })
+ *
+ * // A new leader has another entry at index 2. It replaces that one and all behind it.
+ * await log.append([text.encode('B')], { term: 3n, at: 2n, state: { term: 3n, vote: null, commit: 1n } })
+ * assert.deepEqual([await log.termAt(1n), await log.termAt(2n), await log.termAt(3n)], [1n, 3n, null])
+ *
+ * // The leader has compacted what this node would need, and sends a snapshot.
+ * await log.installSnapshot({ index: 90n, term: 4n, data: text.encode('state at 90') })
+ * assert.deepEqual([log.firstIndex, log.lastIndex], [91n, 90n])
+ * await log.close()
+ * ```
  */
 export interface SealedLog extends AsyncDisposable {
   /** Index of the first entry that can be read; `lastIndex + 1` if there is none. */

@@ -73,12 +73,22 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  *
  * @example
  * ```ts
- * import { openJournal } from 'leastwise'
+ * import { createUnlockKey, openJournal } from 'leastwise'
  *
- * const journal = await openJournal({ directory: 'journal', initial: 0, evolve: (sum, add: number) => sum + add })
- * await journal.append(5)
+ * const options = {
+ *   directory: 'journal',
+ *   initial: 0,
+ *   evolve: (sum: number, event: { amount: number }) => sum + event.amount,
+ * }
+ * const journal = await openJournal(options)
+ * await journal.append({ amount: 5 }) // durable once this resolves
  * assert.equal(journal.state, 5)
+ *
+ * const unlockKey = createUnlockKey() // keep it before you lock: nothing opens the journal without it
+ * await journal.lock({ unlockKey })
  * await journal.close()
+ * await assert.rejects(openJournal(options), { code: 'KEYS_LOCKED' })
+ * await (await openJournal({ ...options, unlockKey })).close()
  * ```
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {

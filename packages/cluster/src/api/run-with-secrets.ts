@@ -49,6 +49,17 @@ const abortError = ({ reason }: AbortSignal): Error =>
  * terminal and output.
  *
  * @throws SecretsError `NOT_TMPFS` if this machine has no directory that is in memory only.
+ *
+ * @example
+ * ```ts
+ * import { existsSync } from 'node:fs'
+ * import { runWithSecrets } from 'leastwise'
+ *
+ * if (existsSync('/dev/shm')) {
+ *   const script = 'test "$(cat "$LEASTWISE_SECRETS_DIR/password")" = "correct horse"'
+ *   assert.deepEqual(await runWithSecrets({ password: 'correct horse' }, ['sh', '-c', script]), { code: 0, signal: null })
+ * }
+ * ```
  */
 export async function runWithSecrets(
   secrets: Readonly<Record<string, string | Uint8Array>>,

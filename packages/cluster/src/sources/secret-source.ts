@@ -92,5 +92,23 @@ export interface LeasingSource extends SourceOffers {
  * - Another secret that reads the same path has its own restrictions.
  * - A task that named the path before the restriction existed keeps its value and gets no new one.
  * - One Vault under two host names counts as two, and a hard link counts as another file.
+ *
+ * The codes of a failed read:
+ *
+ * - `SECRET_UNKNOWN`: no such path, field, file or mount; the newest version in Vault was deleted or destroyed.
+ * - `SECRET_NOT_GRANTED`: the token has expired or was revoked, or its policy forbids the path.
+ * - `SECRET_VALUE_SIZE`: the value is empty or too large.
+ * - `USAGE`: the token file or identity file is missing, or every user can read it.
+ * - `SOURCE_FAILED`: Vault is sealed, busy or unreachable; the mount is of version 1; the field is not a string;
+ *   `age-encryption` is missing; the manager was started without the source.
+ *
+ * The fields of one path in Vault are read at one instant, and so are the files of one directory, also while Kubernetes
+ * swaps its `..data` link. Their changes are committed in one step, so a task never has a new certificate with an old
+ * key. This also holds at the start of a task that has one of them by name and the other by `SOURCE:PATH`. If the
+ * manager cannot make the two agree, it refuses that task.
+ *
+ * With several managers, each reads the sources and renews its own token, and a change is committed once. A manager
+ * whose own copy of a volume is late does not bring back the former value for two minutes. A manager that cannot read a
+ * source reports its secrets as stale, also while another manager still follows them.
  */
 export type SecretSource = LeasingSource | ReadingSource

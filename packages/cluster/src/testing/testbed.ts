@@ -83,7 +83,31 @@ async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promi
   )
 }
 
-/** Creates an empty testbed. Nodes and managers of different testbeds cannot reach each other. */
+/**
+ * Creates an empty testbed. Nodes and managers of different testbeds cannot reach each other.
+ *
+ * @example
+ * ```ts
+ * import { createTestbed } from 'leastwise/testing'
+ *
+ * const bed = createTestbed() // its openManager and openNode replace those of `leastwise`
+ * const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+ * const { token } = await manager.tokens.create({ role: 'worker' })
+ * const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+ * node.run(() => ({ message: 'done' }))
+ *
+ * const restore = bed.disconnect(node) // cuts its connections to the manager
+ * const task = await manager.tasks.create({ nodeId: node.id, spec: {} })
+ * const lost = assert.rejects(manager.tasks.ended(task.id, { lostAfterMs: 3_600_000 }), { code: 'NODE_LOST' })
+ * await bed.advance(2 * 3_600_000)
+ * await lost
+ *
+ * restore()
+ * await bed.advance(60_000) // the node connects again
+ * assert.equal((await manager.tasks.ended(task.id)).message, 'done')
+ * await bed.close()
+ * ```
+ */
 export function createTestbed(): Testbed {
   const clock = createTestClock()
   const network = createMemoryNetwork()

@@ -147,6 +147,12 @@ export interface OwnedHotTls extends HotTls {
  *
  * Only TCP notices a peer that has vanished, so give each request a timeout.
  *
+ * - **Draining.** Servers keep their connections until you call `drain`, or pass `drains: true`.
+ * - **Managers.** A client validates the whole chain of a manager. Pass `managers: { evictions }` to refuse evicted
+ *   managers, too.
+ * - **Resetting streams.** HTTP/2 code that resets a stream from an event handler needs `resetsApart(stream)`, or the
+ *   process can hang.
+ *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` when TLS refuses the parts or the chain is for another key.
  */
 export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): OwnedHotTls {

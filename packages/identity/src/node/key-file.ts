@@ -153,7 +153,21 @@ async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: Rand
 /**
  * Opens a node's key file, which need not exist, and removes what an interrupted write left beside it.
  *
+ * An example of a file follows. The private key is the Ed25519 key of RFC 8410 section 10.3. The random source gives
+ * `00 01 02 …` at each draw. The bundle is no real one, and the companion `raftlog` is the letters `LWKR`. The file is
+ * one line of 386 characters and an LF, with the SHA-256
+ * `3c13fbc342ac72ce0d8f7de5b8167783295c04f60b696f747db7db8b3d7364bf`:
+ *
  * @throws {@link IdentityError} `KEY_FILE_UNSAFE` if others could replace the file, `KEY_FILE_READ_FAILED` if its directory cannot be looked at.
+ *
+ * @example
+ * ```json
+ * {"format":"leastwise-key-file","version":1,"wrapper":"clear",
+ * "fileKey":"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=","certificateChain":null,
+ * "trustBundle":"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+ * "companion":{"raftlog":"TFdLUg=="},"nonce":"AAECAwQFBgcICQoL",
+ * "sealedKey":"dyzUGsXVxx2OavL7tct8TVc49e8JaAc27dE9dOoA+B877tLUZDDGY5Qz12LM8nB6j08QYBbzdn8bp8H5fB8Sjw=="}
+ * ```
  */
 export async function openKeyFile(path: string, options: KeyFileOptions = {}): Promise<KeyFile> {
   const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = options

@@ -22,6 +22,12 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  * TLS itself believes every root that it was given, for every name; give it those of all trust domains. Here the trust domain that the peer names
  * chooses among them. Both must hold. The whole chain is verified at each call, so keep the result with the connection for as long as trust is the same.
  *
+ * `verifySvid` does the same for a chain. Then an authorizer decides: `inTrustDomain`, `allowSpiffeIds` or
+ * `underSpiffePath`.
+ *
+ * **Always call `svidOf` for a connection.** TLS has to trust the roots of all trust domains at once, and cannot keep
+ * them apart.
+ *
  * @param socket - A connection whose handshake is complete.
  * @returns The proven identity, or `null` when the peer has shown no certificate.
  * @throws {@link IdentityError} with the codes of {@link verifySvid} and {@link parseCertificate}, `PEER_UNTRUSTED` if only TLS refuses the chain,

@@ -145,6 +145,9 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * const domains = federatedRoots({ trustDomain, roots }, events.reduce(evolve, initial))
  * ```
  *
+ * Take the first bundle over a channel that you trust. A bundle does not say whose it is. Fetch later bundles yourself,
+ * and pass them with `type: 'refresh'`.
+ *
  * @param own - The trust domain of the cluster itself.
  */
 export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({

@@ -71,6 +71,27 @@ export const wrapperIdsOf = (wrapped: Uint8Array): readonly string[] | null =>
  * @returns The wrapper. Its id depends on the set of ids alone.
  * @throws TypeError if one of them is the wrapper without a lock, RangeError if there are none or too many, or if an id is
  * not 1 to 128 visible ASCII characters.
+ *
+ * @example
+ * ```ts
+ * import { anyOf, clearWrapper, combineShares, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const place = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * const log = await createLog({ ...place, wrapper: clearWrapper })
+ *
+ * const unlockKey = systemRandom.bytes(32)
+ * const shares = splitUnlockKey(unlockKey, { k: 2, n: 3, random: systemRandom }) // give them away before you lock
+ * const passphrase = passphraseWrapper('six words that a machine has chosen')
+ * await log.lock(anyOf([passphrase, unlockKeyWrapper(unlockKey, systemRandom)]), {
+ *   snapshot: (atLeast) => ({ index: atLeast, term: log.lastTerm, data: new TextEncoder().encode('state') }),
+ * })
+ * await log.close()
+ *
+ * await assert.rejects(openLog({ ...place, wrapper: clearWrapper }), { code: 'KEYS_LOCKED' })
+ * const together = unlockKeyWrapper(combineShares([shares[2]!, shares[0]!]), systemRandom)
+ * await (await openLog({ ...place, wrapper: anyOf([together]) })).close()
+ * ```
  */
 export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
   const all = [...wrappers]

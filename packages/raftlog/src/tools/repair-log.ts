@@ -71,6 +71,11 @@ export interface RepairReport {
  * The report names lost entries (`lost`), damaged places (`dropped`), and from where entries may have been replaced
  * (`possiblyReplacedFrom`). A repair needs memory for the snapshot twice, and for two frames of 16 MiB.
  *
+ * The new log begins at the newest whole snapshot, or at entry 1. It ends at the first place that cannot be verified.
+ *
+ * It repairs single wrong bytes in headers, and names the entries that are lost. Intact entries after a gap go to files
+ * `FIRST-LAST.salvage`, which `inspect` reads until the data key changes.
+ *
  * @returns The report, with every place that is damaged.
  * @throws {@link RaftLogError} `LOG_MISSING` if there is nothing that can be proven, `LOG_BUSY` if a process holds the
  * log,

@@ -64,6 +64,12 @@ export interface VerifyParts extends ToolIdentity {
  *
  * Missing or wrong keys, a held lock and an unfinished restore (`RESTORE_UNFINISHED`) are errors.
  *
+ * The verdicts:
+ *
+ * - **`whole`:** every frame is authentic and in its place. An older copy is whole, too.
+ * - **`torn`:** the log opens, and loses a last write that a crash interrupted. It needs no repair.
+ * - **`damaged`:** opening or reading it would be refused.
+ *
  * @returns The report; damage is a finding, never an error.
  * @throws {@link RaftLogError} `LOG_MISSING`, `LOG_BUSY` if a process holds the log, `KEYS_LOCKED`, `KEYS_WRONG`,
  * `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`.

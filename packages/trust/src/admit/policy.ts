@@ -3,7 +3,20 @@ import { checkMembers, countIn, isObject, isSha256, listIn, namesIn, objectIn } 
 import type { JsonObject } from '../json/json.ts'
 import { type Permissions, readPermissions } from './statement.ts'
 
-/** Which signed work may run. The first rule whose names fit decides; what no rule fits does not run. */
+/**
+ * Which signed work may run. The first rule whose names fit decides; what no rule fits does not run.
+ *
+ * @example
+ * ```json
+ * {
+ *   "rules": [
+ *     { "names": ["registry.example/shop/*"], "signers": ["build", "audit"], "zones": ["paris"] },
+ *     { "names": ["nightly-*"], "signers": ["build", "audit", "ops"], "atLeast": 2, "maxAgeMs": 2592000000 },
+ *     { "signers": ["targets"], "may": { "secrets": ["db-*"] } }
+ *   ]
+ * }
+ * ```
+ */
 export interface Policy {
   readonly rules: readonly Rule[]
   /**

@@ -46,6 +46,13 @@ export function checkInstant({ checked, expires }: Repository, now: number): voi
 /**
  * Looks a name up as the delegations say: each role before those that it delegates to, in their order.
  *
+ * For Docker Notary: `systemTrust({ …, dialect: 'notary' })` reads the repository of one image name from a Notary
+ * server. `findTarget(repository, tag, now)` gives the digest of a tag and who signed it, and `signTags` signs tags for
+ * Docker's engines with content trust.
+ *
+ * Pin the first root. A newer root is reached over every version between them. RSA signatures count with PSS padding
+ * only.
+ *
  * @returns Every role that vouches for the name, the one that decides first. They may vouch for different content.
  * @throws {@link TrustError} `METADATA_EXPIRED` or `CLOCK_SET_BACK`; and, if the decision is up to a role that is refused, the code of that.
  */

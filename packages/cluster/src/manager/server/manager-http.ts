@@ -24,7 +24,7 @@ export interface ManagerHttp extends RequestVerifier {
    * import { createServer } from 'node:http'
    * import { openManager } from 'leastwise'
    *
-   * const server = createServer((request, response) => response.end('the application'))
+   * const server = createServer((_request, response) => response.end('the application'))
    * const behindProxy = await openManager({ directory: 'behind-proxy', url: 'https://app.example/leastwise' })
    * behindProxy.http.attach(server)
    * assert.equal(behindProxy.address, 'https://app.example/leastwise')

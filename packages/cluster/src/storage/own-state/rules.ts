@@ -27,6 +27,31 @@ import { encodeState, type StateText } from './state-text.ts'
  *
  * If `evolve` returned nothing and a snapshot has stored that, the state up to that point is lost. `recover` then gets
  * `initial` and no event, and returns the state from which to continue.
+ *
+ * A decider of a manager takes the same fields as a journal. `previous` can have a `previous` of its own.
+ *
+ * @example
+ * ```ts
+ * import { openJournal } from 'leastwise'
+ *
+ * const euros = { initial: 0, evolve: (sum: number, amount: number) => sum + amount } // version 1
+ * const old = await openJournal({ directory: 'sales', ...euros })
+ * await old.append(2)
+ * await old.close()
+ *
+ * const journal = await openJournal({
+ *   directory: 'sales',
+ *   version: 2,
+ *   previous: euros, // applies the stored events of version 1
+ *   migrate: (sum: number) => ({ cents: sum * 100 }), // converts the state of version 1
+ *   initial: { cents: 0 },
+ *   evolve: ({ cents }, event: { cents: number }) => ({ cents: cents + event.cents }),
+ * })
+ * await journal.append({ cents: 5 })
+ * assert.deepEqual(journal.state, { cents: 205 })
+ * await journal.close()
+ * await assert.rejects(openJournal({ directory: 'sales', ...euros }), { code: 'STATE_TOO_NEW' })
+ * ```
  */
 export interface Versioned<State = unknown, Event = never> {
   /**

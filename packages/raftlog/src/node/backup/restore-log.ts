@@ -22,6 +22,17 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
  * @param source - Say `readBackupFile`.
  * @throws RaftLogError `LOG_EXISTS`, `LOG_FOREIGN`, `KEYS_WRONG`, `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`,
  * `BACKUP_NOT_AUTHENTIC`, `RECORD_UNSUPPORTED_VERSION`, and what creating a log throws.
+ *
+ * @example
+ * ```js no-run needs a log, and keys of age
+ * const wrapper = ageWrapper({ recipients: ['age1…'] }) // or another key wrapper
+ * const parts = { clusterId, logId, keys, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
+ * const { digest } = await writeBackupFile('node-1.backup', createBackup(log, parts))
+ *
+ * const place = { directory, clusterId, logId: 'node-2', keys: freshKeys, wrapper: newWrapper }
+ * const backupWrapper = ageWrapper({ identities: ['AGE-SECRET-KEY-…'] })
+ * await restoreLog(readBackupFile('node-1.backup'), { ...place, backupWrapper, digest })
+ * ```
  */
 export async function restoreLog(
   source: AsyncIterable<Uint8Array>,

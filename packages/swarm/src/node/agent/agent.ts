@@ -156,6 +156,18 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
  * them, a crash before the new certificate is saved can lose the identity.
  *
  * @throws the reason of `signal` when it aborts.
+ *
+ * @example
+ * ```js no-run is a part of a host
+ * // A node: joins, refuses evicted peers, and renews its certificate.
+ * const credentials = await joinCluster({ addresses: ['10.0.0.1:4242'], token, clock, random, signal })
+ * const { save, load } = await openEvictionFile('/var/lib/host/evictions', { clusterId })
+ * const view = (await load()) ?? undefined // what it heard before a restart
+ * const evictions = holdEvictions({ clusterId, verifier: systemVerifier, digest: systemDigest, save, view })
+ * const gate = createPeerGate({ roots: () => roots, evictions, now: Date.now, whenStale: 'refuse' })
+ * const hot = hotTls(identity, { admit: gate.admit }) // for its own servers and clients
+ * for await (const event of runAgent({ credentials, saveCredentials, evictions, managers, worker, ...rest })) log(event)
+ * ```
  */
 export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentEvent, void, void> {
   const { clock, random, evictions = null } = options

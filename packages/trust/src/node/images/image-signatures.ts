@@ -81,6 +81,13 @@ const isGood = (check: Check, key: ImageKey): boolean => {
  * Looks an image up in its registry, and which keys of the policy have signed it with cosign or Notation. The registry is asked only if the rule for
  * the image names keys.
  *
+ * These signatures count:
+ *
+ * - **cosign, as a text or as a Sigstore bundle:** with the key that the policy names; transparency logs are not asked.
+ * - **Notation, in JSON:** with the certificate that signed, not with the CA above it.
+ * - **Attestations, such as lists of parts:** never.
+ * - **Notation in COSE; certificates of Sigstore's CA:** not yet.
+ *
  * @param repository - What the node verified last.
  * @param image - As the task names it.
  * @returns What {@link admit} wants to know as `signatures`; `null` if it need not, or if the registry has no such image.

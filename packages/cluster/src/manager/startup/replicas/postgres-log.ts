@@ -38,7 +38,7 @@ export interface PostgresLogOptions {
  * @throws TypeError for an option that does not exist, or is `undefined`.
  *
  * @example
- * ```ts no-run needs PostgreSQL
+ * ```js
  * import { openManager } from 'leastwise'
  * import { postgresLog } from 'leastwise/postgres'
  *
