@@ -139,7 +139,7 @@ describe('the application beside a tunnel server', () => {
   })
 
   it('survives a request for the path over HTTP/2, which gets 426', async () => {
-    const server = createHttp2Server()
+    const server = createHttp2Server((_, response) => response.end())
     ;(await startApplication()).tunnels.attach(server)
     const session = connectHttp2(`http://${await listenForTest(server)}`).on('error', () => undefined)
     expect((await once(session.request({ ':path': '/cluster' }), 'response'))[0]).toMatchObject({ ':status': 426 })

@@ -106,7 +106,7 @@ describe('a manager at a URL', () => {
     await using client = await connectManager({ address: url, identity: at('identity') })
     await client.secrets.create({ name: 'db', value: new Uint8Array(400_000) })
     for await (const { event } of client.events()) if (event === 'operator-call') break
-    const target = { address: url as never, identity: readIdentityFile(at('identity'), Date.now()) }
+    const target = { address: new URL(url) as never, identity: readIdentityFile(at('identity'), Date.now()) }
     expect(await callManager(target, { path: 'status' })).toMatchObject({ address: url })
     const listAt = async (address: string) =>
       await operate(['secret', 'ls', '--manager', address, '--identity', at('identity')], '', 'leastwise')

@@ -80,7 +80,8 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
     }
   checkArgument('callManager', 'target', target, 'an object')
   // Without an address Node would connect to the web server on this machine.
-  const given: unknown = target.address
+  // A `URL` has a host and a port too, and must not be dialed directly.
+  const given: unknown = target.address instanceof URL ? target.address.href : target.address
   const address = typeof given === 'string' && isUrl(given) ? parseAddress(given) : target.address
   checkArgument('callManager', 'address', address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')

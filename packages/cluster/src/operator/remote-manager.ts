@@ -50,7 +50,9 @@ export function remoteFailure(error: unknown, { address }: RemoteManager): unkno
   if (code === 'ECONNRESET' || code === 'EPIPE' || code.includes('ALERT'))
     return new ClusterError(
       'OPERATOR_REFUSED',
-      `the manager at ${where} does not take this identity; check that ${address.url === undefined ? 'the port is that of --operator-listen and the identity' : 'the identity is'} of the same cluster, or get a new one`,
+      address.url === undefined
+        ? `the manager at ${where} does not take this identity; check that the port is that of --operator-listen and the identity of the same cluster, or get a new one`
+        : `the manager at ${where} does not take this identity, or a proxy cut the connection; check that the identity is of the same cluster, and whether the command took effect`,
     )
   return new ClusterError(
     'MANAGER_UNTRUSTED',
