@@ -42,8 +42,10 @@ export interface Claims {
 export const hashContent = (content: Uint8Array | string): string =>
   createHash('sha256').update(content).digest('base64url')
 
-let loading: Promise<typeof import('jose')> | null = null
-const loadJose = async () => await (loading ??= import('jose'))
+const importJose = async () => await import('jose')
+let loading: ReturnType<typeof importJose> | null = null
+/** Keeps the promise, since each `import()` resolves the name again. */
+const loadJose = async () => await (loading ??= importJose())
 
 const malformed = (problem: string): ClusterError =>
   new ClusterError('PROOF_MALFORMED', `the proof ${problem}; send the header of http.headers once, and unchanged`)

@@ -90,8 +90,11 @@ export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSig
       }
     }
     const abortAtExpiry = async (): Promise<void> => {
-      for (recheck(); !signal.aborted; recheck())
+      // The sleep rejects once the signal has aborted.
+      for (;;) {
+        recheck()
         await clock.sleep(Math.max(signer.peer.notAfter - clock.now(), 0) + 1, { signal })
+      }
     }
     watched.set(name, { signal, recheck })
     abortAtExpiry().catch(() => undefined)

@@ -1,0 +1,275 @@
+import { createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID, X509Certificate } from 'node:crypto'
+import { getEventListeners } from 'node:events'
+import { join } from 'node:path'
+import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { openKeyFile, systemClock } from '@leastwise/identity/node'
+import { createPendingKey } from '@leastwise/swarm/node'
+import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { openNodeWith } from '../../../packages/cluster/src/api/open-node.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+import { ORIGIN, proveRequest, verdictOf } from '../support/proof-support.ts'
+
+const MINUTE_MS = 60_000
+const requestWith = (dpop: string): Request => new Request(`${ORIGIN}/jobs`, { headers: { dpop } })
+const proofOf = async (node: Node): Promise<string> => (await proveRequest(node))().headers.get('dpop') ?? ''
+const chainOf = async (node: Node): Promise<readonly string[]> => decodeProtectedHeader(await proofOf(node)).x5c ?? []
+
+/** A manager, a node that sends requests, and a node that verifies them. */
+async function openCluster(options: { readonly issueFrom?: 'intermediate' } = {}) {
+  const testbed = createTestbed()
+  onTestFinished(testbed.close)
+  const open = async () =>
+    await testbed.openManager({ directory: 'm', listen: '127.0.0.1:4242', origin: ORIGIN, ...options })
+  const manager = await open()
+  const { token } = await manager.tokens.create({ role: 'worker', uses: 2 })
+  const openAt = async (directory: string) =>
+    await testbed.openNode({ directory, managers: [manager.address], token, origin: ORIGIN })
+  const [service, agent] = [await openAt('service'), await openAt('agent')]
+  const verifiers = [manager, service]
+  const verdicts = async (request: () => Request) =>
+    await Promise.all(verifiers.map(async (verifier) => await verdictOf(verifier, request())))
+  const signals = async () => {
+    const request = await proveRequest(agent)
+    return await Promise.all(verifiers.map(async ({ http }) => (await http.peerOf(request()))!.signal))
+  }
+  const renew = async (): Promise<void> => {
+    const [former] = await chainOf(agent)
+    await manager.nodes.renew(agent.id)
+    await until('the new certificate', async () => (await chainOf(agent))[0] !== former)
+  }
+  return { testbed, open, openAt, manager, service, agent, verdicts, signals, renew }
+}
+
+/** A real manager, and a way to sign any proof with the key of one of its nodes. */
+async function openOnDisk() {
+  const directory = tempDir()
+  const manager = await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0', origin: ORIGIN })
+  onTestFinished(manager.close)
+  const joinWith = async (name: string, open: typeof openNode = openNode): Promise<Node> => {
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const node = await open({ directory: join(directory, name), managers: [manager.address], token, origin: ORIGIN })
+    onTestFinished(node.close)
+    return node
+  }
+  const agent = await joinWith('agent')
+  const credentials = await loadCredentials(await openKeyFile(join(directory, 'agent', 'node.key')))
+  const ownKey = keyIn(credentials!.privateKey)
+  const sample = await proofOf(agent)
+  const forge = async (header: object, claims: object = {}, key: KeyObject | Uint8Array = ownKey): Promise<string> => {
+    const payload = { ...decodeJwt(sample), jti: randomUUID(), iat: Date.now() / 1000, ...claims }
+    return await new CompactSign(Buffer.from(JSON.stringify(payload)))
+      .setProtectedHeader({ alg: 'ES256', ...decodeProtectedHeader(sample), ...header })
+      .sign(key)
+  }
+  return { manager, agent, joinWith, sample, forge }
+}
+
+const keyIn = (der: Uint8Array): KeyObject => createPrivateKey({ key: Buffer.from(der), format: 'der', type: 'pkcs8' })
+
+describe('the time of a proof', () => {
+  it('ends after a minute', async () => {
+    const { testbed, agent, verdicts } = await openCluster()
+    const [early, late] = [await proveRequest(agent), await proveRequest(agent)]
+    await testbed.advance(40_000)
+    expect(await verdicts(early)).toEqual([agent.id, agent.id])
+    await testbed.advance(21_000)
+    expect(await verdicts(late)).toEqual(['PROOF_EXPIRED', 'PROOF_EXPIRED'])
+  })
+
+  it('keeps a restarted verifier from taking a proof again', async () => {
+    const { open, openAt, manager, service, agent, verdicts } = await openCluster()
+    const used = await proveRequest(agent)
+    expect(await verdicts(used)).toEqual([agent.id, agent.id])
+    await service.close()
+    const restarted: (Manager | Node)[] = [await openAt('service')]
+    expect(await verdictOf(restarted[0]!, used())).toBe('PROOF_EXPIRED')
+    await manager.close()
+    restarted.push(await open())
+    expect(await verdictOf(restarted[1]!, used())).toBe('PROOF_EXPIRED')
+    for (const verifier of restarted) expect(await verdictOf(verifier, (await proveRequest(agent))())).toBe(agent.id)
+  })
+
+  it('is unknown to a node that has not reached a manager since its start', async () => {
+    const { testbed, openAt, manager, service, agent } = await openCluster()
+    await service.close()
+    await manager.close()
+    const verdict = verdictOf(await openAt('service'), (await proveRequest(agent))())
+    await testbed.advance(5000)
+    expect(await verdict).toBe('PROOF_TIME_UNKNOWN')
+  })
+
+  it('is waited for if the proof is dated ahead, so that no restart comes before it', async () => {
+    const { manager, agent, forge } = await openOnDisk()
+    const at = Date.now() + 300
+    expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 })))).toBe(agent.id)
+    expect(Date.now()).toBeGreaterThanOrEqual(at)
+    expect(await verdictOf(manager, requestWith(await forge({}, { iat: at / 1000 + 59 })))).toBe('PROOF_EXPIRED')
+  })
+
+  it("is the manager's on nodes whose clocks are five minutes off", async () => {
+    const { manager, joinWith } = await openOnDisk()
+    const openOff = (ms: number): typeof openNode => {
+      const clock = { now: () => Date.now() + ms, sleep: systemClock.sleep }
+      return async (options) => await openNodeWith(options, { clock })
+    }
+    const nodes = [await joinWith('fast', openOff(5 * MINUTE_MS)), await joinWith('slow', openOff(-5 * MINUTE_MS))]
+    // A proof from the first round trip after the start of a verifier may seem older than that start.
+    for (const sender of nodes)
+      for (const verifier of [manager, ...nodes])
+        await expect.poll(async () => await verdictOf(verifier, (await proveRequest(sender))())).toBe(sender.id)
+  })
+})
+
+describe('the signer of a proof', () => {
+  it('is refused at once after its eviction, and its signal aborts', async () => {
+    const { manager, agent, verdicts, signals } = await openCluster()
+    const [late, accepted] = [await proveRequest(agent), (await proveRequest(agent))()]
+    const unasked = await manager.http.peerOf(accepted)
+    const [atManager, atService] = await signals()
+    await manager.nodes.evict(agent.id)
+    expect(atManager?.reason).toMatchObject({ code: 'PEER_EVICTED' })
+    expect(unasked?.signal.aborted).toBe(true)
+    expect(await verdictOf(manager, accepted)).toBe('PEER_EVICTED')
+    await expect.poll(() => atService?.aborted).toBe(true)
+    expect(await verdicts(late)).toEqual(['PEER_EVICTED', 'PEER_EVICTED'])
+    await agent.closed
+    await expect(proveRequest(agent)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
+  })
+
+  it('has one signal for all requests, which aborts when the verifier is closed', async () => {
+    const { manager, service, signals } = await openCluster()
+    const first = await signals()
+    const listeners = first.map((signal) => getEventListeners(signal, 'abort').length)
+    for (let count = 0; count < 20; count += 1) for (const signal of await signals()) expect(first).toContain(signal)
+    expect(first.map((signal) => getEventListeners(signal, 'abort').length)).toEqual(listeners)
+    await service.close()
+    await manager.close()
+    expect(first.map(({ reason }) => reason as unknown)).toMatchObject([
+      { code: 'MANAGER_NOT_RUNNING' },
+      { code: 'NODE_CLOSED' },
+    ])
+  })
+
+  it('keeps its proof and its signal over a renewal, until the former certificate expires', async () => {
+    const { testbed, agent, verdicts, signals, renew } = await openCluster({ issueFrom: 'intermediate' })
+    const [crossing, open] = [await proveRequest(agent), await signals()]
+    const [leaf = ''] = await chainOf(agent)
+    await renew()
+    await testbed.advance(40_000)
+    expect(await verdicts(crossing)).toEqual([agent.id, agent.id])
+    expect(await verdicts(await proveRequest(agent))).toEqual([agent.id, agent.id])
+    expect(open.map(({ aborted }) => aborted)).toEqual([false, false])
+    const { validTo } = new X509Certificate(Buffer.from(leaf, 'base64'))
+    await testbed.advance(Date.parse(validTo) - testbed.now() + 1000)
+    expect(open.map(({ aborted }) => aborted)).toEqual([true, true])
+  })
+
+  it('cannot use the key of a renewed certificate for new proofs', async () => {
+    const { manager, agent, forge } = await openOnDisk()
+    expect(await verdictOf(manager, requestWith(await forge({})))).toBe(agent.id)
+    const [former] = await chainOf(agent)
+    await manager.nodes.renew(agent.id)
+    await until('the new certificate', async () => (await chainOf(agent))[0] !== former)
+    // The grace of the former certificate is 30 seconds, which this test does not wait for in real time.
+    const { now } = Date
+    onTestFinished(() => {
+      Date.now = now
+    })
+    let aheadMs = 0
+    await until('the refusal', async () => {
+      aheadMs += 35_000
+      Date.now = () => now() + aheadMs
+      const verdict = await verdictOf(manager, requestWith(await forge({})))
+      Date.now = now
+      return verdict === 'PEER_UNKNOWN'
+    })
+  })
+
+  it('is accepted during and after a root rotation, with a header that fits nginx', async () => {
+    const { manager, agent, verdicts, signals } = await openCluster({ issueFrom: 'intermediate' })
+    const open = await signals()
+    const [first] = await chainOf(agent)
+    await manager.root.rotate()
+    const sizes: number[] = []
+    await until('the new certificate', async () => {
+      sizes.push((await proofOf(agent)).length)
+      return (await chainOf(agent))[0] !== first
+    })
+    expect(await verdicts(await proveRequest(agent))).toEqual([agent.id, agent.id])
+    await manager.root.rotated()
+    expect(await verdicts(await proveRequest(agent))).toEqual([agent.id, agent.id])
+    expect(open.map(({ aborted }) => aborted)).toEqual([false, false])
+    expect(Math.max(...sizes)).toBeLessThan(4096)
+  })
+
+  it('loses its signal and its proofs when an exposed root is replaced', async () => {
+    const { manager, agent, verdicts, signals } = await openCluster()
+    const [former, open] = [await proveRequest(agent), await signals()]
+    await manager.root.rotate({ exposed: true })
+    await manager.root.rotated()
+    await expect.poll(() => open.map(({ aborted }) => aborted)).toEqual([true, true])
+    await expect.poll(async () => await verdicts(former)).toEqual(['PEER_UNTRUSTED', 'PEER_UNTRUSTED'])
+  })
+
+  it('is refused with the certificate of its former role, of an operator, or of another cluster', async () => {
+    const { manager, agent, forge } = await openOnDisk()
+    const stranger = (await openCluster()).agent
+    expect(await verdictOf(manager, (await proveRequest(stranger))())).toBe('PEER_UNTRUSTED')
+
+    const { csr, privateKey } = await createPendingKey()
+    const { pem } = await manager.operators.issue({ name: 'alice', csr: Buffer.from(csr).toString() })
+    const certificate = new X509Certificate(pem)
+    const header = { x5c: [certificate.raw.toString('base64')], jwk: certificate.publicKey.export({ format: 'jwk' }) }
+    expect(await verdictOf(manager, requestWith(await forge(header, {}, keyIn(privateKey))))).toMatch(
+      /^PEER_.*_INVALID$/,
+    )
+
+    const { signal } = (await manager.http.peerOf(requestWith(await forge({}))))!
+    await manager.nodes.promote(agent.id)
+    expect(signal.aborted).toBe(true)
+    expect(await verdictOf(manager, requestWith(await forge({})))).toMatch(/^PEER_(WRONG_ROLE|UNKNOWN)$/)
+  })
+})
+
+describe('the format of a proof', () => {
+  it('is a DPoP proof whose signed bytes are text, unlike all else that a node signs', async () => {
+    const { agent } = await openCluster()
+    const proof = await proofOf(agent)
+    const { payload } = await jwtVerify(proof, EmbeddedJWK, { typ: 'dpop+jwt', algorithms: ['ES256'] })
+    expect(payload).toMatchObject({ htm: 'GET', htu: `${ORIGIN}/jobs`, jti: expect.any(String) as string })
+    expect(proof).toMatch(/^eyJ0eXAiOiJkcG9wK2p3dCIs[\w.-]+$/)
+  })
+
+  it('admits no other key, algorithm, type or header', async () => {
+    const { manager, agent, sample, forge } = await openOnDisk()
+    const { x5c = [] } = decodeProtectedHeader(sample)
+    const other = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
+    const [, payload = '', signature = ''] = sample.split('.')
+    const withHeader = (header: object): string =>
+      `${Buffer.from(JSON.stringify({ ...decodeProtectedHeader(sample), ...header })).toString('base64url')}.${payload}.`
+    const malformed = [
+      withHeader({ alg: 'none' }),
+      withHeader({ alg: 'none' }) + signature,
+      await forge({ alg: 'HS512' }, {}, Buffer.from(x5c[0] ?? '', 'base64')),
+      await forge({ typ: 'JWT' }),
+      await forge({ jku: 'https://other.example/keys' }),
+      await forge({ jwk: null }),
+      await forge({ x5c: [] }),
+      await forge({ x5c: [x5c, x5c, x5c, x5c, x5c].flat() }),
+      await forge({}, { jti: 'x'.repeat(65) }),
+      await forge({}, { iat: 'now' }),
+      await forge({}, { qsh: undefined }),
+    ]
+    for (const proof of malformed) expect(await verdictOf(manager, requestWith(proof))).toBe('PROOF_MALFORMED')
+    expect(await verdictOf(manager, requestWith(await forge({}, {}, other)))).toBe('PROOF_FORGED')
+    for (let at = 0; at < sample.length - 1; at += 13) {
+      const flipped = sample.slice(0, at) + (sample[at] === 'A' ? 'B' : 'A') + sample.slice(at + 1)
+      for (const proof of [flipped, sample.slice(0, at)])
+        expect(await verdictOf(manager, requestWith(proof))).toMatch(/^(?!INTERNAL|ERR_)[A-Z_]+$/)
+    }
+    expect(await verdictOf(manager, requestWith(sample))).toBe(agent.id)
+  })
+})
