@@ -88,18 +88,21 @@ export const CLUSTER_ERROR_CODES = [
   'PEER_HUNG_UP',
   // The service does not admit the caller. Cause: Its function `admit` did not return `true`. Remedy: Let `admit` return `true`, and not a promise.
   'PEER_NOT_ADMITTED',
-  // Another node answers at this address. Cause: The address is wrong, or it has passed to another machine. Remedy: Compare the address and the id of the node.
+  // Another node answers at this address. Cause: The address is wrong, or now belongs to another machine. Remedy:
+  // Compare the address and the id of the node.
   'PEER_WRONG_NODE',
   // A node of another zone or role answers at this address. Cause: The address is wrong, or the requested zone or role
   // is wrong. Remedy: Compare the request with the node at that address.
   'PEER_WRONG_ZONE',
   // The body of a request could not be compared with its proof. Cause: A parser has read it, it is too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
   'PROOF_BODY_UNCHECKED',
-  // The proof of a request is not valid at this time. Cause: It is older than a minute or than the start of the verifier, or the clocks of the managers differ. Remedy: Make the proof right before the request.
+  // The proof of a request is not valid at this time. Cause: The proof is older than a minute, or was made before the
+  // verifier started, or the clocks of the managers differ. Remedy: Make the proof right before the request.
   'PROOF_EXPIRED',
   // The key of the certificate has not signed the proof. Cause: The proof was changed. Remedy: Send the header as `http.headers` gave it.
   'PROOF_FORGED',
-  // The header `DPoP` is not the proof of a node. Cause: It was cut, sent twice, or made by other software. Remedy: Send the header once, as `http.headers` gave it.
+  // The header `DPoP` is not the proof of a node. Cause: The header was truncated, sent twice, or made by other
+  // software. Remedy: Send the header once, as `http.headers` gave it.
   'PROOF_MALFORMED',
   // The proof is for another origin, path, query, method or body. Cause: The option `origin` is not the public one, or a proxy rewrites requests. Remedy: Read the reason that `onRefused` gets.
   'PROOF_MISMATCH',
@@ -107,7 +110,8 @@ export const CLUSTER_ERROR_CODES = [
   'PROOF_MISSING',
   // The proof may have been used already. Cause: A client or a proxy has repeated the request. Remedy: Make a new proof for each attempt.
   'PROOF_REPLAYED',
-  // The node cannot verify the time of a proof. Cause: It has not reached a manager since its start. Remedy: See that a manager runs.
+  // The node cannot verify the time of a proof. Cause: The node has not reached a manager since its start. Remedy: Make
+  // sure that a manager is running.
   'PROOF_TIME_UNKNOWN',
   // The proof does not fit the header line of a proxy. Cause: The path of the URL is very long. Remedy: Move data to the query or the body.
   'PROOF_TOO_LARGE',
@@ -168,7 +172,8 @@ export const CLUSTER_ERROR_CODES = [
   // The cluster has a SPIFFE trust domain that differs from the given one. Cause: A typing error. The name is set once.
   // Remedy: Leave the option out, or give that name.
   'TRUST_DOMAIN_DIFFERS',
-  // This operating system or runtime cannot do that. Cause: A task starts a program on Windows, or the runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
+  // This operating system or runtime does not support the operation. Cause: A task starts a program on Windows, or the
+  // runtime lacks or forbids a part of Node. Remedy: The message names the limit; use Node on Linux.
   'UNSUPPORTED_SYSTEM',
   // The command line is wrong. Cause: An option is missing or unknown. Remedy: Run `leastwise help COMMAND`.
   'USAGE',

@@ -88,7 +88,7 @@ function markWrongRole(hot: HotTls, role: Role): void {
   })
 }
 
-/** Requires the node, and the zone and the role if they are given. */
+/** Returns a check that requires this node id, and also the zone and the role if they are given. */
 const requireNode =
   ({ nodeId, zone, role }: AnyCallee): PeerCheck =>
   (peer) => {
@@ -118,7 +118,10 @@ function shareTls(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) =
   }
 }
 
-/** This many single nodes keep their shared agent. An agent that is dropped from the cache still works. */
+/**
+ * The shared agents of at most this many individual nodes are cached. An agent that is dropped from the cache still
+ * works.
+ */
 const MAX_CALLED_NODES = 4096
 
 /** The TLS options that define identity and trust. They come from the node's identity, so callers cannot set them. */

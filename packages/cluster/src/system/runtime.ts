@@ -3,7 +3,7 @@ import { isError } from '@leastwise/base'
 import { ClusterError, codeOf } from '../errors.ts'
 
 const DENIED = 'ERR_ACCESS_DENIED'
-/** No process has a file with this number open. */
+/** A file descriptor number that no process has open. */
 const UNUSED_DESCRIPTOR = 0x7fff_ffff
 
 const deniedError = (what: string, cause: unknown): ClusterError =>
@@ -33,8 +33,8 @@ function requireRuntime(call: string): void {
 }
 
 /**
- * Runs a call that opens a manager, node or journal. A limit of the runtime gives an error that names it, in place of
- * one about the disk.
+ * Runs a call that opens a manager, node or journal. If a limit of the runtime makes the call fail, the error names
+ * that limit instead of reporting a disk problem.
  *
  * @param options - The caller's options, not validated yet. With a `directory`, the call needs durable files.
  */

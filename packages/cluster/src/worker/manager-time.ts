@@ -8,7 +8,7 @@ const FIRST_READING_MS = 5000
 
 /** The manager's time on a node, whose own clock may be wrong. */
 export interface ManagerTime extends Clock {
-  /** Takes a measurement of the manager's clock. Null means that the manager does not tell its time. */
+  /** Records a measurement of the manager's clock. Null means that the manager does not report its time. */
   readonly measure: (skew: ClockSkew | null) => void
   /** Resolves after the first measurement, or when the wait for it is over. Until then `now` is the node's own time. */
   readonly settled: () => Promise<void>
@@ -16,7 +16,7 @@ export interface ManagerTime extends Clock {
   readonly startedAt: () => Promise<number>
 }
 
-/** @param life - Fires when the node ends. */
+/** @param life - Aborts when the node ends. */
 export function createManagerTime(clock: Clock, life: AbortSignal): ManagerTime {
   // The monotonic clock is used, since the system clock is often corrected soon after a machine starts.
   const createdAt = performance.now()

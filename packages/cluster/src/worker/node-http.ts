@@ -29,7 +29,10 @@ export interface NodeHttpOptions {
   readonly time: ManagerTime
 }
 
-/** The proofs of a node. Like its TLS, it relies on the evictions that managers have pushed. */
+/**
+ * Creates the signer and verifier of a node's request proofs. Like the node's TLS, it relies on the evictions that
+ * managers have sent.
+ */
 export function createNodeHttp(
   options: NodeHttpOptions,
 ): Pick<OwnedRequestVerifier, 'end' | 'recheck'> & { readonly http: NodeHttp } {

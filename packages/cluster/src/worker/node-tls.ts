@@ -7,7 +7,10 @@ import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.
 import { signedManagers } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
-/** The TLS and the proofs of a node. They rely on the data that managers have pushed, and never query them. */
+/**
+ * The TLS and the request proofs of a node. They use only the data that managers have already sent, and never query
+ * them.
+ */
 export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
   readonly http: NodeHttp
   /** Call it when the node has a new certificate or trusts other roots. */

@@ -111,7 +111,7 @@ export const clusterCommands: readonly OperatorCommand[] = [
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
       if (mode === 'off') return requestOf(stopAutolock, {})
       if (mode === 'rotate' && given.options['postgres'] === true) {
-        // Replicas get their keys from the environment, so the new key is the first one there.
+        // Replicas read their unlock keys from the environment. The new key is the first one in that list.
         const [unlockKey = ''] = (await import('../flags/postgres-flags.ts')).postgresOptions(given).unlockKey
         return requestOf(rotateAutolock, { unlockKey: typedCredential('unlock key', unlockKey) })
       }

@@ -35,7 +35,7 @@ export interface Identifying {
    * Verifies the chain of an open connection again. @throws IdentityError, including for an issuer that was revoked.
    */
   readonly verify: (socket: TLSSocket, roots: readonly Certificate[]) => PeerIdentity | null
-  /** Verifies a chain that did not come with a connection. It does not check whether an issuer was withdrawn. */
+  /** Verifies a chain that did not come with a connection. It does not check whether an issuer was revoked. */
   readonly verifyChain: (chain: readonly Certificate[], roots: readonly Certificate[]) => PeerIdentity
   /** @throws IdentityError `PEER_ISSUER_REVOKED` if the peer's issuer was revoked, before or after it connected. */
   readonly issuerCounts: Authorizer

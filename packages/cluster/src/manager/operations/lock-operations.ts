@@ -32,7 +32,8 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
       // An earlier call in the queue may have changed the lock meanwhile.
       check()
       if (engine.replicas !== undefined) {
-        // Nothing finishes this change later, so a failure must reach the caller, who must have the key by then.
+        // The caller must supply the key. No background job finishes this change, so the call can fail after the key
+        // has become valid.
         if (given === undefined) throw new ClusterError('USAGE', 'replicas create no unlock key; give the new one')
         await engine.replicas.keepOnlyKey(unlockKey, store.snapshot)
         // The new identity is written only after the old unlock key has lost its access to the log.

@@ -48,7 +48,10 @@ async function recordSuperseded(times: Map<string, number>, { store, clock, sign
   }
 }
 
-/** Verifies proofs by the members in the log. A proof that crosses a renewal of its node stays valid. */
+/**
+ * Creates a verifier that checks proofs against the members in the log. A proof stays valid if its node renews while
+ * the request is in transit.
+ */
 export function createManagerProofs(options: ManagerProofsOptions): OwnedRequestVerifier {
   const { origins, store, identifying, standing, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
@@ -56,7 +59,7 @@ export function createManagerProofs(options: ManagerProofsOptions): OwnedRequest
   const supersededAt = new Map<string, number>()
   if (origins.length > 0) recordSuperseded(supersededAt, options).catch(() => undefined)
 
-  /** A certificate leaves the node's list when its key is withdrawn, and when the role of the node changes. */
+  /** A certificate is removed from the node's list when its key is revoked, and when the node's role changes. */
   const isOnlyRenewed = ({ nodeId, serial, fingerprint = '' }: PeerIdentity, madeAt: number | null): boolean =>
     nodeOf(store.state().membership, nodeId)?.certificates.some((each) => each.serial === serial) === true &&
     (madeAt === null || madeAt <= (supersededAt.get(fingerprint) ?? -Infinity) + SUPERSEDED_GRACE_MS)

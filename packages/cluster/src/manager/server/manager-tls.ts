@@ -7,8 +7,8 @@ import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { createManagerProofs, type ManagerProofsOptions } from './manager-proofs.ts'
 
 /**
- * A manager's TLS and its verifier of proofs, for the services of its host. A member node is identified by its
- * certificate. Every other peer is anonymous.
+ * A manager's TLS and its verifier of request proofs, for the application's own services. A member node is identified
+ * by its certificate. Every other peer is anonymous.
  */
 export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 'tls'>, RequestVerifier {
   readonly adopt: (identity: ManagerIdentity) => void

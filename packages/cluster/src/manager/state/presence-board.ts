@@ -61,7 +61,7 @@ export interface PresenceBoard {
   readonly isCurrent: () => boolean
   /** The other manager that reports the node as connected, or null. */
   readonly managerOf: (nodeId: string) => string | null
-  /** Whether this manager has a current report of another one. */
+  /** Whether this manager has a current report from the given other manager. */
   readonly isReporting: (managerId: string) => boolean
   /** Makes each `watchHere` yield the current list again. */
   readonly repeat: () => void

@@ -13,7 +13,7 @@ export interface BufferedRequest {
 
 const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304])
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
-/** The global `fetch` gives up after the same silence. */
+/** The timeout for a connection without any data. The global `fetch` has the same timeout. */
 const IDLE_MS = 300_000
 
 function responseOf(message: IncomingMessage, url: string, { redirect }: BufferedRequest): Response {

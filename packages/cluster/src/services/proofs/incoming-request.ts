@@ -7,11 +7,11 @@ import type { RequestVerifier } from './proof-types.ts'
 type AnyRequest = Parameters<RequestVerifier['peerOf']>[0]
 type NodeRequest = Exclude<AnyRequest, Request>
 
-/** What a verifier needs of a request, whichever server made it. */
+/** The parts of a request that a verifier needs, independent of the kind of server. */
 export interface IncomingRequest {
   readonly method: string
   readonly pathAndQuery: string
-  /** Null without the header. */
+  /** The value of the header `DPoP`; null if it is missing. */
   readonly proof: string | null
   /** The IP address of the connection; empty if it is not known. */
   readonly address: string

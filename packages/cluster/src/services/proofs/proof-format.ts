@@ -10,20 +10,22 @@ import type { ProofTarget } from './proof-url.ts'
 
 export const PROOF_HEADER = 'dpop'
 const TYPE = 'dpop+jwt'
-/** Nodes have P-256 keys. The algorithm never comes from the proof. */
+/**
+ * The only accepted signature algorithm, because nodes have P-256 keys. The algorithm is never taken from the proof.
+ */
 const ALGORITHM = 'ES256'
 const CURVE = { name: 'ECDSA', namedCurve: 'P-256' }
 
-/** By default, nginx accepts header lines of 8 KiB. */
+/** The size limit of a proof. By default, nginx accepts header lines of 8 KiB. */
 // Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
 const MAX_PROOF_CHARS = 8000
-/** A leaf, two intermediates and the root. */
+/** The longest chain in a proof: a leaf, two intermediates and the root. */
 const MAX_CERTIFICATES = 4
 
 const COMPACT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
 const PROOF_ID = /^[\w-]{16,64}$/
 
-/** What a node says about one request. */
+/** The claims that a node signs for one request. */
 export interface Claims {
   /** The random id of the proof. */
   readonly jti: string
@@ -55,7 +57,7 @@ function checkSize(proof: string): void {
     throw new ClusterError('PROOF_TOO_LARGE', `the proof has over ${MAX_PROOF_CHARS} characters; use a shorter path`)
 }
 
-/** The last 65 bytes of a P-256 key in DER are its uncompressed point. */
+/** Returns the uncompressed point of a P-256 key, which is the last 65 bytes of its DER. */
 const pointOf = ({ publicKey }: Certificate): Buffer<ArrayBuffer> => Buffer.from(publicKey.subarray(-65))
 
 function jwkOf(leaf: Certificate) {
@@ -103,7 +105,10 @@ export async function createProofSigner(identity: {
   }
 }
 
-/** Checks the size and the form of a proof, and returns its first part. A doubled header fails by its comma. */
+/**
+ * Checks the size and the form of a proof, and returns its JWT header. An HTTP header that was sent twice fails the
+ * check, because it contains a comma.
+ */
 export function headerOf(proof: string): string {
   checkSize(proof)
   if (!COMPACT_FORM.test(proof)) throw malformed('is not one signed JWT')
@@ -126,7 +131,7 @@ export function parseChain(header: string): readonly [Certificate, ...Certificat
   const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
   if (typ !== TYPE || alg !== ALGORITHM || !isChain(x5c) || Object.keys(others).length > 0)
     throw malformed('has another type, algorithm or header')
-  // The copy keeps a cached certificate from holding on to Node's pool of buffers.
+  // The bytes are copied, so that a cached certificate does not keep Node's buffer pool in memory.
   const [leaf, ...issuers] = x5c.map((der) => parseCertificate(new Uint8Array(Buffer.from(der, 'base64'))))
   const isItsKey = ([name, value]: readonly [string, string]): boolean => Reflect.get(Object(jwk), name) === value
   if (leaf?.keyType !== 'p256' || !Object.entries(jwkOf(leaf)).every(isItsKey))

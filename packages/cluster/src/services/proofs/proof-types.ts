@@ -3,7 +3,7 @@ import type { Http2ServerRequest } from 'node:http2'
 import type { Peer } from '../service-connections.ts'
 import type { Refusal } from '../service-types.ts'
 
-/** The node that has proven a request. */
+/** The node that has signed a request. */
 export interface RequestPeer extends Peer {
   /**
    * Aborts when the node is evicted or changes its role, when the certificate of the proof expires or is withdrawn, and
@@ -68,11 +68,13 @@ export interface RequestVerifier {
   ) => Promise<RequestPeer | null>
 }
 
-/** Proves the requests of a node, also through a proxy that ends TLS, and verifies those of other nodes. */
+/**
+ * Signs the requests of a node and verifies those of other nodes. This also works through a proxy that terminates TLS.
+ */
 export interface NodeHttp extends RequestVerifier {
   /**
    * Like the global `fetch`, with a proof of the method, the URL and the body. It reads the whole body before it sends.
-   * It heeds `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
+   * It uses `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
    *
    * A redirect is returned and not followed, because a proxy could otherwise get a proof for any URL.
    *

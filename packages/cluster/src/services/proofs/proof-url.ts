@@ -1,4 +1,4 @@
-/** A URL in the two parts that a proof binds. Both are normalized. */
+/** The two parts of a URL that a proof covers. Both are normalized. */
 export interface ProofTarget {
   /** The URL without its query. */
   readonly resource: string

@@ -21,7 +21,7 @@ export interface ProvenSigner {
   readonly to: number
 }
 
-/** How a manager or node decides whose proofs it accepts. */
+/** The rules by which a manager or node decides whose proofs it accepts. */
 export interface SignerRules {
   readonly roots: ChangingTrust<Roots>
   /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
@@ -52,7 +52,7 @@ export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSig
     maxSize: CACHED_CHARS,
     sizeCalculation: (_signer, header) => header.length,
   })
-  /** One entry for each certificate whose signal the host has asked for. */
+  /** One entry for each certificate whose abort signal the application has requested. */
   const watched = new Map<string, { readonly signal: AbortSignal; readonly recheck: () => void }>()
 
   const isCurrent = ({ roots, from, to }: ProvenSigner, trusted: Roots): boolean => {
@@ -108,7 +108,7 @@ export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSig
       const known = cache.get(header)
       const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(header, roots)
       const claims = await verifySignature(proof, signer.key)
-      // Certificates are public, so a chain is cached only after its key has signed.
+      // Certificates are public, so a chain is cached only after a signature with its key was verified.
       if (signer !== known) cache.set(header, signer)
       return { signer, claims }
     },

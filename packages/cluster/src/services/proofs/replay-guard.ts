@@ -3,11 +3,14 @@ import { ClusterError } from '../../errors.ts'
 // Limit (Proofs of requests): age of a proof | $ | `PROOF_EXPIRED`
 export const PROOF_LIFETIME_MS = 60_000
 
-/** How many ids a generation holds before it replaces the older one. Each node has two generations. */
+/**
+ * The limits on stored proof ids. Each node's ids are kept in two sets (generations). When the newer set is full, it
+ * replaces the older one.
+ */
 export interface ReplayLimits {
-  /** For one node. */
+  /** The size limit of one node's set. */
   readonly share: number
-  /** For one node, while all nodes together have more than `total` ids. */
+  /** The size limit of one node's set while all nodes together have more than `total` ids. */
   readonly leastShare: number
   readonly total: number
 }
@@ -42,14 +45,17 @@ export interface ReplayGuard {
 }
 
 /**
- * When ids of a node are dropped, its proofs up to their time are refused from then on. So no proof is taken twice, a
- * new proof is always taken, and a node that sends many proofs affects only its own delayed ones.
+ * Creates a guard against replayed proofs. When a node's ids are dropped, its proofs up to the time of those ids are
+ * refused from then on. So no proof is accepted twice, and a new proof is always accepted. A node that sends many
+ * proofs affects only its own delayed proofs.
  */
 export function createReplayGuard({ share, leastShare, total }: ReplayLimits = LIMITS): ReplayGuard {
   const nodes = new Map<string, UsedProofs>()
   let size = 0
   let sweptAt = -Infinity
-  /** The time of the newest proof of any node that was dropped whole. It matters only if the clock is set back. */
+  /**
+   * The time of the newest proof of any node whose whole record was dropped. It matters only if the clock is set back.
+   */
   let forgotten = -Infinity
 
   const rotate = (used: UsedProofs): void => {

@@ -43,7 +43,7 @@ export interface OwnedRequestVerifier extends RequestVerifier {
 interface Accepted {
   readonly signer: ProvenSigner
   readonly claims: Claims
-  /** Resolves with the digest of the body that was read from the request, or that the host has passed. */
+  /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
   bodyDigest?: Promise<string>
 }
 
@@ -109,7 +109,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
       judge(signer, madeAt)
     }
     replays.take({ nodeId: signer.peer.nodeId, id: claims.jti, madeAt }, clock.now())
-    // No proof is accepted before its time. So every accepted proof is older than the next start of this verifier.
+    // A proof is never accepted before its own timestamp. So every accepted proof is older than the next start of this
+    // verifier.
     while (clock.now() < madeAt) {
       checkTime(madeAt, clock.now(), startedAt)
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })
@@ -136,7 +137,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
       return createPeer(signer.peer, () => signers.signalOf(signer))
     } catch (error) {
       const [peer, code, { address }] = [viewOf(found.peer), codeOf(error) ?? 'INTERNAL', request]
-      // A request without a proof is normal while a host still accepts its former token.
+      // A request without a proof causes no event, because the application may still accept its former way of
+      // authentication.
       if (request.proof !== null && !found.isAnnounced)
         announce({ event: 'peer-refused', code, from: address, ...peer })
       found.isAnnounced = true
@@ -155,7 +157,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
   }
 }
 
-/** What is known about a request, also if it was refused. */
+/** The facts that are known about a request, even if it was refused. */
 interface Found {
   peer: PeerIdentity | null
   isAnnounced: boolean

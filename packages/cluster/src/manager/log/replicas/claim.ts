@@ -48,7 +48,7 @@ export const isClaimed = (claim: Rows): boolean => claim.has(CLUSTER)
 
 /** The content of the row of an unlock key. */
 interface KeyRow extends ClusterIds, KeyPin {
-  /** The ids of the retired unlock keys. A replica that still has one must not admit it again. */
+  /** The ids of the retired unlock keys. A replica that still has such a key must not give it access again. */
   readonly retired: readonly string[]
 }
 
@@ -140,9 +140,9 @@ export const wrongKey = (): RaftLogError =>
   )
 
 /**
- * Opens the log with the first of the keys that is in force.
+ * Opens the log with the first of the unlock keys that is still valid.
  *
- * @param anchored - What an anchor demands of the log, or null.
+ * @param anchored - The position that the rollback anchor requires of the log, or null.
  * @throws RaftLogError `KEYS_WRONG`, `RECORD_NOT_AUTHENTIC`
  */
 export async function openClaimedLog(
@@ -177,7 +177,10 @@ export async function switchToKey(claimed: ClaimedLog, key: ReplicaKey, signal: 
   await log.membership.become(key, { signal })
 }
 
-/** Removes all other unlock keys. That changes the data key, so the row of the remaining key gets the new pin. */
+/**
+ * Removes all other unlock keys. That changes the data key, so the row of the remaining unlock key gets the new data
+ * key's fingerprint.
+ */
 export async function retireOtherKeys(
   claimed: ClaimedLog,
   snapshot: SnapshotSource,
@@ -195,7 +198,7 @@ export async function retireOtherKeys(
   await write(...retired.map((id) => ({ kind: 'delete', key: keyRowOf(id) }) as const))
 }
 
-/** The messages of a shared log name etcd. This names the right store in them, and returns the same error. */
+/** Replaces "etcd" with "PostgreSQL" in the message of an error from the shared log, and returns the same error. */
 export function namePostgres(error: unknown): unknown {
   if (error instanceof EtcdLogError || error instanceof RaftLogError)
     error.message = error.message.replaceAll(/\betcd\b/g, 'PostgreSQL')

@@ -5,10 +5,10 @@ import { codeOf } from '../../../errors.ts'
 // An anchor keeps the head of a log on disk. For replicas, `sequence` is the number of frames, `offset` the generation
 // of the data key, and the one ring is the mark of that key's pin.
 
-/** Each conflict means that another replica has advanced the anchor. */
+/** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
 const MAX_TRIES = 16
 
-/** What a log must hold, by an anchor. */
+/** The data key and the position that the log must have, according to a rollback anchor. */
 export interface Anchored {
   readonly pin: KeyPin
   readonly remembered: LogHead
@@ -34,7 +34,8 @@ export async function advanceAnchor(
     const stored = await anchor.read({ signal })
     const { frames, index, term, tag } = await log.refresh({ signal })
     const { generation, mark } = log.membership.pin
-    // A replica of an earlier epoch reads a history that the operator has given up.
+    // This replica belongs to an earlier epoch. The operator has abandoned its history, so it must not change the
+    // anchor.
     if (stored !== null && stored.epoch > epoch) return
     if (stored?.epoch === epoch && (stored.sequence > frames || stored.offset > generation)) return
     if (stored?.epoch === epoch && stored.sequence === frames && stored.offset === generation) return

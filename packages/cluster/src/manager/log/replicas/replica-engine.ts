@@ -78,15 +78,15 @@ export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
   readonly sightingsFile: SightingsFile
 }
 
-/** What a replica needs beside its log. */
+/** The dependencies of a replica, in addition to its log. */
 export interface ReplicaPorts {
   /** Opens another client, which creates the tables again if they are gone. */
   readonly connect: () => EtcdClient
-  /** Gives the position of the log to the anchor, if there is one. */
+  /** Saves the log's position in the rollback anchor, if there is one. */
   readonly remember: (signal: AbortSignal) => Promise<void>
 }
 
-/** The engine for identical replicas of one manager. */
+/** Creates the log engine and the keys for identical replicas of one manager. */
 export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: ReplicaPorts): ReplicaParts {
   const { client, log, nodeId } = claimed
   let { key } = claimed

@@ -66,7 +66,10 @@ export interface AwayCounts {
   readonly isStillAway: (nodeId: string) => boolean
 }
 
-/** A worker that stops shows as disconnected while its tasks have their grace periods. */
+/**
+ * Returns the longest grace period of a node's tasks. A stopping worker appears as disconnected while its tasks use
+ * that time.
+ */
 function stopGraceOf({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
   for (const task of valuesOf(tasksOn(tasks, nodeId)))
@@ -98,7 +101,7 @@ export function createAwayCounts(
 
   /** Returns how much of the elapsed time counts as absence of the node. */
   const countedFor = (nodeId: string, count: Count, passedMs: number): number => {
-    // A silent manager may be cut off from the log, and still serve the node.
+    // A manager that sends no reports may be unable to reach the log, but may still serve the node.
     if (count.manager !== null && presence.isReporting(count.manager)) count.manager = null
     const { heardAt } = presence.seen(nodeId)
     if (!count.isCounting || heardAt !== count.heardAt) {
@@ -150,7 +153,7 @@ export function createAwayCounts(
         const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
         const returnMs = notAfter !== null && notAfter < now ? RECOVERY_MS : Math.min(removeAfterMs, RETURN_MS)
         const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_MS)
-        // The first comparison saves a look at the tasks of most nodes.
+        // The first comparison avoids reading the tasks of most nodes.
         const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + stopGraceOf(state, nodeId)
         if (isOver && undisturbedMs >= returnMs) findings.due.push(nodeId)
         else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })

@@ -37,7 +37,7 @@ async function found(client: EtcdClient, key: ReplicaKey, { ownCa, signal }: Fou
   await claimDatabase(client, { ...cluster, state, index: 1n }, key, signal)
 }
 
-/** The errors by which a log shows that it does not continue what the anchor has. */
+/** The error codes which show that the log does not continue from the position in the rollback anchor. */
 const NOT_ANCHORED = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_AUTHENTIC']
 
 /** Opens the log under the first key, unless a stop mark or the anchor shows a rollback that is not accepted. */
@@ -49,11 +49,12 @@ async function openLog(
 ): Promise<ClaimedLog & Pick<ReplicaPorts, 'remember'>> {
   const [first] = keys
   const { signal } = founding
-  // The anchor is read first, so a good database is never behind it.
+  // The anchor is read before the database, so a database that was not rolled back is never older than the anchor.
   const head = (await anchor?.read({ signal })) ?? null
   let claim = await readClaim(client, signal)
   const mark = stopMarkIn(claim)
-  // The database could show an old mark again. The epoch of an anchor is accepted only once.
+  // With an anchor, the number to accept is the anchor's next epoch, which works only once. The database could present
+  // an old stop mark again.
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
   if (mark !== null && !isAccepted) throw rolledBack(number)

@@ -16,8 +16,9 @@ export interface PostgresLogOptions {
   /** The id of the cluster that the database must hold. An emptied database is then refused, and gets no new cluster. */
   readonly clusterId?: string
   /**
-   * One anchor for all replicas, out of the database's reach, such as `remoteAnchor(…)` of `leastwise/raftlog`. It is
-   * advanced at each start, and before a change that takes a right away is acknowledged. An older database is refused.
+   * One rollback anchor for all replicas, such as `remoteAnchor(…)` from `leastwise/raftlog`. It must be stored outside
+   * the database. It records the log's position at each start, and before a change that revokes a right is
+   * acknowledged. An older database is then refused.
    */
   readonly anchor?: RollbackAnchor
   /**

@@ -10,7 +10,7 @@ export interface ReplicaLog {
   readonly clusterId: string | null
   /** Remembers the position of the log outside the database; null for none. */
   readonly rollbackAnchor: RollbackAnchor | null
-  /** The number of the refusal that the operator overrides, or null. */
+  /** The number of the rollback that the operator has accepted, or null. */
   readonly acceptRollback: number | null
 }
 
