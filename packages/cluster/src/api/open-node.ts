@@ -55,7 +55,8 @@ export interface Node extends AsyncDisposable {
    *
    * If it rejects, the node is closed and keeps its identity: open it again and repeat the call, or evict it.
    *
-   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`.
+   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`;
+   * `USAGE` with the option `multiProcess`, and the node then stays open.
    *
    * @example
    * ```ts
@@ -98,7 +99,8 @@ export async function openNodeWith(
   options: NodeOptions,
   ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
 ): Promise<Node> {
-  const { signal, onEvent } = validateNodeOptions(options)
+  const { signal, onEvent, multiProcess = false } = validateNodeOptions(options)
+  const run = multiProcess ? (await import('../worker/processes/run-shared-node.ts')).runSharedNode : runNode
   const stop = createSharedAbort()
   let takeHandler = (_handler: TaskHandler): void => undefined
   const handler = new Promise<TaskHandler>((given) => {
@@ -118,7 +120,7 @@ export async function openNodeWith(
   const events = createEventStream<NodeAnnouncement>('node', onEvent, ports.clock?.now)
   const networkKeys = createNetworkKeyBoard()
   let leaves = false
-  const ended = runNode({
+  const ended = run({
     ...resolveNodeOptions(options),
     handler,
     announce: events.announce,
@@ -179,6 +181,11 @@ export async function openNodeWith(
     closed,
     close: end,
     leave: async () => {
+      if (multiProcess)
+        throw new ClusterError(
+          'USAGE',
+          'a node with the option multiProcess cannot leave, since other processes may use it; close them all, and open it without the option to leave',
+        )
       leaves ||= !stop.signal.aborted
       await end()
       if ((await ended) === 'evicted') return

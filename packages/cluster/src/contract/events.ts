@@ -177,6 +177,11 @@ export type NodeAnnouncement =
       readonly notBefore: number
       readonly notAfter: number
     }
+  /**
+   * With the option `multiProcess`: this process now holds the session and runs the tasks, or follows the process that
+   * does.
+   */
+  | { readonly event: 'process-role'; readonly role: 'follower' | 'holder' }
   /** The node could not join through this manager, and tries again. */
   | { readonly event: 'join-failed'; readonly code: string; readonly address: string; readonly retryInMs: number }
   | Told<Exclude<AgentEvent, { readonly type: 'managers' | 'renewal-scheduled' | 'renewed' | 'trust-bundle' }>>

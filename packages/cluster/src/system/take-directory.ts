@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { ClusterError } from '../errors.ts'
 import { holdSocket } from './listen-alone.ts'
 import { workerSocket } from './socket-paths.ts'
@@ -7,10 +8,15 @@ import { workerSocket } from './socket-paths.ts'
  * files.
  *
  * @param shown - The directory's name in error messages.
+ * @param onConnection - Serves other processes of the same node. By default they get no answer.
  * @returns a function that releases the directory.
  */
-export async function takeDirectory(dataDirectory: string, shown: string = dataDirectory): Promise<() => void> {
-  const leave = await holdSocket(workerSocket(dataDirectory))
+export async function takeDirectory(
+  dataDirectory: string,
+  shown: string = dataDirectory,
+  onConnection?: (caller: Socket) => void,
+): Promise<() => void> {
+  const leave = await holdSocket(workerSocket(dataDirectory), onConnection)
   if (leave === null) throw new ClusterError('ALREADY_RUNNING', `another worker runs in ${shown}; stop it first`)
   return leave
 }

@@ -14,6 +14,7 @@ import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/
 import { serveCluster } from '../manager/startup/serve.ts'
 import type { Serving } from '../manager/startup/serving.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
+import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
 import type { createSourceCalls } from './source-calls.ts'
@@ -59,7 +60,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
       )
     signal.throwIfAborted()
     const path = resolve(settings.directory)
-    const leave = take(`the manager in ${path}`)
+    const leave = await waitForDirectory({ ...settings, clock }, () => take(`the manager in ${path}`))
     const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
     const stopped = new AbortController()
     let rootSigner: LocalRootSigner | null = null

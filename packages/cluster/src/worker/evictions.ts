@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity'
 import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { AnnounceNode } from '../contract/events.ts'
+import type { NodeSettings } from './node-settings.ts'
 
 const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions')
 
@@ -11,7 +11,7 @@ const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions
 export async function openEvictions(
   dataDirectory: string,
   credentials: NodeCredentials,
-  announce: AnnounceNode,
+  { announce, observer }: Pick<NodeSettings, 'announce' | 'observer'>,
 ): Promise<HeldEvictions> {
   const clusterId = parseClusterId(credentials.clusterId)
   const file = await openEvictionFile(pathIn(dataDirectory), { clusterId })
@@ -26,7 +26,10 @@ export async function openEvictions(
     clusterId,
     verifier: systemVerifier,
     digest: systemDigest,
-    save: file.save,
+    save: async (view) => {
+      observer?.onEvictions(view)
+      await file.save(view)
+    },
     ...(kept === null ? {} : { view: kept }),
   })
 }

@@ -115,7 +115,10 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     // directory, and so obtain the node's next key.
     const home = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
     const removeDirectory = undo
-    const leave = await waitForDirectory(settings, async () => await takeDirectory(home.path, directory))
+    const leave = await waitForDirectory(
+      settings,
+      async () => await takeDirectory(home.path, directory, settings.observer?.onConnection),
+    )
     undo = () => {
       leave()
       removeDirectory()
@@ -155,7 +158,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     const kept = async () => {
       const recoveryFile = await openKey(recoveryPath)
       const recoveryKey = await loadRecoveryKey(recoveryFile)
-      const evictions = await openEvictions(home.path, credentials, announce)
+      const evictions = await openEvictions(home.path, credentials, settings)
       return { recoveryFile, recoveryKey, evictions, history: await openTaskHistory(home.path) }
     }
     const { recoveryFile, recoveryKey, evictions, history } = await kept().catch(async (error: unknown) => {

@@ -35,6 +35,18 @@ export interface NodeOptions {
   readonly managers: readonly string[] | (() => readonly string[])
   /** The join token, needed the first time. */
   readonly token?: string
+  /**
+   * Lets several processes of one user and machine open this directory, such as the workers of `node:cluster` or pm2.
+   * Give each the same options, and call `run` in each. One holds the session, renews the certificate and runs the
+   * tasks. The others follow it, and one takes over when it ends; its tasks end with it. The event `process-role` says
+   * which is which.
+   *
+   * - `http.peerOf` takes a proof once in each process, as with replicas.
+   * - A value of `secrets.get` counts as taken up for the whole node. Use `secrets.watch` if a rotation has to wait for
+   *   each process.
+   * - `leave`, the option `trust`, testbeds, Windows and a directory that other users can write are refused.
+   */
+  readonly multiProcess?: boolean
   /** The node's name in lists. The default is the host name of this machine. */
   readonly name?: string
   /**
@@ -61,6 +73,7 @@ export interface NodeOptions {
 const OPTIONS = {
   directory: 'the path of a directory',
   managers: 'anything',
+  multiProcess: 'true or false?',
   name: 'a string?',
   onEvent: 'a function?',
   origin: 'a string or a list of strings?',

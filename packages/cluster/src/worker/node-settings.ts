@@ -1,6 +1,7 @@
+import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type { Writable } from 'node:stream'
-import type { Clock, HeldEvictions } from '@leastwise/identity'
+import type { Clock, ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { LinkOptions, PendingKey, RunAgentOptions } from '@leastwise/swarm/node'
 import type { AnnounceNode } from '../contract/events.ts'
@@ -26,6 +27,16 @@ export interface JoinedNode {
   readonly tls: ServiceTls
   readonly http: NodeHttp
   readonly secrets: NodeSecrets
+}
+
+/** Hears each change that the other processes of a node have to follow. */
+export interface NodeObserver {
+  /** Another process has connected to the socket in the node's directory. */
+  readonly onConnection: (caller: Socket) => void
+  readonly onCredentials: (credentials: NodeCredentials) => void
+  readonly onEvictions: (view: EvictionView) => void
+  readonly onFormerRoots: (drain: boolean) => void
+  readonly onClockSkew: (skew: ClockSkew | null) => void
 }
 
 /** What a node needs to join and to work. An option that needs no conversion reaches its user as it was given. */
@@ -56,6 +67,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly announce: AnnounceNode
   /** Called once, when the node has its identity. */
   readonly joined?: (node: JoinedNode) => void
+  readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
   /** Is asked when `signal` has fired. If it returns true, the node leaves the cluster after its tasks have ended. */

@@ -25,7 +25,7 @@ import { createAdmission } from './trust/admission.ts'
 export const evictedError = (): SwarmError =>
   new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; to join again, start it with a new token')
 
-const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
+export const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
 
 const description = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
   hostname: name,
@@ -46,7 +46,7 @@ const description = (labels: NodeDescription['labels'], name = hostname()): Node
  */
 export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
   const { directory, serveAt, share, handler, echo = null, announce, joined } = settings
-  const { openHome = openNodeDirectory, openLink, clock = systemClock } = settings
+  const { openHome = openNodeDirectory, openLink, clock = systemClock, observer } = settings
   const over = new AbortController()
   const refused = new AbortController()
   const signal = AbortSignal.any([settings.signal, refused.signal])
@@ -130,8 +130,14 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         saveCredentials: home.saveCredentials,
         saveManagers: home.saveManagers,
         ...(settings.onNetworkKeys === undefined ? {} : { onNetworkKeys: settings.onNetworkKeys }),
-        onFormerRoots: own.onFormerRoots,
-        onManagerTime: time.measure,
+        onFormerRoots: (drain) => {
+          own.onFormerRoots(drain)
+          observer?.onFormerRoots(drain)
+        },
+        onManagerTime: (skew) => {
+          time.measure(skew)
+          observer?.onClockSkew(skew)
+        },
         onDeparture: departure.onDeparture,
         ...linksToManagers(policy, openLink),
         clock,
@@ -139,7 +145,10 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         signal: session.signal,
       })
       for await (const event of agent) {
-        if (event.type === 'renewed' || event.type === 'trust-bundle') own.adopt(event.credentials)
+        if (event.type === 'renewed' || event.type === 'trust-bundle') {
+          own.adopt(event.credentials)
+          observer?.onCredentials(event.credentials)
+        }
         const announcement = announcementOf(event)
         if (announcement !== null) announce(announcement)
         if (event.type === 'disconnected' && event.code === 'MANAGER_UNTRUSTED') reportToken?.()

@@ -125,12 +125,16 @@ export async function runManager(given: Given, profile: Profile): Promise<number
     unlockKey: (isLocked) => (isLocked ? 'wait' : null),
     command,
     signal: stop.signal,
+  }).catch((error: unknown) => {
+    // The command was told to stop while it waited for its directory or for another manager.
+    if (stop.signal.aborted && error === stop.signal.reason) return null
+    throw error
   })
-  if (profile.givesHints && given.options['json'] !== true) {
+  if (manager !== null && profile.givesHints && given.options['json'] !== true) {
     if (manager.serving() === null) process.stdout.write(whileLocked(directory))
     else if (isNew && settings.join === null) process.stdout.write(afterFounding(directory))
   }
-  const failure = await manager.ended
+  const failure = (await manager?.ended) ?? null
   if (failure !== null) throw failure
   print({ event: 'stopped' })
   return 0

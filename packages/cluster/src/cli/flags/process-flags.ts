@@ -67,6 +67,16 @@ export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
     '--secret-source name=NAME,address=https://HOST:PORT',
     'the same for Vault; with token-file=FILE, mount=PATH, namespace=NAME and server-roots=FILE as needed',
   ],
+  [
+    '--wait-for-directory DURATION',
+    'wait that long while another manager holds the directory',
+    { option: 'waitForDirectoryMs' },
+  ],
+  [
+    '--wait-for-manager DURATION',
+    'with --join, wait that long for a manager that is not up yet',
+    { option: 'waitForManagerMs' },
+  ],
   ['--max-connections N', 'connections of nodes and others in all; 10000 unless given', { option: 'maxConnections' }],
   [
     '--max-connections-per-address N',

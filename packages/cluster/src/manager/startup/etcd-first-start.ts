@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { clearWrapper, openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node'
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { joinCluster } from '@leastwise/swarm/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
+import { joinPatiently } from '../../contract/join-patiently.ts'
 import { type ManagerIdentity, managerKeys } from '../keys/manager-keys.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
 import { memberIdOf } from '../log/etcd/member-id.ts'
@@ -60,7 +60,10 @@ export async function foundInEtcd(
 /** Joins a cluster as a further manager and saves the identity. Admission to the log follows when it is opened. */
 export const joinAsManager: ManagersLog['join'] = async (dataDirectory, options) => {
   await makeState(dataDirectory, async (founding) => {
-    const joined = await joinCluster({ ...options, role: 'manager', clock: systemClock, random: systemRandom })
+    const joined = await joinPatiently(
+      { ...options, role: 'manager', clock: systemClock, random: systemRandom },
+      options,
+    )
     const { privateKey, certificateChain } = joined
     const trustBundle = new TextDecoder().decode(joined.trustBundle)
     const { secretKey } = createMemberKey(systemRandom)

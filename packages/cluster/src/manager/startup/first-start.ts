@@ -13,7 +13,7 @@ import type { ManagerSettings } from './manager-settings.ts'
 /** Where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
   extends KeyOutside,
-    Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor'> {}
+    Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}
 
 /** Returns the CA on which the options found a cluster. Null means a new root whose key is in the log. */
 export async function authorityOf(
@@ -46,12 +46,12 @@ export function foundingTime(): number {
  * @returns the first join tokens of a new cluster.
  */
 export async function firstStart(directory: string, options: FirstStartOptions): Promise<readonly NewTokenAnswer[]> {
-  const { shared, anchoring, join, tokensFor, signal } = options
+  const { shared, anchoring, join, tokensFor, signal, waitForManagerMs } = options
   if (join !== null) {
     if (shared === null)
       throw new ClusterError('USAGE', 'several managers need a common log in etcd; add --engine etcd and its options')
     const [first = '', ...rest] = join.managers.map(formatAddress)
-    await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal })
+    await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal, waitForManagerMs })
     return []
   }
   const now = foundingTime()

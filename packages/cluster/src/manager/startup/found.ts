@@ -5,6 +5,7 @@ import type { Anchoring } from '@leastwise/raftlog'
 import { createLog } from '@leastwise/raftlog/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { syncDirectory } from '../../system/own-file.ts'
+import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
 import { managerKeys } from '../keys/manager-keys.ts'
 import { throwWithWayOut } from '../log/rollback-refusal.ts'
 import { openStore } from '../state/store.ts'
@@ -24,7 +25,8 @@ export const statePlaces = (
   }
 }
 
-export const isFounded = (dataDirectory: string): boolean => existsSync(statePlaces(dataDirectory).state)
+export const isFounded = (dataDirectory: string): boolean =>
+  existsSync(statePlaces(dataDirectoryIn(dataDirectory)).state)
 
 /**
  * Creates the state directory at the first start of a manager.

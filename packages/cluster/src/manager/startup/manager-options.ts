@@ -13,8 +13,12 @@ import type { SharedLog } from './shared-log.ts'
 
 /** Options of {@link openManager}. */
 export interface ManagerOptions<States extends Readonly<Record<string, AnyDecider>>> {
-  /** The manager's own directory; its last part is made when it is missing. One of `leastwise-orchestrator` opens, too. Only with `postgresLog` it is optional. */
+  /** The manager's own directory; it is created if it is missing. One of `leastwise-orchestrator` opens, too. Only with `postgresLog` it is optional. */
   readonly directory?: string
+  /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
+  readonly waitForDirectoryMs?: number
+  /** How long the first join with `managers` waits at least for a manager that is not up yet. */
+  readonly waitForManagerMs?: number
   /** `HOST:PORT` for nodes; port 0 lets the system choose. Optional with `url`. Docker's engines and nodes of release 0.2 need it. */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
@@ -89,6 +93,8 @@ const OPTIONS = {
   trustPublic: 'the path of a directory?',
   unlockKey: 'a string or bytes?',
   url: 'a string?',
+  waitForDirectoryMs: 'a whole number?',
+  waitForManagerMs: 'a whole number?',
 } as const
 
 const REPLICA_OPTIONS = {

@@ -9,6 +9,7 @@ import { encodePlain } from '../../storage/plain-data.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
 import { checkMember, knownOptions, noneUndefined } from '../../system/options.ts'
 import { typedCredential } from '../../system/typed-text.ts'
+import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
 import { RING } from '../keys/manager-keys.ts'
 import { decodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
@@ -99,13 +100,14 @@ async function leaveNumbersOut(log: SealedLog): Promise<void> {
  */
 async function restoreDirectory(
   file: string,
-  dataDirectory: string,
+  directory: string,
   shared: SharedLog | undefined,
   options: Pick<RestoreOptions, 'digest' | 'unlockKey'> & { readonly signal: AbortSignal },
 ): Promise<Restored> {
   const { unlockKey, signal } = options
   const noted = options.digest === undefined ? null : parseDigest(options.digest)
   const wrapper = wrapperOf(new TextEncoder().encode(typedCredential('unlock key', unlockKey)))
+  const dataDirectory = dataDirectoryIn(directory)
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
     if (isFounded(dataDirectory))

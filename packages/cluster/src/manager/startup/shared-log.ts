@@ -12,7 +12,10 @@ export interface SharedLog {
   /** Founds a cluster with its log in this place. */
   readonly found: (directory: string, options: FoundOptions) => Promise<readonly NewTokenAnswer[]>
   /** Joins a cluster as one more manager. */
-  readonly join: (directory: string, options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'>) => Promise<void>
+  readonly join: (
+    directory: string,
+    options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> & { readonly waitForManagerMs?: number | undefined },
+  ) => Promise<void>
   /** @param manager - Includes the wrapper of the unlock key, or null if the manager is not locked. */
   readonly open: (manager: LogMember & { readonly wrapper: DerivedKeyWrapper | null }) => Promise<Engine>
 }

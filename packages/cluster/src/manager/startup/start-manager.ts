@@ -8,6 +8,8 @@ import { wrapperOf } from '../../storage/lock-wrapper.ts'
 import { formatAddress } from '../../system/address.ts'
 import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
 import { operatorSocket } from '../../system/socket-paths.ts'
+import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
+import { waitForDirectory } from '../../system/volumes/wait-for-directory.ts'
 import type { LocalRootSigner } from '../ports/root-signer.ts'
 import { proveAddresses } from '../server/listen.ts'
 import { serveOperator } from '../server/operator-server.ts'
@@ -84,15 +86,15 @@ async function openHome(directory: string | undefined, find: Parameters<typeof s
     throw giveUp(error)
   })
   const close = (): void => {
+    // The name is removed first. Once the socket stops answering, a waiting manager may take the name.
+    rmSync(socket, { force: true })
     operator.close()
     operator.closeAllConnections()
-    rmSync(socket, { force: true })
   }
   return { close, giveUp }
 }
 
-/** Opens the manager in a directory or a database. At the first start it founds a cluster or joins one. */
-export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
+async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
   const { directory = '', replicas, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
   const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
   const stopped = new AbortController()
@@ -197,8 +199,17 @@ export async function startManager(settings: ManagerSettings): Promise<RunningMa
     isStarting = false
     if (signal.aborted) await close()
   } catch (error) {
+    settings.signal.removeEventListener('abort', stop)
     await close()
     throw home.giveUp(error)
   }
   return { serving: () => serving, ended, signal, close }
+}
+
+/** Opens the manager in a directory or a database. At the first start it founds a cluster or joins one. */
+export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
+  const { directory } = settings
+  const located = directory === undefined ? settings : { ...settings, directory: dataDirectoryIn(directory) }
+  // The whole start is repeated, because a manager that stops releases its socket before its log.
+  return await waitForDirectory(settings, async () => await startOnce(located))
 }

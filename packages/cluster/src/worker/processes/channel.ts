@@ -1,0 +1,100 @@
+import type { Socket } from 'node:net'
+import { isUint8Array } from 'node:util/types'
+import { MAX_EVICTION_VIEW_BYTES } from '@leastwise/identity'
+
+// A frame has the length of its JSON and the length of its bytes, four bytes each, then the JSON, then the bytes. Keys
+// and secrets stay out of the JSON, because a string cannot be wiped.
+const HEAD_BYTES = 8
+/** The largest message has a list of evictions. */
+const MAX_FRAME_BYTES = MAX_EVICTION_VIEW_BYTES + 1024 * 1024
+/** A process that has stopped reading is disconnected. It gets the current state when it connects again. */
+const MAX_UNSENT_BYTES = 2 * MAX_FRAME_BYTES
+
+function encode(message: object): Buffer {
+  const parts: Uint8Array[] = []
+  let size = 0
+  const text = JSON.stringify(message, function (this: Readonly<Record<string, unknown>>, key, value: unknown) {
+    const original = this[key]
+    if (typeof original === 'bigint') return { $integer: String(original) }
+    if (!isUint8Array(original)) return value
+    parts.push(original)
+    size += original.length
+    return { $from: size - original.length, $to: size }
+  })
+  const textBytes = Buffer.byteLength(text)
+  const frame = Buffer.alloc(HEAD_BYTES + textBytes + size)
+  frame.writeUInt32BE(textBytes, 0)
+  frame.writeUInt32BE(size, 4)
+  let at = HEAD_BYTES + frame.write(text, HEAD_BYTES)
+  for (const part of parts) {
+    frame.set(part, at)
+    at += part.length
+  }
+  return frame
+}
+
+function decode(frame: Buffer): unknown {
+  const bytesAt = HEAD_BYTES + frame.readUInt32BE(0)
+  return JSON.parse(frame.toString('utf8', HEAD_BYTES, bytesAt), (_key, value: unknown) => {
+    if (typeof value !== 'object' || value === null) return value
+    if ('$integer' in value) return BigInt(String(value.$integer))
+    if (!('$from' in value && '$to' in value)) return value
+    return new Uint8Array(frame.subarray(bytesAt + Number(value.$from), bytesAt + Number(value.$to)))
+  })
+}
+
+/** Returns a function that takes the chunks of a stream, and passes on each complete frame. Both are wiped after use. */
+function createFrameReader(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
+  let frame = Buffer.alloc(HEAD_BYTES)
+  let filled = 0
+  return (chunk) => {
+    for (let at = 0; at < chunk.length; ) {
+      const copied = chunk.copy(frame, filled, at)
+      at += copied
+      filled += copied
+      if (filled < frame.length) continue
+      if (frame.length === HEAD_BYTES) {
+        const size = frame.readUInt32BE(0) + frame.readUInt32BE(4)
+        if (size === 0 || size > MAX_FRAME_BYTES) throw new RangeError('the frame is empty or too large')
+        const head = frame
+        frame = Buffer.alloc(HEAD_BYTES + size)
+        head.copy(frame)
+        continue
+      }
+      onFrame(frame)
+      frame.fill(0)
+      frame = Buffer.alloc(HEAD_BYTES)
+      filled = 0
+    }
+    chunk.fill(0)
+  }
+}
+
+/**
+ * Exchanges messages with another process of the same node. A message that cannot be read or applied closes the socket.
+ *
+ * @returns the function that sends a message. It copies the message's bytes.
+ */
+export function openChannel<Messages extends { readonly sent: object; readonly received: object }>(
+  socket: Socket,
+  onMessage: (message: Messages['received']) => void,
+): (message: Messages['sent']) => void {
+  const read = createFrameReader((frame) => {
+    if (!socket.destroyed) onMessage(decode(frame) as Messages['received'])
+  })
+  // Each error is followed by the event `close`.
+  socket.on('error', () => undefined)
+  socket.on('data', (chunk: Buffer) => {
+    try {
+      read(chunk)
+    } catch {
+      socket.destroy()
+    }
+  })
+  return (message) => {
+    if (socket.writableLength > MAX_UNSENT_BYTES) socket.destroy()
+    if (!socket.writable) return
+    const frame = encode(message)
+    socket.write(frame, () => frame.fill(0))
+  }
+}

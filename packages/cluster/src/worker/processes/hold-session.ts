@@ -1,0 +1,130 @@
+import type { Socket } from 'node:net'
+import { type EvictionView, encodeEvictionView } from '@leastwise/identity'
+import { systemDigest } from '@leastwise/identity/node'
+import type { NodeAnnouncement } from '../../contract/events.ts'
+import { openNodeDirectory } from '../node-directory.ts'
+import type { JoinedNode, NodeSettings } from '../node-settings.ts'
+import { evictedError, runNode } from '../run-node.ts'
+import { openChannel } from './channel.ts'
+import { type FollowerMessage, type HolderMessage, PROTOCOL, type Update } from './messages.ts'
+import type { NodeMirror } from './node-mirror.ts'
+import { createSecretServer, type SecretServer } from './shared-secrets.ts'
+
+/** The events that each process announces. The others are about the session and the tasks. */
+const SHARED_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
+
+/** Sends the state of the node to the holder's own mirror and to each follower. */
+function createPublisher(mirror: NodeMirror) {
+  /** The first entry is the identity, which a mirror needs before the rest. */
+  const latest = new Map<Update['type'], Update>()
+  const receivers = new Set([mirror.take])
+  const sockets = new Set<Socket>()
+  let setSecrets = (_secrets: JoinedNode['secrets']): void => undefined
+  const secrets = new Promise<JoinedNode['secrets']>((resolve) => {
+    setSecrets = resolve
+  })
+  const publish = (message: HolderMessage): void => {
+    for (const send of receivers) send(message)
+  }
+  const accept = (socket: Socket): void => {
+    let server: Promise<SecretServer> | null = null
+    const send = openChannel<{ sent: HolderMessage; received: FollowerMessage }>(socket, (message) => {
+      if (message.type !== 'hello')
+        void server?.then(({ take }) => {
+          take(message)
+        })
+      else if (message.protocol === PROTOCOL) {
+        server ??= secrets.then((source) => createSecretServer(source, send))
+        for (const each of [message, ...latest.values()]) send(each)
+        receivers.add(send)
+      } else socket.destroy()
+    })
+    sockets.add(socket.unref())
+    socket.on('close', () => {
+      sockets.delete(socket)
+      receivers.delete(send)
+      void server?.then(({ close }) => {
+        close()
+      })
+    })
+  }
+  return {
+    accept,
+    publish,
+    setSecrets,
+    update: (update: Update): void => {
+      latest.set(update.type, update)
+      publish(update)
+    },
+    close: (): void => {
+      // A follower that reads gets the last messages. One that does not read finds the next holder later.
+      for (const socket of sockets) socket.destroySoon()
+    },
+  }
+}
+
+/**
+ * Runs the node in this process, and serves the other processes, until the node ends.
+ *
+ * @throws ClusterError `ALREADY_RUNNING` if another process was faster.
+ */
+export async function holdSession(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+  const { accept, publish, update, setSecrets, close } = createPublisher(mirror)
+  const knownId = mirror.nodeId()
+  const own: { server?: SecretServer; onEvictions?: (view: EvictionView) => void } = {}
+  const joined = ({ credentials, evictions, secrets }: JoinedNode): void => {
+    own.onEvictions = (view) => {
+      update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })
+    }
+    own.server = createSecretServer(secrets, (answer) => {
+      mirror.take(answer.value === undefined ? answer : { ...answer, value: Uint8Array.from(answer.value) })
+    })
+    setSecrets(secrets)
+    mirror.connect(own.server.take)
+    settings.announce({ event: 'process-role', role: 'holder' })
+    update({ type: 'identity', credentials })
+    own.onEvictions(evictions.view)
+  }
+  try {
+    return await runNode({
+      ...settings,
+      waitForDirectoryMs: 0,
+      // An open node whose identity is gone was removed. It must not join as a new node.
+      token: (need) => {
+        if (knownId !== null && need === undefined) throw evictedError()
+        return settings.token(need)
+      },
+      openHome: async (...given) => {
+        const home = await openNodeDirectory(...given)
+        if (knownId === null || knownId === home.credentials.nodeId) return home
+        await home.leave('stopped')
+        throw evictedError()
+      },
+      joined,
+      announce: (event) => {
+        if (SHARED_EVENTS.has(event.event)) publish({ type: 'event', event })
+        else settings.announce(event)
+      },
+      onNetworkKeys: (keys) => {
+        update({ type: 'network-keys', keys })
+      },
+      observer: {
+        onConnection: accept,
+        onEvictions: (view) => own.onEvictions?.(view),
+        onCredentials: (credentials) => {
+          update({ type: 'identity', credentials })
+        },
+        onFormerRoots: (drain) => {
+          update({ type: 'former-roots', drain })
+        },
+        onClockSkew: (skew) => {
+          update({ type: 'clock', skew })
+        },
+      },
+    })
+  } finally {
+    mirror.connect(null)
+    own.server?.close()
+    close()
+  }
+}

@@ -1,0 +1,97 @@
+import {
+  decodeEvictionView,
+  type EvictionView,
+  type HeldEvictions,
+  holdEvictions,
+  parseClusterId,
+} from '@leastwise/identity'
+import { systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node'
+import type { NodeCredentials } from '@leastwise/swarm'
+import { parseOrigins } from '../../services/proofs/proof-url.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { createManagerTime } from '../manager-time.ts'
+import type { NodeSettings } from '../node-settings.ts'
+import { createNodeTls, type NodeTls } from '../node-tls.ts'
+import type { HolderMessage } from './messages.ts'
+import { createSecretClient, type SecretClient } from './shared-secrets.ts'
+
+/**
+ * The node as the program of one process sees it. The holder's messages keep it current, also in the holder's own
+ * process. It outlives each holder, so the program's servers and agents keep working through a takeover.
+ */
+export interface NodeMirror extends Pick<SecretClient, 'connect'> {
+  readonly take: (message: HolderMessage) => void
+  /** Null until the first identity has arrived. */
+  readonly nodeId: () => string | null
+  /** Fires when the node was removed, or its directory has the identity of another node. */
+  readonly evicted: AbortSignal
+  readonly close: (reason: Error) => void
+}
+
+/** Evictions that another process has verified. */
+function mirrorEvictions(credentials: NodeCredentials): { held: HeldEvictions; take: (bytes: Uint8Array) => void } {
+  const clusterId = parseClusterId(credentials.clusterId)
+  const empty = holdEvictions({ clusterId, verifier: systemVerifier, digest: systemDigest })
+  let view: EvictionView = empty.view
+  return {
+    held: {
+      ...empty,
+      get view() {
+        return view
+      },
+    },
+    take: (bytes) => {
+      const next = decodeEvictionView(bytes, clusterId, systemDigest)
+      // A new holder starts from the disk, which may lack the last list of a holder that was killed.
+      if (next.sequence < view.sequence || (next.sequence === view.sequence && next.validUntil <= view.validUntil))
+        return
+      view = next
+      empty.recheck()
+    },
+  }
+}
+
+export function createNodeMirror(settings: NodeSettings): NodeMirror {
+  const { announce, clock = systemClock } = settings
+  const origins = parseOrigins('openNode', settings.origin)
+  const closed = createSharedAbort()
+  const evicted = new AbortController()
+  const client = createSecretClient(closed.signal)
+  const time = createManagerTime(clock, closed.signal)
+  let node: { readonly id: string; readonly own: NodeTls; readonly takeEvictions: (bytes: Uint8Array) => void } | null =
+    null
+
+  const takeIdentity = (credentials: NodeCredentials): void => {
+    if (node === null) {
+      const { held: evictions, take } = mirrorEvictions(credentials)
+      const own = createNodeTls(credentials, { evictions, announce, policy: null, origins, time })
+      node = { id: credentials.nodeId, own, takeEvictions: take }
+      settings.joined?.({ credentials, evictions, secrets: client.secrets, tls: own.tls, http: own.http })
+    } else if (node.id === credentials.nodeId) node.own.adopt(credentials)
+    else evicted.abort()
+  }
+  return {
+    nodeId: () => node?.id ?? null,
+    evicted: evicted.signal,
+    connect: client.connect,
+    take: (message) => {
+      if (closed.signal.aborted || evicted.signal.aborted) return
+      if (message.type === 'identity') takeIdentity(message.credentials)
+      else if (message.type === 'evictions') node?.takeEvictions(message.view)
+      else if (message.type === 'former-roots') node?.own.onFormerRoots(message.drain)
+      else if (message.type === 'clock') time.measure(message.skew)
+      else if (message.type === 'network-keys') settings.onNetworkKeys?.(message.keys)
+      else if (message.type === 'secret') client.take(message)
+      else if (message.type === 'event') {
+        announce(message.event)
+        if (message.event.event === 'evicted') evicted.abort()
+      }
+    },
+    close: (reason) => {
+      if (closed.signal.aborted) return
+      closed.abort(reason)
+      node?.own.end(reason)
+      node?.own.close()
+    },
+  }
+}

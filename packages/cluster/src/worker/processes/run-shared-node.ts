@@ -1,0 +1,116 @@
+import { statSync } from 'node:fs'
+import { connect } from 'node:net'
+import { resolve } from 'node:path'
+import { isWindows } from '@leastwise/base/node'
+import { systemClock, systemFiles } from '@leastwise/identity/node'
+import { ClusterError, codeOf } from '../../errors.ts'
+import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
+import { workerSocket } from '../../system/socket-paths.ts'
+import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
+import type { NodeSettings } from '../node-settings.ts'
+import { closedError, evictedError } from '../run-node.ts'
+import { openChannel } from './channel.ts'
+import { holdSession } from './hold-session.ts'
+import { type FollowerMessage, type HolderMessage, PROTOCOL } from './messages.ts'
+import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
+
+const RETRY_MS = 50
+/** A holder that ends just then also closes a connection without an answer. So one refusal proves nothing. */
+const LEAST_REFUSALS = 5
+const WRITABLE_BY_OTHERS = 0o022
+
+/**
+ * Follows the process that holds the session, until that process ends or the signal fires.
+ *
+ * @returns `absent` if no process listens, and `refused` if the process does not share its node.
+ */
+async function follow(
+  path: string,
+  mirror: NodeMirror,
+  { announce, signal }: Pick<NodeSettings, 'announce' | 'signal'>,
+): Promise<'absent' | 'ended' | 'refused'> {
+  let outcome: 'absent' | 'ended' | 'refused' = 'absent'
+  const socket = connect(path)
+  const send = openChannel<{ sent: FollowerMessage; received: HolderMessage }>(socket, (message) => {
+    if (message.type !== 'hello') {
+      mirror.take(message)
+      return
+    }
+    outcome = 'ended'
+    announce({ event: 'process-role', role: 'follower' })
+    mirror.connect(send)
+  })
+  const stop = (): void => {
+    socket.destroy()
+  }
+  signal.addEventListener('abort', stop)
+  socket.on('connect', () => {
+    outcome = 'refused'
+    send({ type: 'hello', protocol: PROTOCOL })
+  })
+  await new Promise((done) => socket.on('close', done))
+  signal.removeEventListener('abort', stop)
+  mirror.connect(null)
+  return outcome
+}
+
+/** Holds the session or follows its holder, in turns, until the signal fires or the node is removed. */
+async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
+  const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
+  // The program may change its working directory before this process takes over.
+  const directory = resolve(dataDirectoryIn(settings.directory))
+  prepareDataDirectory(directory, 'node')
+  // A follower believes the process behind the socket, so no other user may be able to replace the socket.
+  if ((statSync(directory).mode & WRITABLE_BY_OTHERS) !== 0)
+    throw new ClusterError(
+      'DATA_DIRECTORY_OPEN',
+      `other users can write to ${directory}; for the option multiProcess, use a subdirectory of it`,
+    )
+  const home = (await systemFiles.hold?.(directory)) ?? { path: directory }
+  const signal = AbortSignal.any([settings.signal, mirror.evicted])
+  let refusals = { count: 0, since: 0 }
+  while (!signal.aborted) {
+    const outcome = await follow(workerSocket(home.path), mirror, { announce, signal })
+    if (settings.signal.aborted || mirror.evicted.aborted) break
+    const count = outcome === 'refused' ? refusals.count + 1 : 0
+    refusals = { count, since: count > 1 ? refusals.since : clock.now() }
+    if (count >= LEAST_REFUSALS && clock.now() - refusals.since >= waitForDirectoryMs)
+      throw new ClusterError(
+        'ALREADY_RUNNING',
+        `another worker runs in ${directory} and does not share its node; give it the option multiProcess, or stop it first`,
+      )
+    if (outcome === 'absent')
+      try {
+        return await holdSession({ ...settings, directory }, mirror)
+      } catch (error) {
+        if (codeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
+        if (codeOf(error) !== 'ALREADY_RUNNING') throw error
+      }
+    await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
+  }
+  return mirror.evicted.aborted ? 'evicted' : 'stopped'
+}
+
+/** Like `runNode`, for one of several processes that use one identity. */
+export async function runSharedNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
+  if (settings.openHome !== undefined)
+    throw new TypeError('openNode of a testbed: a testbed has one process; leave out the option multiProcess')
+  if (settings.trust !== undefined)
+    throw new TypeError('openNode: the options multiProcess and trust do not work together; leave one of them out')
+  if (isWindows())
+    throw new ClusterError('USAGE', 'the option multiProcess does not work on Windows; give each process a directory')
+  const mirror = createNodeMirror(settings)
+  // The holder's tasks may take a while to stop. The services of a removed node end at once.
+  mirror.evicted.addEventListener('abort', () => {
+    mirror.close(evictedError())
+  })
+  try {
+    const end = await takeTurns(settings, mirror)
+    if (end === 'evicted') mirror.close(evictedError())
+    return end
+  } catch (error) {
+    throw describeSystemError(error, settings.directory)
+  } finally {
+    mirror.close(closedError())
+  }
+}

@@ -1,0 +1,163 @@
+import { parseSecretName, SecretsError } from '@leastwise/secrets'
+import { SwarmError } from '@leastwise/swarm'
+import type { Abortable } from '../../contract/caller.ts'
+import { asError, ClusterError, codeOf, toPublicError } from '../../errors.ts'
+import { checkArgument, knownOptions } from '../../system/options.ts'
+import { sleepUntilWoken } from '../../system/sleepers.ts'
+import type { NodeSecrets } from '../secrets/node-secrets.ts'
+import { baseSecretId } from '../secrets/task-contents.ts'
+import type { SecretAnswer, SecretRequest } from './messages.ts'
+
+/** Answers the requests of one process from the secrets of the node. */
+export interface SecretServer {
+  readonly take: (request: SecretRequest) => void
+  /** Ends all its requests. */
+  readonly close: () => void
+}
+
+interface OpenRequest {
+  readonly stop: AbortController
+  readonly values: AsyncGenerator<Buffer, void, void> | null
+}
+
+/** @param send - Has to copy the value, which is wiped afterwards. */
+export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAnswer) => void): SecretServer {
+  const open = new Map<number, OpenRequest>()
+  const cancel = (id: number): void => {
+    open.get(id)?.stop.abort()
+    open
+      .get(id)
+      ?.values?.return()
+      .catch(() => undefined)
+    open.delete(id)
+  }
+  const read = async (id: number, type: 'get' | 'next', name: string): Promise<Buffer | undefined> => {
+    const stop = open.get(id)?.stop ?? new AbortController()
+    const values = type === 'get' ? null : (open.get(id)?.values ?? secrets.watch(name, { signal: stop.signal }))
+    open.set(id, { stop, values })
+    if (values === null) return await secrets.get(name, { signal: stop.signal })
+    const next = await values.next()
+    return next.done === true ? undefined : next.value
+  }
+  return {
+    take: (request) => {
+      const { id } = request
+      if (request.type === 'cancel') {
+        cancel(id)
+        return
+      }
+      read(id, request.type, request.name).then(
+        (value) => {
+          send({ type: 'secret', id, ...(value === undefined ? {} : { value }) })
+          value?.fill(0)
+        },
+        (failure: unknown) => {
+          const isClosing = codeOf(failure) === 'NODE_CLOSED' || codeOf(failure) === 'NODE_EVICTED'
+          const error = { name: asError(failure).name, ...toPublicError(failure) }
+          send({ type: 'secret', id, ...(isClosing ? {} : { error }) })
+        },
+      )
+    },
+    close: () => {
+      for (const id of [...open.keys()]) cancel(id)
+    },
+  }
+}
+
+/** `node.secrets` of a process. It asks the holder of the session, and asks the next holder again. */
+export interface SecretClient {
+  readonly secrets: NodeSecrets
+  /** Sets the way to the current holder; null while there is none. */
+  readonly connect: (send: ((request: SecretRequest) => void) | null) => void
+  readonly take: (answer: SecretAnswer) => void
+}
+
+function errorOf({ name, code, message }: NonNullable<SecretAnswer['error']>): Error {
+  if (name === 'SecretsError') return new SecretsError(code as SecretsError['code'], message)
+  if (name === 'SwarmError') return new SwarmError(code as SwarmError['code'], message)
+  return new ClusterError(code as ClusterError['code'], message)
+}
+
+/** @param closed - Fires when the node ends in this process. */
+export function createSecretClient(closed: AbortSignal): SecretClient {
+  const sleepers = new Set<() => void>()
+  const waiting = new Map<number, (answer: SecretAnswer) => void>()
+  let holder: ((request: SecretRequest) => void) | null = null
+  let lastId = 0
+
+  /** Returns null if the signal fires first. */
+  const ask = async (request: SecretRequest, signal: AbortSignal): Promise<Buffer | null> => {
+    while (!signal.aborted) {
+      const asked = holder
+      const outcome: { answer?: SecretAnswer } = {}
+      const own = new Set<() => void>()
+      const wake = (): void => {
+        for (const each of [...own]) each()
+      }
+      waiting.set(request.id, (answer) => {
+        // A holder that is closing gives no result. The request then waits for the next holder.
+        if ((answer.value ?? answer.error) === undefined) return
+        outcome.answer = answer
+        wake()
+      })
+      sleepers.add(wake)
+      asked?.(request)
+      await sleepUntilWoken(own, signal)
+      sleepers.delete(wake)
+      waiting.delete(request.id)
+      const { value, error } = outcome.answer ?? {}
+      if (error !== undefined) throw errorOf(error)
+      if (value !== undefined) return Buffer.from(value.buffer)
+    }
+    return null
+  }
+  const begin = (method: string, name: string, options: Abortable): { id: number; signal: AbortSignal } => {
+    checkArgument(method, 'name', name, 'a string')
+    const { signal } = knownOptions(method, options, { signal: 'an AbortSignal?' })
+    parseSecretName(baseSecretId(name))
+    lastId += 1
+    return { id: lastId, signal: AbortSignal.any(signal === undefined ? [closed] : [closed, signal]) }
+  }
+  async function* watch(name: string, { id, signal }: ReturnType<typeof begin>): AsyncGenerator<Buffer, void, void> {
+    const seen: { last?: Buffer } = {}
+    try {
+      for (;;) {
+        const value = await ask({ type: 'next', id, name }, signal)
+        if (value === null) return
+        // A new holder begins with the current value, which the loop has had already.
+        const isRepeated = seen.last?.equals(value) === true
+        seen.last?.fill(0)
+        seen.last = value
+        if (!isRepeated) yield Buffer.from(Uint8Array.from(value).buffer)
+      }
+    } finally {
+      seen.last?.fill(0)
+      holder?.({ type: 'cancel', id })
+    }
+  }
+
+  return {
+    secrets: {
+      get: async (name, options = {}) => {
+        const { id, signal } = begin('node.secrets.get', name, options)
+        try {
+          const value = await ask({ type: 'get', id, name }, signal)
+          if (value === null) throw signal.reason
+          return value
+        } finally {
+          holder?.({ type: 'cancel', id })
+        }
+      },
+      watch: (name, options = {}) => watch(name, begin('node.secrets.watch', name, options)),
+    },
+    connect: (send) => {
+      holder = send
+      for (const wake of [...sleepers]) wake()
+    },
+    take: (answer) => {
+      const deliver = waiting.get(answer.id)
+      if (deliver === undefined) answer.value?.fill(0)
+      else deliver(answer)
+    },
+  }
+}

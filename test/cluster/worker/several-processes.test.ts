@@ -1,0 +1,209 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import { createServer, get } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
+import { type Manager, type ManagerEvent, type Node, type NodeEvent, openManager, openNode } from '@leastwise/cluster'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { tempDir } from '../../support/temp-dir.ts'
+import { Sandbox } from '../support/cluster-processes.ts'
+
+const ORIGIN = 'https://app.example'
+const PATIENT = { timeout: 60_000, interval: 20 }
+
+async function startManager(events: ManagerEvent[] = []): Promise<Manager> {
+  const onEvent = (event: ManagerEvent): number => events.push(event)
+  return await openManager({ directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0', networkKeys: true, onEvent })
+}
+
+async function nodeOptions(manager: Manager) {
+  const { token } = await manager.tokens.create({ role: 'worker' })
+  return { directory: join(tempDir(), 'node'), managers: [manager.address], token }
+}
+
+/** Starts an HTTPS server of the node, and returns a function that calls it as another node. */
+async function serve(node: Node): Promise<(caller: Node) => Promise<string>> {
+  const server = createServer(node.tls.serverOptions(), (_request, response) => response.end('served'))
+  node.tls.serve(server, { admit: (peer) => peer !== null })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => {
+    server.close().closeAllConnections()
+  })
+  const { port } = server.address() as AddressInfo
+  return async (caller) => {
+    const agent = caller.tls.agent({ role: 'worker' }, { keepAlive: false })
+    const [response] = (await once(get(`https://127.0.0.1:${port}/`, { agent }), 'response')) as [IncomingMessage]
+    return await text(response)
+  }
+}
+
+describe('a node with multiProcess', () => {
+  it('follows roots, evictions and secrets, and keeps its server through a takeover', async () => {
+    await using manager = await startManager()
+    const options = { ...(await nodeOptions(manager)), multiProcess: true }
+    const events: NodeEvent[] = []
+    await using holder = await openNode(options)
+    await using follower = await openNode({ ...options, origin: ORIGIN, onEvent: (event) => events.push(event) })
+    await using peer = await openNode(await nodeOptions(manager))
+    const stolen = await nodeOptions(manager)
+    await using removed = await openNode(stolen)
+    const call = await serve(follower)
+    expect([follower.id, await call(removed)]).toEqual([holder.id, 'served'])
+    expect((await follower.networkKeys().next()).value).toEqual((await holder.networkKeys().next()).value)
+
+    const proven = new Request(ORIGIN, { headers: await holder.http.headers({ method: 'GET', url: ORIGIN }) })
+    expect(await follower.http.peerOf(proven)).toMatchObject({ nodeId: holder.id })
+
+    // A removed node ends its own calls. So the caller reaches no manager, and does not hear of it.
+    await removed.close()
+    rmSync(join(stolen.directory, 'managers.json'), { force: true })
+    await using unaware = await openNode({ directory: stolen.directory, managers: ['127.0.0.1:9'] })
+    expect(await call(unaware)).toBe('served')
+    await manager.nodes.evict(removed.id)
+    await vi.waitFor(async () => {
+      await call(unaware).catch(() => undefined)
+      expect(events).toContainEqual(expect.objectContaining({ event: 'peer-refused', nodeId: removed.id }))
+    }, PATIENT)
+
+    await manager.secrets.create({ name: 'smtp', value: 'one' })
+    await expect(follower.secrets.get('smtp')).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
+    await manager.secrets.grant('smtp', { nodeId: holder.id })
+    const values = follower.secrets.watch('smtp')
+    expect([String(await holder.secrets.get('smtp')), String((await values.next()).value)]).toEqual(['one', 'one'])
+
+    await manager.root.rotate()
+    await manager.root.rotated()
+    expect(await call(peer)).toBe('served')
+    expect(events.map(({ event }) => event)).toContain('renewed')
+
+    follower.run(() => undefined)
+    const next = values.next()
+    await holder.close()
+    const task = await manager.tasks.create({ nodeId: follower.id, spec: {} })
+    expect(await manager.tasks.ended(task.id)).toMatchObject({ state: 'complete' })
+    await manager.secrets.update('smtp', 'two')
+    expect([String((await next).value), await call(peer)]).toEqual(['two', 'served'])
+    expect(events.flatMap((event) => (event.event === 'process-role' ? [event.role] : []))).toEqual([
+      'follower',
+      'holder',
+    ])
+  })
+
+  it('ends in every process when it is evicted, and does not join again', async () => {
+    await using manager = await startManager()
+    const { token } = await manager.tokens.create({ role: 'worker', uses: 5 })
+    const options = { ...(await nodeOptions(manager)), token, multiProcess: true }
+    const nodes = await Promise.all([openNode(options), openNode(options), openNode(options)])
+    await expect(nodes[1].leave()).rejects.toMatchObject({ code: 'USAGE' })
+    expect(manager.nodes.list({ role: 'worker' })).toHaveLength(1)
+    await manager.nodes.evict(nodes[0].id)
+    expect(await Promise.all(nodes.map(async ({ closed }) => await closed))).toEqual(['evicted', 'evicted', 'evicted'])
+    await expect(nodes[2].secrets.get('smtp')).rejects.toMatchObject({ code: 'NODE_EVICTED' })
+    expect(manager.nodes.list({ role: 'worker' })).toEqual([])
+  })
+
+  it('gives ALREADY_RUNNING unless both processes have the option', async () => {
+    await using manager = await startManager()
+    const options = await nodeOptions(manager)
+    for (const multiProcess of [true, false]) {
+      const node = await openNode({ ...options, multiProcess })
+      const second = openNode({ ...options, multiProcess: !multiProcess })
+      await expect(second).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
+      await node.close()
+    }
+  })
+
+  it('is refused where another user could replace its socket, and in a testbed', async () => {
+    const options = { directory: join(tempDir(), 'node'), managers: ['127.0.0.1:9'], multiProcess: true }
+    mkdirSync(options.directory)
+    writeFileSync(join(options.directory, 'notes'), '')
+    chmodSync(options.directory, 0o770)
+    await expect(openNode(options)).rejects.toMatchObject({ code: 'DATA_DIRECTORY_OPEN' })
+    await using testbed = createTestbed()
+    await expect(testbed.openNode(options)).rejects.toThrow('multiProcess')
+  })
+
+  it('runs in workers of node:cluster, of which one takes over from a killed holder', async () => {
+    const events: ManagerEvent[] = []
+    await using manager = await startManager(events)
+    const options = { ...(await nodeOptions(manager)), multiProcess: true }
+    await using sandbox = new Sandbox()
+    const program = sandbox.path('program.mjs')
+    const entry = new URL('../../../packages/cluster/dist/index.js', import.meta.url).href
+    writeFileSync(
+      program,
+      `import cluster from 'node:cluster'
+      if (cluster.isPrimary) {
+        for (let count = 0; count < 3; count += 1) cluster.fork()
+        process.stdin.resume().on('end', () => cluster.disconnect())
+      } else {
+        const { openNode } = await import(${JSON.stringify(entry)})
+        const onEvent = ({ role, event }) => event === 'process-role' && console.log(role, process.pid)
+        const node = await openNode({ ...JSON.parse(process.env.OPTIONS), onEvent })
+        node.run(() => console.log('ran', process.pid))
+        process.on('disconnect', () => node.close())
+        console.log('open', process.pid)
+      }`,
+    )
+    const env = { ...process.env, OPTIONS: JSON.stringify(options) }
+    const primary = spawn(process.execPath, [program], { env, stdio: ['pipe', 'pipe', 'inherit'] })
+    const exited = once(primary, 'exit')
+    const lines: string[] = []
+    createInterface(primary.stdout).on('line', (line) => lines.push(line))
+    const pidsOf = async (word: string, count: number): Promise<readonly number[]> =>
+      await vi.waitFor(() => {
+        const found = lines.filter((line) => line.startsWith(word)).map((line) => Number(line.split(' ')[1]))
+        expect(found).toHaveLength(count)
+        return found
+      }, PATIENT)
+    try {
+      await pidsOf('open', 3)
+      for (const pid of await pidsOf('holder', 1)) process.kill(pid, 'SIGKILL')
+      const [, successor] = await pidsOf('holder', 2)
+      const workers = manager.nodes.list({ role: 'worker' })
+      await manager.tasks.create({ nodeId: workers[0]?.id ?? '', spec: {} })
+      expect([workers.length, await pidsOf('ran', 1)]).toEqual([1, [successor]])
+      expect(events.map(({ event }) => event)).not.toContain('identity-duplicated')
+    } finally {
+      primary.stdin.end()
+      await exited
+    }
+  })
+})
+
+describe('a start that waits', () => {
+  it('opens a manager once the old one has closed', async () => {
+    const options = { directory: join(tempDir(), 'manager'), listen: '127.0.0.1:0' }
+    const old = await openManager(options)
+    const waiting = openManager({ ...options, waitForDirectoryMs: 60_000 })
+    await expect(openManager(options)).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
+    await old.close()
+    await using manager = await waiting
+    expect(manager.id).toBe(old.id)
+  })
+
+  it('joins a manager that comes up after more than five attempts', async () => {
+    await using testbed = createTestbed()
+    const old = await testbed.openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
+    const { token } = await old.tokens.create({ role: 'worker' })
+    await old.close()
+    const events: NodeEvent[] = []
+    const options = { managers: [old.address], token }
+    const impatient = testbed.openNode({ ...options, directory: 'impatient' }).catch((error: unknown) => error)
+    const onEvent = (event: NodeEvent): number => events.push(event)
+    const waiting = testbed.openNode({ ...options, directory: 'node', waitForManagerMs: 3_600_000, onEvent })
+    await vi.waitFor(async () => {
+      await testbed.advance(2000)
+      expect(events.filter(({ event }) => event === 'join-failed').length).toBeGreaterThan(12)
+    }, PATIENT)
+    expect(await impatient).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    const manager = await testbed.openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
+    await testbed.advance(2000)
+    expect((await waiting).clusterId).toBe(manager.clusterId)
+  })
+})
