@@ -33,7 +33,10 @@ interface TestbedParts {
 export function createManagerOpener({ clock, network, sourceCalls, take }: TestbedParts): typeof openManager {
   const managers = new Map<string, ManagerMemory>()
 
-  /** Returns the state of the manager in a directory, and founds it if needed. A failed founding stores nothing. */
+  /**
+   * Returns the state of the manager in a directory, and founds a cluster if there is none. A failed founding stores
+   * nothing.
+   */
   const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
     const known = managers.get(path)
     if (known !== undefined) return known

@@ -33,7 +33,7 @@ export interface NodeOptions {
    * no manager can be reached, since their addresses may have changed.
    */
   readonly managers: readonly string[] | (() => readonly string[])
-  /** The join token, needed the first time. */
+  /** The join token. It is needed only at the first start. */
   readonly token?: string
   /**
    * Lets several processes of one user and machine open this directory, such as the workers of `node:cluster` or pm2.
@@ -54,12 +54,12 @@ export interface NodeOptions {
    * proxy removes the start of each path, add that start.
    */
   readonly origin?: string | readonly string[]
-  /** Directories that tasks may use although this process is not root. */
+  /** Directories that tasks may access when this process does not run as root. */
   readonly share?: readonly string[]
   /**
    * Runs only tasks that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. `root` is their
    * `root.json`, or its SHA-256. Without `source` the node asks its managers, which need the option `trustPublic`. A
-   * task with a `spec` is refused. `zone` is the node's zone, for work that the operators allow only in certain zones.
+   * task with a `spec` is refused. `zone` is the node's zone, for tasks that the operators allow only in certain zones.
    */
   readonly trust?: NodeTrust
   /** Allows secrets on the disk if the system has no in-memory file system. Read the symbol's warning first. */
@@ -85,7 +85,7 @@ const OPTIONS = {
   waitForManagerMs: 'a whole number?',
 } as const
 
-/** Printable, and no longer than a DNS name. */
+/** Matches a valid node name: printable, and no longer than a DNS name. */
 const NAME = /^\P{C}{1,253}$/u
 
 /** Validates the names and types of the options that a program passes to `openNode`, and returns them. */

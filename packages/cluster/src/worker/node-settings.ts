@@ -20,7 +20,7 @@ import type { NodeSecrets } from './secrets/node-secrets.ts'
 import type { TaskHandler } from './tasks/task-handler.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
 
-/** A node that has its identity. */
+/** A node that has joined its cluster. */
 export interface JoinedNode {
   readonly credentials: NodeCredentials
   readonly evictions: HeldEvictions
@@ -39,13 +39,16 @@ export interface NodeObserver {
   readonly onClockSkew: (skew: ClockSkew | null) => void
 }
 
-/** What a node needs to join and to work. An option that needs no conversion reaches its user as it was given. */
+/** The resolved settings with which a node joins and runs. Options that need no conversion are passed on unchanged. */
 export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' | 'onEvent' | 'token' | 'trust'> {
   /** The addresses of managers; one is enough. */
   readonly managers: readonly [Address, ...Address[]]
-  /** Is asked for more addresses before each new attempt. */
+  /** Returns more addresses of managers. It is called before each new attempt to connect. */
   readonly findManagers?: () => readonly string[]
-  /** Needed when the node has no identity yet. Otherwise it is `optional`, and only compared with the identity. */
+  /**
+   * Returns the join token, which is required if the node has no identity yet. Otherwise the call passes `optional`,
+   * and the token is only compared with the identity.
+   */
   readonly token: (need?: 'optional') => string
   /** A directory in memory for secrets; null lets the node choose one. */
   readonly secrets: string | null
@@ -53,12 +56,12 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly writeSecretsToDisk?: boolean
   /** The address on which to serve other nodes; null for none. */
   readonly serveAt: Address | null
-  /** Directories that tasks may use although the node is not root. */
+  /** Directories that tasks may access when the node does not run as root. */
   readonly share: readonly string[]
   /** Runs the tasks that have a spec instead of a command. */
   readonly handler?: Promise<TaskHandler>
   /**
-   * Gets the node's directory, and returns the operators whose signatures tasks need. By default tasks need no
+   * Receives the node's directory, and returns the operators whose signatures tasks need. By default tasks need no
    * signature.
    */
   readonly trust?: (home: string) => NodeTrust
@@ -72,17 +75,17 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly signal: AbortSignal
   /** Is asked when `signal` has fired. If it returns true, the node leaves the cluster after its tasks have ended. */
   readonly leaves?: () => boolean
-  /** Fires with `signal` or after it, and ends the grace periods of the tasks. */
+  /** Ends the grace periods of the tasks when it aborts. It aborts together with `signal`, or later. */
   readonly kill?: AbortSignal
-  /** The default is {@link openNodeDirectory}. */
+  /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
   readonly openHome?: (settings: NodeSettings, beginTrust: BeginTrust) => Promise<NodeHome>
   /** The default is the system clock. */
   readonly clock?: Clock
 }
 
 /**
- * Called with the node's directory before the node joins or contacts any manager. If the trust has no source of its
- * own, this function makes the node join first.
+ * Opens the signed policy. It is called with the node's directory before the node joins or contacts any manager. If the
+ * metadata comes from the managers, this function makes the node join first.
  */
 export type BeginTrust = (home: string, mark: TrustMark, managers: AskManagers) => Promise<SignedPolicy | null>
 
@@ -95,10 +98,10 @@ export interface NodeHome
   readonly credentials: NodeCredentials
   readonly evictions: HeldEvictions
   readonly history: TaskHistory
-  /** What the node's operators have signed; null for a node that trusts its managers fully. */
+  /** The policy that the node's operators have signed; null for a node that trusts its managers fully. */
   readonly policy: SignedPolicy | null
   readonly place: DeliveryPlace
-  /** Null when no request for the next identity is pending. */
+  /** The key of a pending request for the node's next certificate; null if no request is pending. */
   readonly recoveryKey: PendingKey | null
   /** Called once, after everything else has ended. An evicted node deletes its stored state. */
   readonly leave: (end: 'evicted' | 'stopped') => Promise<void>

@@ -78,7 +78,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const reading = createSecretReading(executor.worker, { clock, announce })
     let evicted = false
     const departure = createDeparture(credentials, clock.now)
-    // The session outlives the tasks, so that the manager hears how they ended, and the node hears of an eviction.
+    // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
+    // an eviction.
     const session = new AbortController()
     const leave = (): void => {
       const killed =

@@ -25,7 +25,8 @@ async function keep(founding: string, identity: ManagerIdentity, own: OwnMembers
 /**
  * Founds a cluster with its log in etcd. This manager is its first manager.
  *
- * The claim is written last. A crash before it leaves a log that no manager can open and that blocks nothing.
+ * The cluster is registered in etcd last. A crash before that leaves an unused log, which does not block the next
+ * attempt.
  */
 export async function foundInEtcd(
   dataDirectory: string,
@@ -57,7 +58,10 @@ export async function foundInEtcd(
   })
 }
 
-/** Joins a cluster as a further manager and saves the identity. Admission to the log follows when it is opened. */
+/**
+ * Joins a cluster as an additional manager, and saves the identity. The manager asks for access to the log later, when
+ * it opens the log.
+ */
 export const joinAsManager: ManagersLog['join'] = async (dataDirectory, options) => {
   await makeState(dataDirectory, async (founding) => {
     const joined = await joinPatiently(

@@ -10,7 +10,7 @@ import { foundOn } from './genesis.ts'
 import { EARLIEST_TIME } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
-/** Where the cluster's state and its root key will be stored. */
+/** The options that say where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
   extends KeyOutside,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}

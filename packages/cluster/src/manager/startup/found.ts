@@ -49,11 +49,11 @@ export async function makeState<T>(dataDirectory: string, make: (founding: strin
   }
 }
 
-/** How a cluster is founded. */
+/** The options for founding a cluster. */
 export interface FoundOptions extends GenesisOptions {
   readonly now: number
   readonly signal: AbortSignal
-  /** The anchor that records the position of a log in the data directory. By default there is none. */
+  /** The rollback anchor, which records the log's position outside the data directory. By default there is none. */
   readonly anchoring?: Anchoring
 }
 

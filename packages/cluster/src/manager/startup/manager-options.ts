@@ -19,7 +19,10 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly waitForDirectoryMs?: number
   /** How long the first join with `managers` waits at least for a manager that is not up yet. */
   readonly waitForManagerMs?: number
-  /** `HOST:PORT` for nodes; port 0 lets the system choose. Optional with `url`. Docker's engines and nodes of release 0.2 need it. */
+  /**
+   * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. It is optional if
+   * `url` is set, but Docker engines and nodes of release 0.2 need it.
+   */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
   readonly url?: string
@@ -30,39 +33,72 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly origin?: string | readonly string[]
   /** Needed once the manager is locked, and always with `postgresLog`. Replicas take `[next, old]` while the key is changed. */
   readonly unlockKey?: string | readonly string[]
-  /** Where secrets are kept outside of the cluster, such as `{ vault: vaultSource(…) }` of `leastwise/sources`. Give each manager the same. */
+  /**
+   * External stores of secrets, by name, such as `{ vault: vaultSource(…) }` from `leastwise/sources`. Give every
+   * manager the same sources.
+   */
   readonly sources?: Readonly<Record<string, SecretSource>>
-  /** Deciders of your own, by name. Their state is kept in the manager's log. Commands, events and states are plain data. */
+  /**
+   * Your application's deciders (state machines), by name. Their states are stored in the manager's log. Commands,
+   * events and states must be plain data.
+   */
   readonly state?: States
-  /** Where other nodes reach it, if that is not the address on which it listens. Not port 0 or `0.0.0.0`. It needs `listen`. */
+  /**
+   * The address at which other nodes reach the manager, if it differs from `listen`. It cannot have port 0 or the host
+   * `0.0.0.0`. It needs `listen`.
+   */
   readonly advertise?: string
-  /** `HOST:PORT` for operators on other machines. Each needs an identity of their own. */
+  /**
+   * The `HOST:PORT` on which the manager listens for operators on other machines. Each operator needs a separate
+   * identity.
+   */
   readonly operatorListen?: string
   /** Several managers share a log: `etcdLog(…)` of `leastwise/etcd`. Replicas without a disk take `postgresLog(…)` of `leastwise/postgres`. An anchor remembers how far a log in the directory had come. */
   readonly log?: Anchoring | ReplicaLog | SharedLog
-  /** Other managers of the cluster that this one joins, needed the first time. One is enough. */
+  /**
+   * The addresses of managers of the cluster that this manager joins. They are needed only at the first start. One
+   * address is enough.
+   */
   readonly managers?: readonly [string, ...string[]]
-  /** The join token with which this manager joins the others. */
+  /** The join token with which this manager joins an existing cluster. */
   readonly token?: string
-  /** Where the key of the root is: `hsmRoot(…)`, `fileRoot(…)` or `externalRoot(…)` of `leastwise/root`. In the log unless given. */
+  /**
+   * The location of the root key: `hsmRoot(…)`, `fileRoot(…)` or `externalRoot(…)` from `leastwise/root`. By default
+   * the key is in the log.
+   */
   readonly root?: RootPlace
   /** Founds the cluster on your own CA: PEM of the root, or of an intermediate and its root, and PEM or DER of the key. */
   readonly ownCa?: { readonly certificates: string; readonly privateKey: string | Uint8Array }
-  /** With `intermediate`, the manager issues certificates of workers from an intermediate CA of its own. The key of the root can then be elsewhere. */
+  /**
+   * With `intermediate`, the manager issues the certificates of workers from its own intermediate CA. The manager then
+   * does not need the root key.
+   */
   readonly issueFrom?: IssueFrom
   /** The SPIFFE trust domain. Nodes get the SPIFFE ID `spiffe://DOMAIN/node/ID`. */
   readonly trustDomain?: string
-  /** Gives all nodes shared keys for what they send each other, from now on: `node.networkKeys()`. Docker's engines encrypt their overlay networks with them. */
+  /**
+   * Enables keys that all nodes share to encrypt their traffic; see `node.networkKeys()`. The keys stay enabled from
+   * then on. Docker engines encrypt their overlay networks with them.
+   */
   readonly networkKeys?: boolean
-  /** The operators' `trust/public`, or a copy. Nodes whose `trust` has no source read there what the operators have signed. */
+  /**
+   * The operators' directory `trust/public`, or a copy of it. The manager serves this signed metadata to nodes whose
+   * option `trust` has no source.
+   */
   readonly trustPublic?: string
-  /** The highest number of connections, 10,000 unless given. A node has two, and four for some seconds. */
+  /**
+   * The maximum number of connections. The default is 10,000. A node uses two connections, and sometimes four for a few
+   * seconds.
+   */
   readonly maxConnections?: number
-  /** The highest number of connections from one address whose callers have not proven yet that they are nodes; 1,024 unless given. Raise it if more nodes are behind one address. */
+  /**
+   * The maximum number of unauthenticated connections from one address. The default is 1,024. Raise it if more nodes
+   * share one address.
+   */
   readonly maxConnectionsPerAddress?: number
-  /** Stops the opening, and later closes the manager. */
+  /** Aborts the start, or closes the manager if it is open. */
   readonly signal?: AbortSignal
-  /** Hears the same as {@link Manager.events}, also while the manager is being opened. */
+  /** Receives the same events as {@link Manager.events}, including those while the manager is opening. */
   readonly onEvent?: (event: ManagerEvent) => void
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }

@@ -23,7 +23,7 @@ import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
 import type { SharedLog } from './shared-log.ts'
 
-/** The manager that a backup has brought back. */
+/** The manager that was restored from a backup. */
 export interface Restored {
   readonly clusterId: string
   readonly nodeId: string
@@ -42,7 +42,9 @@ export interface RestoreOptions {
   readonly directory?: string
   /** The unlock key under which the backup was made. A directory that moves and is not locked gets this key. */
   readonly unlockKey: string | Uint8Array
-  /** The digest that `backup` gave. Without it, every backup under this unlock key is accepted, also an older one. */
+  /**
+   * The digest that `backup` returned. Without it, every backup under this unlock key is accepted, even an older one.
+   */
   readonly digest?: string
   /** An empty etcd or database: `etcdLog(…)` or `postgresLog(…)`. The log goes into the directory unless given. */
   readonly log?: ReplicaLog | SharedLog
@@ -70,7 +72,7 @@ function validate(options: RestoreOptions): RestoreOptions {
     signal: 'an AbortSignal?',
     unlockKey: 'a string or bytes',
   })
-  // A digest from a variable that is not set must not let every backup pass.
+  // An `undefined` digest may come from an unset variable. It must not turn off the check of the digest.
   noneUndefined('restoreManager', options)
   if (log !== undefined) checkMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
   return options
@@ -124,7 +126,7 @@ async function restoreDirectory(
       ...(noted === null ? {} : { digest: noted }),
     })
     const { clusterId, logId, last } = verified.header
-    // The file is read a second time: it must still be the one that was verified.
+    // The file is read a second time. The digest ensures that it is still the file that was verified.
     const { digest } = verified
     await makeState(dataDirectory, async (founding) => {
       let ring: Uint8Array | null = null
@@ -161,7 +163,8 @@ async function restoreDirectory(
       }
       rmSync(directory, { recursive: true })
       await save({ [MEMBERSHIP]: await encodeMembership(own, wrapper) })
-      // The claim comes last, as in founding. Data that a crash leaves before the claim blocks nothing.
+      // The cluster is registered in etcd last, as when it is founded. Data from a crash before this step does not
+      // block the next attempt.
       await claimCluster(etcd, clusterId, { signal })
     })
     return { clusterId, nodeId: logId, entries: Number(last.index) }

@@ -9,9 +9,9 @@ import type { FoundOptions } from './found.ts'
 export interface SharedLog {
   /** Opens a connection, which the caller closes. */
   readonly connect: () => EtcdClient
-  /** Founds a cluster with its log in this place. */
+  /** Founds a cluster that uses this shared log. */
   readonly found: (directory: string, options: FoundOptions) => Promise<readonly NewTokenAnswer[]>
-  /** Joins a cluster as one more manager. */
+  /** Joins a cluster as an additional manager. */
   readonly join: (
     directory: string,
     options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> & { readonly waitForManagerMs?: number | undefined },

@@ -28,12 +28,12 @@ export interface RunningManager {
   readonly serving: () => Serving | null
   /** Resolves when the manager is closed: with the error that stopped it, or with null. */
   readonly ended: Promise<Error | null>
-  /** Fires when the manager begins to stop. */
+  /** Aborts when the manager begins to stop. */
   readonly signal: AbortSignal
   readonly close: () => Promise<void>
 }
 
-/** Compares the join token of a manager that has already joined with its cluster. */
+/** Checks whether the join token of a manager that has already joined belongs to that manager's cluster. */
 async function checkJoinToken(
   { managers, token }: JoinAsManager,
   { keys }: Opened,
