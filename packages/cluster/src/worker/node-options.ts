@@ -24,8 +24,8 @@ export interface NodeOptions {
    */
   readonly waitForDirectoryMs?: number
   /**
-   * How long the first join waits at least for a manager that is not up yet. Without it, the join fails with
-   * `MANAGER_UNREACHABLE` after five attempts. A refused token fails at once.
+   * The minimum time for which the first join waits for a manager that is not running yet. Without this option, the
+   * join fails with `MANAGER_UNREACHABLE` after five attempts. A refused token fails at once.
    */
   readonly waitForManagerMs?: number
   /**

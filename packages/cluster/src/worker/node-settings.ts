@@ -73,7 +73,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
-  /** Is asked when `signal` has fired. If it returns true, the node leaves the cluster after its tasks have ended. */
+  /** Called after `signal` has aborted. If it returns true, the node leaves the cluster after its tasks have ended. */
   readonly leaves?: () => boolean
   /** Ends the grace periods of the tasks when it aborts. It aborts together with `signal`, or later. */
   readonly kill?: AbortSignal

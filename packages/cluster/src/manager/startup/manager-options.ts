@@ -31,7 +31,10 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    * default is the origin of `url`. If a proxy removes the start of each path, add that start.
    */
   readonly origin?: string | readonly string[]
-  /** Needed once the manager is locked, and always with `postgresLog`. Replicas take `[next, old]` while the key is changed. */
+  /**
+   * The unlock key. It is required after the manager has been locked, and always with `postgresLog`. Give replicas
+   * `[next, old]` while the key is being changed.
+   */
   readonly unlockKey?: string | readonly string[]
   /**
    * External stores of secrets, by name, such as `{ vault: vaultSource(…) }` from `leastwise/sources`. Give every
@@ -53,7 +56,11 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    * identity.
    */
   readonly operatorListen?: string
-  /** Several managers share a log: `etcdLog(…)` of `leastwise/etcd`. Replicas without a disk take `postgresLog(…)` of `leastwise/postgres`. An anchor remembers how far a log in the directory had come. */
+  /**
+   * Pass `etcdLog(…)` from `leastwise/etcd` to share the log among several managers, or `postgresLog(…)` from
+   * `leastwise/postgres` for replicas without a disk. Or pass a rollback anchor, which records the position of a log in
+   * the data directory.
+   */
   readonly log?: Anchoring | ReplicaLog | SharedLog
   /**
    * The addresses of managers of the cluster that this manager joins. They are needed only at the first start. One

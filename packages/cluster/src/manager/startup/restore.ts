@@ -33,20 +33,27 @@ export interface Restored {
 
 /** Options of `restoreManager`. */
 export interface RestoreOptions {
-  /** The backup. It may be left out only to move `directory` into PostgreSQL. */
+  /** The path of the backup file. Omit it only to move `directory` into PostgreSQL. */
   readonly file?: string
   /**
-   * The new directory of the manager. It must hold no manager. With `postgresLog`, give it only instead of `file`: the
-   * stopped manager in it then moves into the database, and no longer starts in the directory.
+   * The data directory for the restored manager. It must not hold a manager. With `postgresLog`, pass either `file` or
+   * `directory`. The stopped manager in that directory then moves into the database, and can no longer start in the
+   * directory.
    */
   readonly directory?: string
-  /** The unlock key under which the backup was made. A directory that moves and is not locked gets this key. */
+  /**
+   * The unlock key under which the backup was made. If an unlocked manager moves into PostgreSQL, this key becomes its
+   * unlock key.
+   */
   readonly unlockKey: string | Uint8Array
   /**
    * The digest that `backup` returned. Without it, every backup under this unlock key is accepted, even an older one.
    */
   readonly digest?: string
-  /** An empty etcd or database: `etcdLog(…)` or `postgresLog(…)`. The log goes into the directory unless given. */
+  /**
+   * An empty etcd or database for the log: `etcdLog(…)` or `postgresLog(…)`. By default the log goes into the
+   * directory.
+   */
   readonly log?: ReplicaLog | SharedLog
   readonly signal?: AbortSignal
 }
@@ -80,7 +87,8 @@ function validate(options: RestoreOptions): RestoreOptions {
 
 /**
  * Skips eviction numbers. Nodes may know evictions that are newer than the backup, and their numbers must not be
- * reused. A backup of replicas also has the manager's key in its state, which now belongs into the key file alone.
+ * reused. A backup of replicas also has the manager's key in its state, and that key must now be stored only in the key
+ * file.
  */
 async function leaveNumbersOut(log: SealedLog): Promise<void> {
   const { state } = await openStore(log)

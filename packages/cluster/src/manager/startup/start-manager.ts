@@ -68,11 +68,14 @@ const readyEvent = (
 /** The directory of a manager, with the socket for operators on this machine. */
 interface Home {
   readonly close: () => void
-  /** Removes a directory that was made for a start that has failed, and returns the error to throw. */
+  /** Removes the directory if it was created for a start that has failed. Returns the error to throw. */
   readonly giveUp: (error: unknown) => unknown
 }
 
-/** The operator's socket keeps a second manager out of the directory. A replica may have no directory. */
+/**
+ * Opens the directory and the operator's socket, which locks it against a second manager. A replica may have no
+ * directory.
+ */
 async function openHome(directory: string | undefined, find: Parameters<typeof serveOperator>[1]): Promise<Home> {
   if (directory === undefined) return { close: () => undefined, giveUp: (error) => error }
   // Validates the socket's path before anything is created.
