@@ -51,7 +51,7 @@ export interface NodeOptions {
   readonly name?: string
   /**
    * The public origin that `http.peerOf` expects in proofs, such as `https://app.example`, or a list of them. If a
-   * proxy removes the start of each path, add that start.
+   * proxy removes a prefix from each path, append that prefix to the origin.
    */
   readonly origin?: string | readonly string[]
   /** Directories that tasks may access when this process does not run as root. */

@@ -28,7 +28,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
   readonly url?: string
   /**
    * The public origin that `http.peerOf` expects in proofs, such as `https://app.example`, or a list of them. The
-   * default is the origin of `url`. If a proxy removes the start of each path, add that start.
+   * default is the origin of `url`. If a proxy removes a prefix from each path, append that prefix to the origin.
    */
   readonly origin?: string | readonly string[]
   /**
