@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { describePeer, needs, program } from './support/needs.ts'
 
 const JOURNAL = { twice: 'LOG_BUSY', time: 5, last: 'locked' }
+const ONE_PORT = { zone: 'agents', secret: 'correct horse' }
 const CLUSTER = {
   twice: ['ALREADY_RUNNING', 'ALREADY_RUNNING'],
   isSameNode: true,
@@ -32,7 +33,7 @@ describe('a realm of its own, as Jest gives each test file', () => {
       timeout: 100_000,
     })
     expect(stderr).toBe('')
-    expect(JSON.parse(stdout)).toEqual({ journal: JOURNAL, cluster: CLUSTER })
+    expect(JSON.parse(stdout)).toEqual({ journal: JOURNAL, cluster: CLUSTER, onePort: ONE_PORT })
   })
 })
 
@@ -71,6 +72,7 @@ describePeer('Node for Windows under Wine', lack, () => {
       platform: 'win32',
       journal: JOURNAL,
       cluster: { ...CLUSTER, program: expect.stringMatching(/^rejected UNSUPPORTED_SYSTEM: .*Windows/) as string },
+      onePort: ONE_PORT,
       filesWithSecret: [],
       afterKill: { withoutManager: 'MANAGER_NOT_RUNNING', sum: 7, nodes: 2 },
     })

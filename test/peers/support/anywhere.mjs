@@ -1,5 +1,6 @@
 // What has to work on each system and runtime. The caller passes the package, so that Jest can load it in its own way.
 import { once } from 'node:events'
+import { createServer as createPlainServer, get as plainGet } from 'node:http'
 import { createServer, get } from 'node:https'
 import { join } from 'node:path'
 
@@ -37,6 +38,31 @@ async function callService(callee, caller) {
   agent.destroy()
   server.close()
   return String(role)
+}
+
+/** A node behind the application's own port proves a request, and reads a secret without a task. */
+export async function useOnePort({ openManager, openNode }, directory) {
+  const server = createPlainServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const origin = `http://127.0.0.1:${server.address().port}`
+  const manager = await openManager({ directory: join(directory, 'web'), url: `${origin}/leastwise` })
+  manager.http.attach(server)
+  server.on('request', (request, response) => {
+    void manager.http.peerOf(request).then((peer) => response.end(peer?.zone))
+  })
+  await manager.secrets.create({ name: 'password', value: 'correct horse' })
+  await manager.secrets.grant('password', { zone: 'agents' })
+  const { token } = await manager.tokens.create({ role: 'worker', zone: 'agents' })
+  const node = await openNode({ directory: join(directory, 'agent'), managers: [manager.address], token })
+  // Under Wine, Node's own `fetch` cannot connect.
+  const headers = await node.http.headers({ method: 'GET', url: `${origin}/jobs` })
+  const [response] = await once(plainGet(`${origin}/jobs`, { headers, agent: false }), 'response')
+  const zone = String(await once(response, 'data'))
+  const secret = String(await node.secrets.get('password'))
+  await node.close()
+  await manager.close()
+  server.close().closeAllConnections()
+  return { zone, secret }
 }
 
 export async function useCluster({ createUnlockKey, openManager, openNode }, directory) {

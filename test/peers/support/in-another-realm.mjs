@@ -8,7 +8,8 @@ for (const name of Object.getOwnPropertyNames(globalThis))
   if (!builtIn.has(name) || name === 'Uint8Array') context[name] = globalThis[name]
 
 const modules = new Map()
-const isOurs = (url) => url.startsWith('file:') && !url.includes('/node_modules/')
+/** `jose` checks the classes of its arguments, so it has to share our realm, as it does under Jest. */
+const isOurs = (url) => url.startsWith('file:') && !/\/node_modules\/(?!jose\/)/.test(url)
 
 async function create(url) {
   if (isOurs(url))
@@ -47,8 +48,12 @@ async function importModuleDynamically(specifier, from) {
 
 const load = async (specifier) => (await importModuleDynamically(specifier, { identifier: import.meta.url })).namespace
 const leastwise = await load('@leastwise/cluster')
-const { useCluster, useJournal } = await load('./anywhere.mjs')
+const { useCluster, useJournal, useOnePort } = await load('./anywhere.mjs')
 const [, , directory] = process.argv
 console.log(
-  JSON.stringify({ journal: await useJournal(leastwise, directory), cluster: await useCluster(leastwise, directory) }),
+  JSON.stringify({
+    journal: await useJournal(leastwise, directory),
+    cluster: await useCluster(leastwise, directory),
+    onePort: await useOnePort(leastwise, directory),
+  }),
 )

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import * as leastwise from '@leastwise/cluster'
 import { connectManager } from '@leastwise/cluster/operator'
-import { useCluster, useJournal } from './anywhere.mjs'
+import { useCluster, useJournal, useOnePort } from './anywhere.mjs'
 
 async function openAll() {
   const journal = await leastwise.openJournal({
@@ -29,6 +29,7 @@ const seen = {
   platform: process.platform,
   journal: await useJournal(leastwise, 'C:\\data'),
   cluster: await useCluster(leastwise, 'C:\\data'),
+  onePort: await useOnePort(leastwise, 'C:\\data'),
   filesWithSecret: readdirSync('C:\\data', { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && readFileSync(`${entry.parentPath}\\${entry.name}`).includes('correct horse'))
     .map(({ name }) => name),
