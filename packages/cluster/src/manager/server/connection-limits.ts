@@ -3,13 +3,18 @@ import type { ServerLimits } from '@leastwise/swarm/node'
 /** How many connections a manager accepts. An omitted limit has the default of `ServerLimits`. */
 export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'maxConnectionsPerAddress'>>
 
+/** All callers at a URL share the address of a proxy, so one address gets the limit of all addresses together. */
+// Limit (Connections to a manager): callers that are not known yet, from one address to a manager with a `url` | $, or `maxConnectionsPerAddress` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
+const MAX_UNKNOWN_BEHIND_PROXY = 2048
+
 /** Picks the connection limits that are defined in the options. */
 export const connectionLimits = ({
+  url,
   maxConnections,
-  maxConnectionsPerAddress,
+  maxConnectionsPerAddress = url === undefined ? undefined : MAX_UNKNOWN_BEHIND_PROXY,
 }: {
   readonly [Name in keyof ConnectionLimits]?: number | undefined
-}): ConnectionLimits => ({
+} & { readonly url?: string }): ConnectionLimits => ({
   ...(maxConnections === undefined ? {} : { maxConnections }),
   ...(maxConnectionsPerAddress === undefined ? {} : { maxConnectionsPerAddress }),
 })
