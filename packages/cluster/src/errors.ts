@@ -15,7 +15,7 @@ export const CLUSTER_ERROR_CODES = [
   'ALREADY_FOUNDED',
   // Autolock is on already. Cause: It was switched on twice. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
-  // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, or use another directory.
+  // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, use another directory, or [wait for it or share the node](../operations/processes.md).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Remedy: Check whether it took effect before you repeat it.
@@ -28,9 +28,9 @@ export const CLUSTER_ERROR_CODES = [
   'CLUSTER_FULL',
   // The data directory belongs to another user. Cause: The command runs as root and the manager does not, or the other way round. Remedy: Run the command as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
-  // The parent of the data directory does not exist. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
+  // The data directory is behind a link that leads nowhere, or `leastwise-orchestrator` misses its parent. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
   'DATA_DIRECTORY_MISSING',
-  // Other users can enter the data directory. Cause: The directory was created manually. Remedy: Run `chmod 700` on it.
+  // All users can write to a data directory that is not empty. With `multiProcess`, its group can write to it. With `leastwise-orchestrator`, other users can enter it. Cause: The directory was created manually. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
