@@ -3,11 +3,13 @@ import { getEventListeners } from 'node:events'
 import { join } from 'node:path'
 import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { openKeyFile, systemClock } from '@leastwise/identity/node'
+import { IdentityError, parseClusterId, parseTrustBundle, verifyPeerSync } from '@leastwise/identity'
+import { openKeyFile, systemClock, systemVerifier } from '@leastwise/identity/node'
 import { createPendingKey } from '@leastwise/swarm/node'
 import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openNodeWith } from '../../../packages/cluster/src/api/open-node.ts'
+import { createRequestVerifier } from '../../../packages/cluster/src/services/proofs/request-verifier.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { ORIGIN, proveRequest, verdictOf } from '../support/proof-support.ts'
@@ -137,6 +139,32 @@ describe('the signer of a proof', () => {
     expect(await verdicts(late)).toEqual(['PEER_EVICTED', 'PEER_EVICTED'])
     await agent.closed
     await expect(proveRequest(agent)).rejects.toMatchObject({ code: 'NODE_EVICTED' })
+  })
+
+  it('is not refused as unknown before a manager has read the newest entries of its log', async () => {
+    const { manager, agent } = await openCluster()
+    const { roots } = parseTrustBundle(Buffer.from(manager.trustBundle))
+    const trust = { roots, clusterId: parseClusterId(manager.clusterId), verifier: systemVerifier }
+    const log = { reads: 0, entries: 0, hasNodeAt: 2 }
+    const http = createRequestVerifier({
+      origins: [ORIGIN],
+      clock: systemClock,
+      roots: { present: () => roots, formerRootsDrain: () => false },
+      startedAt: async () => await Promise.resolve(0),
+      announce: () => undefined,
+      identify: (chain) => verifyPeerSync(chain, { ...trust, now: Date.now() }),
+      judge: () => {
+        if (log.entries < log.hasNodeAt) throw new IdentityError('PEER_UNKNOWN', 'no such node')
+      },
+      catchUp: async () => {
+        log.entries = await Promise.resolve((log.reads += 1))
+      },
+    })
+    const request = await proveRequest(agent)
+    expect(await verdictOf({ http }, request())).toBe('PEER_UNKNOWN')
+    expect(await verdictOf({ http }, request())).toBe(agent.id)
+    expect(await verdictOf({ http }, (await proveRequest(agent))())).toBe(agent.id)
+    expect(log.reads).toBe(2)
   })
 
   it('has one signal for all requests, which aborts when the verifier is closed', async () => {

@@ -97,7 +97,8 @@ export async function createProofSigner(identity: {
       qsh: hashContent(target.query),
       ...(body === undefined ? {} : { bsh: hashContent(body) }),
     }
-    const proof = await new CompactSign(new TextEncoder().encode(JSON.stringify(claims)))
+    // `jose` wants an array of its own realm, which Node's encoders do not return under Jest.
+    const proof = await new CompactSign(new Uint8Array(Buffer.from(JSON.stringify(claims))))
       .setProtectedHeader(header)
       .sign(key)
     checkSize(proof)
