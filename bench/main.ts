@@ -24,6 +24,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   capacity: async () => (await import('./scale-capacity.ts')).capacity,
   growth: async () => (await import('./scale-growth.ts')).growth,
   push: async () => (await import('./scale-push.ts')).push,
+  postgres: async () => (await import('./postgres.ts')).postgres,
   idle: async () => (await import('./idle.ts')).idle,
 }
 
