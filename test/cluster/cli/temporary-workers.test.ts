@@ -1,5 +1,6 @@
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { openNode } from '@leastwise/cluster'
 import { expect, it } from 'vitest'
 import type { NewTokenAnswer, NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { copyData, Sandbox } from '../support/cluster-processes.ts'
@@ -19,6 +20,10 @@ it('a worker with --leave-on-stop removes itself, and a copy of its directory is
   // A process that is killed between its removal and the deletion of its key leaves such a directory.
   const copy = sandbox.path('copy')
   copyData(first.data, copy)
+  // A node that was killed right after its join has no list of evictions yet.
+  const early = sandbox.path('early')
+  copyData(first.data, early)
+  rmSync(join(early, 'evictions'), { force: true })
   const worker = await sandbox.worker(manager, 'pod', { token, more: ['--leave-on-stop'] })
   expect(await worker.process.kill('SIGTERM')).toMatchObject({ code: 0 })
   expect([await workers(), existsSync(join(worker.data, 'node.key'))]).toEqual([[], false])
@@ -26,4 +31,9 @@ it('a worker with --leave-on-stop removes itself, and a copy of its directory is
   const refused = await sandbox.start(['worker', '--data', copy, '--join', manager.address]).ended
   expect(refused.stderr).toContain('NODE_EVICTED')
   expect(existsSync(join(copy, 'node.key'))).toBe(false)
+
+  const options = { directory: early, managers: [manager.address], token }
+  await expect(openNode(options)).rejects.toThrowCode('NODE_EVICTED')
+  await using again = await openNode(options)
+  expect(await workers()).toMatchObject([{ id: again.id }])
 })

@@ -10,7 +10,7 @@ import { createSharedAbort } from '../system/shared-abort.ts'
 import { createNetworkKeyBoard, type NetworkKeys } from '../worker/network-keys.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
-import { runNode } from '../worker/run-node.ts'
+import { evictedError, runNode } from '../worker/run-node.ts'
 import type { NodeSecrets } from '../worker/secrets/node-secrets.ts'
 import type { TaskHandler } from '../worker/tasks/task-handler.ts'
 
@@ -143,7 +143,8 @@ export async function openNodeWith(
       signal?.removeEventListener('abort', close)
       events.close()
     })
-  const tooEarly = closed.then(() => {
+  const tooEarly = closed.then((end) => {
+    if (end === 'evicted') throw evictedError()
     const reason = asError(stop.signal.reason)
     throw reason.name === 'TimeoutError'
       ? new SwarmError('MANAGER_UNREACHABLE', 'the node has not joined in time; see that a manager runs there', {
