@@ -20,7 +20,10 @@ export interface Node extends AsyncDisposable {
   readonly clusterId: string
   /** Mutual TLS for services between the nodes of the cluster. */
   readonly tls: ServiceTls
-  /** Proves this node's HTTP requests, also through a proxy that ends TLS, and verifies those of other nodes. */
+  /**
+   * Signs this node's HTTP requests and verifies those of other nodes. This also works through a proxy that terminates
+   * TLS.
+   */
   readonly http: NodeHttp
   /**
    * The secrets that are granted to this node or its zone.
