@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
-import { ClusterError } from '../errors.ts'
-import { holdSocket } from './listen-alone.ts'
-import { workerSocket } from './socket-paths.ts'
+import { ClusterError } from '../../errors.ts'
+import { holdSocket } from '../listen-alone.ts'
+import { workerSocket } from '../socket-paths.ts'
 
 /**
  * Locks a data directory against a second worker. That worker would use the same identity and delete the first worker's
