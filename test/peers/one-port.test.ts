@@ -1,6 +1,6 @@
 import { appendFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { connect, createServer as createTcpServer } from 'node:net'
+import { createServer as createTcpServer } from 'node:net'
 import { join } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { createIdentityFile } from '@leastwise/cluster/operator'
@@ -10,44 +10,13 @@ import { tempDir } from '../support/temp-dir.ts'
 import { freePort } from './support/cfssl.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { startProcess } from './support/orchestrator.ts'
+import { payloadOf, startRecorder } from './support/recorder.ts'
 import { until } from './support/until.ts'
 import { createNginxCertificate, PASS_WEBSOCKETS, startNginx, startTinyproxy } from './support/web-proxies.ts'
 
 const SECRET = 'the-heron-stands-in-the-river'
 const LOGIN = 'agent:hunter2'
 const TLS_HANDSHAKE = 0x16
-
-/** Returns the payload of the binary WebSocket frames in one direction of a connection, without their masks. */
-function payloadOf(sent: Buffer): Buffer {
-  const parts: Uint8Array[] = []
-  for (let at = sent.indexOf('\r\n\r\n') + 4; at + 2 <= sent.length; ) {
-    const [opcode, isMasked, short] = [sent[at]! & 0x0f, sent[at + 1]! >= 0x80, sent[at + 1]! & 0x7f]
-    const length = short === 126 ? sent.readUInt16BE(at + 2) : short === 127 ? sent.readUInt32BE(at + 6) : short
-    at += short === 126 ? 4 : short === 127 ? 10 : 2
-    const mask = isMasked ? sent.subarray(at, (at += 4)) : Buffer.alloc(4)
-    const payload = sent.subarray(at, (at += length)).map((byte, index) => byte ^ mask[index % 4]!)
-    if (opcode === 2) parts.push(payload)
-  }
-  return Buffer.concat(parts)
-}
-
-/** Relays to a port on loopback, and records each direction of each connection. */
-async function startRecorder(target: string) {
-  const recorded: Buffer[][] = []
-  const relay = createTcpServer((near) => {
-    const far = connect(Number(target.split(':')[1]), '127.0.0.1')
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ] as const) {
-      const chunks: Buffer[] = []
-      recorded.push(chunks)
-      from.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', () => to.destroy())
-      from.pipe(to)
-    }
-  })
-  return { host: await listenForTest(relay), sent: () => recorded.map((chunks) => Buffer.concat(chunks)) }
-}
 
 async function startDeployment() {
   const directory = tempDir()

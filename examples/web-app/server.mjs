@@ -1,0 +1,30 @@
+// One replica of a web application. Start as many as you like behind one proxy.
+import express from 'express'
+import { openManager } from 'leastwise'
+import { postgresLog } from 'leastwise/postgres'
+
+const { DATABASE_URL, UNLOCK_KEY, ORIGIN, HOST = '0.0.0.0', PORT = 3000 } = process.env
+
+const manager = await openManager({
+  log: postgresLog({ connectionString: DATABASE_URL }),
+  unlockKey: UNLOCK_KEY,
+  url: `${ORIGIN}/leastwise`,
+})
+
+const app = express()
+// This replaces the check of a shared token.
+app.use('/api', async (request, response, next) => {
+  response.locals.peer = await manager.http.peerOf(request)
+  if (response.locals.peer?.zone === 'agents') next()
+  else response.sendStatus(401)
+})
+app.get('/api/jobs', (_request, response) => {
+  response.json({ agent: response.locals.peer.nodeId, jobs: [] })
+})
+
+const server = app.listen(PORT, HOST)
+manager.http.attach(server)
+
+process.once('SIGTERM', manager.close)
+await manager.closed
+server.close()
