@@ -261,6 +261,32 @@ describe('http.fetch', () => {
     expect(paths).not.toContain('/admin')
   })
 
+  it('takes no answer of a forward proxy for an answer of the server', async () => {
+    await openService()
+    const proxy = createServer().on('connect', (_request, socket: Socket) => {
+      socket.on('error', () => undefined).end('HTTP/1.1 201 Created\r\ncontent-length: 6\r\n\r\nforged')
+    })
+    const url = `http://127.0.0.1:${await listenForTest(proxy)}`
+    for (const variable of ['https_proxy', 'HTTPS_PROXY']) vi.stubEnv(variable, url)
+    await expect(agent.http.fetch('https://127.0.0.1:9/jobs')).rejects.toMatchObject({
+      cause: { message: 'the proxy answered CONNECT with HTTP 201' },
+    })
+  })
+
+  it('survives a caller that resets an upgrade while its proof is verified', async () => {
+    await using service = await join(ORIGIN)
+    const server = createServer()
+    const port = await listenForTest(server)
+    const caller = connect(port, '127.0.0.1')
+    caller.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\ndpop: a.b.c\r\n\r\n')
+    const [request, socket] = (await once(server, 'upgrade')) as [IncomingMessage, Socket]
+    const peer = service.http.peerOf(request)
+    expect(socket.emit('error', new Error('ECONNRESET'))).toBe(true)
+    expect(await peer).toBeNull()
+    caller.destroy()
+    socket.destroy()
+  })
+
   it('goes through the proxy in the environment, unless NO_PROXY names the host', async () => {
     const { origin } = await openService()
     const tunnels: unknown[] = []

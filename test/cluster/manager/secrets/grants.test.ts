@@ -115,6 +115,8 @@ describe('grants to zones and nodes', () => {
       await expect(manager.secrets.grant(name, to as never)).rejects.toMatchObject({ code })
     await expect(manager.secrets.revoke('smtp', { zone: undefined } as never)).rejects.toThrow(TypeError)
     await expect(manager.secrets.revoke('smtp', { nodeId: node.id })).rejects.toThrow('by the grant to its zone')
+    await manager.secrets.grant('smtp', { nodeId: node.id })
+    await expect(manager.secrets.revoke('smtp', { nodeId: node.id })).rejects.toThrow('by the grant to its zone')
     await manager.secrets.grant('zoned', { zone: 'web' })
   })
 

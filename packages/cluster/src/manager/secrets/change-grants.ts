@@ -74,7 +74,7 @@ export function revokeCommands(
   const { to, node = null } = findGrantee(state, named, wanted) ?? {}
   const zone = node === null ? undefined : grantFor(state.grants, secretId, node)?.to.zone
   // The node still has the secret through its zone. A successful answer would wrongly suggest that it has lost access.
-  if (to !== undefined && zone !== undefined && findGrant(state.grants, secretId, to) === null)
+  if (to !== undefined && zone !== undefined)
     throw new ClusterError(
       'USAGE',
       `the node has the secret by the grant to its zone ${zone}; revoke that grant, or remove the node`,

@@ -1,6 +1,7 @@
-import { type Agent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { Readable } from 'node:stream'
+import type { ForwardProxy } from '@leastwise/swarm/node'
 
 /** A request whose body is in memory. */
 export interface BufferedRequest {
@@ -28,15 +29,33 @@ function responseOf(message: IncomingMessage, url: string, { redirect }: Buffere
 }
 
 /** Like `fetch`, through the agent of a forward proxy. The global `fetch` does not read `HTTPS_PROXY`. */
-export async function fetchThroughProxy(url: string, request: BufferedRequest, agent: Agent): Promise<Response> {
+export async function fetchThroughProxy(
+  url: string,
+  request: BufferedRequest,
+  { agent, targetOptions }: ForwardProxy,
+): Promise<Response> {
   const { method, body, signal } = request
   // This client does not decompress.
   const headers = { ...Object.fromEntries(request.headers), 'accept-encoding': 'identity' }
   const send = url.startsWith('https:') ? httpsRequest : httpRequest
-  const sent = send(url, { method, headers, agent, timeout: IDLE_MS, ...(signal === null ? {} : { signal }) })
+  const sent = send(url, {
+    ...targetOptions,
+    method,
+    headers,
+    agent,
+    timeout: IDLE_MS,
+    ...(signal === null ? {} : { signal }),
+  })
   try {
     const message = await new Promise<IncomingMessage>((resolve, reject) => {
       sent.on('timeout', () => sent.destroy(new Error('the server sent nothing for five minutes')))
+      // The agent would pass the proxy's own unencrypted answer on, as if the server had sent it.
+      sent.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
+        if (statusCode !== 200) reject(new Error(`the proxy answered CONNECT with HTTP ${statusCode}`))
+      })
+      sent.once('close', () => {
+        reject(new Error('the connection ended without a response'))
+      })
       sent.on('response', resolve).on('error', reject)
       sent.end(body ?? undefined)
     })

@@ -111,7 +111,11 @@ function viewNodeRequest(request: NodeRequest): IncomingRequest {
 
 /** @throws TypeError for anything but a request. */
 export function viewRequest(request: AnyRequest): IncomingRequest {
-  if (request instanceof Readable && 'headers' in request) return viewNodeRequest(request)
+  if (request instanceof Readable && 'headers' in request) {
+    // Node removes its own listener from an upgraded socket. A reset during the verification would end the process.
+    if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
+    return viewNodeRequest(request)
+  }
   // Frameworks have their own classes for `Request`.
   if (typeof Reflect.get(Object(request), 'clone') !== 'function')
     throw new TypeError('http.peerOf: give a request of node:http, node:http2 or fetch; with Fastify, give request.raw')

@@ -49,7 +49,7 @@ export function createProvingClient({ identity, now }: ProvingClientOptions): Pi
       const signal = init.signal ?? (input instanceof Request ? input.signal : null)
       const sent = { method, headers, body, redirect, signal } as const
       const proxy = 'dispatcher' in init ? null : await forwardProxyFor(url, signal ?? new AbortController().signal)
-      return await (proxy === null ? fetch(url, { ...init, ...sent }) : fetchThroughProxy(url, sent, proxy.agent))
+      return await (proxy === null ? fetch(url, { ...init, ...sent }) : fetchThroughProxy(url, sent, proxy))
     },
   }
 }

@@ -1,24 +1,10 @@
 import type { Duplex } from 'node:stream'
-import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { patientConnect } from '@leastwise/identity/node'
 import { checkManagerUrl } from '../../agent/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
-
-/**
- * Returns the options that name the target for the proxy agent. Without them, the agent would check the certificate of
- * an IP address against the name `localhost`.
- */
-function targetOptions(url: string): object {
-  const { hostname, protocol } = new URL(url)
-  const host = hostname.replace(/^\[|\]$/g, '')
-  return {
-    secureEndpoint: protocol === 'https:',
-    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
-  }
-}
 
 async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
   const opening = new AbortController()
@@ -32,7 +18,7 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
   const socket = new WebSocket(url, subprotocol, {
     ...WEBSOCKET_OPTIONS,
     ...patientConnect,
-    ...(proxy === null ? {} : { agent: proxy.agent, ...targetOptions(url) }),
+    ...(proxy === null ? {} : { agent: proxy.agent, ...proxy.targetOptions }),
     followRedirects: false,
     finishRequest: (request) => {
       request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {

@@ -1,4 +1,5 @@
 import type { Agent } from 'node:http'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { TunnelError } from '../../errors.ts'
 
 /** The forward proxy that the environment names for a URL. */
@@ -6,6 +7,21 @@ export interface ForwardProxy {
   /** Host and port, without credentials. */
   readonly host: string
   readonly agent: Agent
+  /** Each request through `agent` needs these options. */
+  readonly targetOptions: object
+}
+
+/**
+ * Returns the options that name the target for the proxy agent. Without them, the agent would check the certificate of
+ * an IP address against the name `localhost`.
+ */
+function targetOptions(url: string): object {
+  const { hostname, protocol } = new URL(url)
+  const host = hostname.replace(/^\[|\]$/g, '')
+  return {
+    secureEndpoint: protocol === 'https:',
+    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
+  }
 }
 
 const unusableProxy = (): TunnelError =>
@@ -46,5 +62,9 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
     throw unusableProxy()
   const { HttpsProxyAgent } = await import('https-proxy-agent')
   // The agent's debug output prints its URL, so the credentials are passed as a header.
-  return { host: proxy.host, agent: new HttpsProxyAgent(proxy.origin, { headers: authorizationOf(proxy), signal }) }
+  return {
+    host: proxy.host,
+    agent: new HttpsProxyAgent(proxy.origin, { headers: authorizationOf(proxy), signal }),
+    targetOptions: targetOptions(url),
+  }
 }

@@ -34,6 +34,8 @@ const MAX_SILENT_PERIODS = 3
 
 const connectionError = (code: string, message: string): Error => Object.assign(new Error(message), { code })
 
+const isSmallView = (data: unknown): data is Buffer => Buffer.isBuffer(data) && 4 * data.length < data.buffer.byteLength
+
 /** The byte stream inside a WebSocket. Writes wait until {@link Tunnel.carry} is called with an open WebSocket. */
 export class Tunnel extends Duplex {
   #socket: WebSocket | null = null
@@ -57,7 +59,8 @@ export class Tunnel extends Duplex {
     socket.on('message', (data, isBinary) => {
       this.#silentPeriods = 0
       if (!isBinary) this.destroy(connectionError('EPROTO', 'the peer sent text into the tunnel'))
-      else if (!this.push(data)) socket.pause()
+      // A small message is a view into a large read buffer, and would keep all of that in memory.
+      else if (!this.push(isSmallView(data) ? Buffer.from(data) : data)) socket.pause()
     })
     socket.on('ping', (data) => {
       this.#silentPeriods = 0
