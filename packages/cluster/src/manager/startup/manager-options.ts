@@ -13,7 +13,10 @@ import type { SharedLog } from './shared-log.ts'
 
 /** Options of {@link openManager}. */
 export interface ManagerOptions<States extends Readonly<Record<string, AnyDecider>>> {
-  /** The manager's own directory; it is created if it is missing. One of `leastwise-orchestrator` opens, too. Only with `postgresLog` it is optional. */
+  /**
+   * The manager's data directory. It is created if it is missing. The directory of a `leastwise-orchestrator` manager
+   * works, too. The option is required unless `log` is `postgresLog(…)`.
+   */
   readonly directory?: string
   /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
   readonly waitForDirectoryMs?: number
