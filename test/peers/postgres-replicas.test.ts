@@ -313,6 +313,24 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       expect([after.id, secretNames(after)]).toEqual([before.id, ['db']])
     })
 
+    it('tell the operator to destroy a directory that the command has moved', async () => {
+      const { database, unlockKey, directory: parent } = await replicasOn(postgres)
+      const directory = join(parent, 'manager')
+      await (await openManager({ directory, listen: '127.0.0.1:0' })).close()
+      onTestFinished(() => {
+        vi.unstubAllEnvs()
+      })
+      vi.stubEnv('LEASTWISE_POSTGRES_URL', database.url)
+      vi.stubEnv('LEASTWISE_UNLOCK_KEY', unlockKey)
+      // This command prints to the process's own standard output.
+      const write = vi.spyOn(process.stdout, 'write')
+      onTestFinished(() => {
+        write.mockRestore()
+      })
+      expect(await operate(['restore', '--postgres', '--data', directory], '', 'leastwise')).toMatchObject({ code: 0 })
+      expect(write.mock.calls.map(([text]) => String(text)).join('')).toContain('Destroy the data directory')
+    })
+
     it('open the database that release 0.3 has stored', async () => {
       const { open, database } = await replicasOn(postgres)
       const sql = readFileSync(join(import.meta.dirname, '../vectors/cluster/postgres-v1.sql'), 'utf8')

@@ -4,6 +4,7 @@ import { appender } from './frames/appender.ts'
 import { followLog } from './frames/follow.ts'
 import { readFrames } from './frames/frame-reader.ts'
 import type { HeadRecord } from './head/head-record.ts'
+import { checkRemembered } from './head/remembered-head.ts'
 import { joinSignals } from './joined-signal.ts'
 import { admit, type RotationWork, rotate } from './keys/cluster-keys.ts'
 import { pinOf } from './keys/roster.ts'
@@ -157,13 +158,15 @@ export function sharedLog(view: LogView): SharedLog {
         })
       },
     },
-    refresh: async ({ signal } = {}) => {
+    refresh: async ({ signal, remembered } = {}) => {
       check()
       signal?.throwIfAborted()
       using joined = joinSignals(closing.signal, signal)
       const ends = joined.signal
       await view.learnRoster(ends)
-      return headOf((await view.refresh(ends)).record)
+      const head = await view.refresh(ends)
+      if (remembered !== undefined) await checkRemembered(view, remembered, ends)
+      return headOf(head.record)
     },
     append: async (entries, options = {}) => {
       check()

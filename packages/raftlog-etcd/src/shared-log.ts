@@ -158,8 +158,11 @@ export interface SharedLog extends Omit<SealedLog, 'append'> {
   /**
    * Reads the head from etcd, linearizably. It includes every append that was acknowledged to any handle before the
    * call.
+   *
+   * @throws EtcdLogError `LOG_ROLLED_BACK` if the log does not hold `remembered`, a head that any handle has seen before
+   * the call. If that head was compacted away, only the number of frames is compared.
    */
-  readonly refresh: (options?: { readonly signal?: AbortSignal }) => Promise<LogHead>
+  readonly refresh: (options?: { readonly signal?: AbortSignal; readonly remembered?: LogHead }) => Promise<LogHead>
   /**
    * Gives all entries from an index on, in order, each once, and then waits for more; across lost connections,
    * compaction by others and changes of the data key. It ends only by its signal, by `return`, or with a refusal.

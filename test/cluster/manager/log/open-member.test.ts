@@ -82,6 +82,8 @@ it('a manager refuses an etcd that was set back, until its operator accepts that
   await expect(start(2)).rejects.toThrowCode('LOG_ROLLED_BACK')
   const again = await start(1)
   expect(names(again)).toEqual(['kept'])
+  // Nodes may hold eviction lists with the lost numbers.
+  expect(again.store.state().evictions.sequence).toBe(2 ** 20)
   await again.store.commit(() => [createSecret('new')])
   await again.engine.close()
   again.crash()

@@ -14,6 +14,9 @@ import type { Profile } from '../profile.ts'
 
 export const restoreOptions = parserOptionsOf(restoreFlags)
 
+const DESTROY_DIRECTORY =
+  'Destroy the data directory once the replicas run: it still holds the root key and all secrets, readable unless autolock was on.'
+
 const inWords = ({ clusterId, nodeId, entries }: Restored): string =>
   `cluster ${clusterId}  node ${nodeId}  up to entry ${entries}`
 
@@ -38,7 +41,8 @@ export async function runRestore(given: Given, { command, givesHints }: Profile)
   const etcd = etcdSettings(given, command)
   if (given.options['postgres'] === true) {
     const restored = await restoreIntoPostgres(given, command)
-    await print(given.options['json'] === true ? json(restored) : inWords(restored))
+    const warning = textOf(given, 'data') === undefined ? '' : `\n${DESTROY_DIRECTORY}`
+    await print(given.options['json'] === true ? json(restored) : `${inWords(restored)}${warning}`)
     return 0
   }
   const [file, ...more] = given.positionals

@@ -1,11 +1,10 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { openKeyFile } from '@leastwise/identity/node'
-import { type KeyStore, type SealedLog, verifyBackup } from '@leastwise/raftlog'
+import { type KeyStore, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
 import { wrapperOf } from '../../storage/lock-wrapper.ts'
-import { encodePlain } from '../../storage/plain-data.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
 import { checkMember, knownOptions, noneUndefined } from '../../system/options.ts'
 import { typedCredential } from '../../system/typed-text.ts'
@@ -16,8 +15,7 @@ import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
 import { usingEtcd } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
 import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
-import { decide } from '../state/cluster-decider.ts'
-import { openStore } from '../state/store.ts'
+import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
 import { isFounded, makeState } from './found.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
@@ -38,7 +36,7 @@ export interface RestoreOptions {
   /**
    * The data directory for the restored manager. It must not hold a manager. With `postgresLog`, pass either `file` or
    * `directory`. The stopped manager in that directory then moves into the database, and can no longer start in the
-   * directory.
+   * directory. Destroy the directory afterwards, because it still holds the keys and secrets.
    */
   readonly directory?: string
   /**
@@ -83,20 +81,6 @@ function validate(options: RestoreOptions): RestoreOptions {
   noneUndefined('restoreManager', options)
   if (log !== undefined) checkMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
   return options
-}
-
-/**
- * Skips eviction numbers. Nodes may know evictions that are newer than the backup, and their numbers must not be
- * reused. A backup of replicas also has the manager's key in its state, and that key must now be stored only in the key
- * file.
- */
-async function leaveNumbersOut(log: SealedLog): Promise<void> {
-  const { state } = await openStore(log)
-  const commands = [
-    { part: 'evictions', command: { type: 'restored' } },
-    { part: 'replicas', command: null },
-  ] as const
-  await log.append([encodePlain(decide(state(), commands))])
 }
 
 /**
@@ -160,7 +144,8 @@ async function restoreDirectory(
       }
       const log = await openLog(place)
       const own = await (async () => {
-        await leaveNumbersOut(log)
+        // A backup of replicas has the manager's key in its state. That key must now be stored only in the key file.
+        await skipEvictionNumbers(log, { part: 'replicas', command: null })
         return etcd === null ? null : await moveIntoEtcd(log, { etcd, clusterId, nodeId: logId, signal })
       })().finally(log.close)
       if (etcd === null || own === null) {

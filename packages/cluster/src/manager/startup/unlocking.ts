@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
-import type { DerivedKeyWrapper } from '@leastwise/raftlog'
+import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
 import { openLog } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
 import { managerKeys, openSealed } from '../keys/manager-keys.ts'
 import { fileEngine } from '../log/engine.ts'
 import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
 import { throwWithWayOut } from '../log/rollback-refusal.ts'
+import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
 import { type SightingsFile, sightingsFileAt } from '../nodes/sightings-file.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import { statePlaces } from './found.ts'
@@ -81,16 +82,17 @@ export async function openManager(
       wrapper: used,
       ...(anchoring === null ? {} : { anchoring }),
     }).catch(throwWithWayOut)
-    if (wrapper !== null) {
-      try {
-        // One write encrypts the whole key file again, with a derived key that is used for nothing else.
-        await log.rewrap(wrapper)
-      } catch (error) {
-        await log.close()
-        throw error
-      }
-      wrapper.forget()
+    try {
+      // One write encrypts the whole key file again, with a derived key that is used for nothing else.
+      if (wrapper !== null) await log.rewrap(wrapper)
+      // Opening has already begun the new epoch. So each start with the option skips numbers, in case an earlier start
+      // crashed here.
+      if (anchoring?.[acceptRolledBackLog] !== undefined) await skipEvictionNumbers(log)
+    } catch (error) {
+      await log.close()
+      throw error
     }
+    wrapper?.forget()
     return { clusterId, nodeId, keys, sightingsFile, engine: fileEngine(log, keys) }
   }
   const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })

@@ -10,6 +10,7 @@ import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { codeOf } from '../../../errors.ts'
 import { encodePlain } from '../../../storage/plain-data.ts'
 import type { Engine, LogMember } from '../../ports/engine.ts'
+import { acceptRollbackOf } from './accept-rollback.ts'
 import { askForAdmission } from './admission.ts'
 import { etcdEngine } from './etcd-engine.ts'
 import { memberIdOf } from './member-id.ts'
@@ -90,7 +91,14 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
     const epoch = (own.epoch ?? 0) + 1
     if (accepted === epoch) {
       own = { ...own, epoch }
-      return await open({})
+      const older = await open({})
+      try {
+        await acceptRollbackOf(older, { signal, trustBundle: keys.identity().trustBundle })
+      } catch (error) {
+        await older.close()
+        throw error
+      }
+      return older
     }
     if (isCode(refusal, 'LOG_ROLLED_BACK'))
       throw refused(

@@ -1,12 +1,15 @@
 import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog'
 import type { KeyPin, LogHead, SharedLog } from '@leastwise/raftlog-etcd'
 import { codeOf } from '../../../errors.ts'
+import { rolledBack } from './stop-mark.ts'
 
 // An anchor keeps the head of a log on disk. For replicas, `sequence` is the number of frames, `offset` the generation
 // of the data key, and the one ring is the mark of that key's pin.
 
 /** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
 const MAX_TRIES = 16
+/** The error codes of a race: another replica has advanced the anchor, or has changed the data key during a read. */
+const RACES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
 
 /** The data key and the position that the log must have, according to a rollback anchor. */
 export interface Anchored {
@@ -20,9 +23,22 @@ export const anchoredBy = ({ sequence, offset, index, term, tag, rings }: Anchor
 })
 
 /**
+ * Reads the newest head of the log, and refuses a log that does not continue from the anchored position.
+ *
+ * @param anchored - It must have been read before this call. A log that was not rolled back is then never behind it.
+ */
+async function headAfter(log: SharedLog, { pin, remembered }: Anchored, signal: AbortSignal): Promise<LogHead> {
+  const head = await log.refresh({ signal, remembered })
+  const { generation, mark } = log.membership.pin
+  if (generation < pin.generation || (generation === pin.generation && mark !== pin.mark)) throw rolledBack(null)
+  return head
+}
+
+/**
  * Advances the anchor to the position of the log, unless another replica has done so.
  *
  * @param epoch - If it is later than the anchor's, the operator has accepted this log, and the anchor may go back.
+ * @throws EtcdLogError `LOG_ROLLED_BACK` if the log does not hold the anchor's position. The anchor is then unchanged.
  */
 export async function advanceAnchor(
   anchor: RollbackAnchor,
@@ -32,20 +48,20 @@ export async function advanceAnchor(
 ): Promise<void> {
   for (let tries = 1; ; tries += 1) {
     const stored = await anchor.read({ signal })
-    const { frames, index, term, tag } = await log.refresh({ signal })
-    const { generation, mark } = log.membership.pin
     // This replica belongs to an earlier epoch. The operator has abandoned its history, so it must not change the
     // anchor.
     if (stored !== null && stored.epoch > epoch) return
-    if (stored?.epoch === epoch && (stored.sequence > frames || stored.offset > generation)) return
-    if (stored?.epoch === epoch && stored.sequence === frames && stored.offset === generation) return
-    const position = { sequence: frames, offset: generation, index, term, tag, rings: [Buffer.from(mark, 'hex')] }
-    const head = { ...position, clusterId, logId: nodeId, epoch, count: (stored?.count ?? 0n) + 1n }
     try {
+      const { frames, index, term, tag } =
+        stored?.epoch === epoch ? await headAfter(log, anchoredBy(stored), signal) : await log.refresh({ signal })
+      const { generation, mark } = log.membership.pin
+      if (stored?.epoch === epoch && stored.sequence === frames && stored.offset === generation) return
+      const position = { sequence: frames, offset: generation, index, term, tag, rings: [Buffer.from(mark, 'hex')] }
+      const head = { ...position, clusterId, logId: nodeId, epoch, count: (stored?.count ?? 0n) + 1n }
       await anchor.advance(head, stored, { signal })
       return
     } catch (error) {
-      if (codeOf(error) !== 'ANCHOR_CONFLICT' || tries === MAX_TRIES) throw error
+      if (!RACES.includes(codeOf(error) ?? '') || tries === MAX_TRIES) throw error
     }
   }
 }

@@ -118,6 +118,12 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
     }
     return rolledBack(null)
   }
+  /** Advances the anchor. An anchor that proves a rollback stops the replica, even if no caller waits for the result. */
+  const rememberOrStop = async (): Promise<void> => {
+    await remember(closed).catch((error: unknown) => {
+      throw codeOf(error) === 'LOG_ROLLED_BACK' ? judge(error) : error
+    })
+  }
   const obeyStopMark = async (signal: AbortSignal): Promise<void> => {
     for await (const rows of followRows(client, { key: STOP_MARK }, signal))
       if (rows.size > 0 && !isMarked) {
@@ -135,7 +141,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
         const judged = judge(error)
         if (!isMarked) fail(judged)
       }
-      const options = { signal, fail: onError, remember: () => remember(closed) }
+      const options = { signal, fail: onError, remember: rememberOrStop }
       const store = judgedBy(await openSharedStore(log, options), judge)
       fail = stop
       keys.follow(store, signal)
@@ -177,7 +183,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
         await switchToKey({ ...claimed, key }, next, closed)
         key = next
         await retireOtherKeys({ ...claimed, key }, snapshot, closed)
-        await remember(closed)
+        await rememberOrStop()
       },
     },
     close: async () => {

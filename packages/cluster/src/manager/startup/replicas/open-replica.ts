@@ -1,6 +1,7 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError, codeOf } from '../../../errors.ts'
+import { acceptRollbackOf } from '../../log/etcd/accept-rollback.ts'
 import {
   type ClaimedLog,
   claimDatabase,
@@ -80,6 +81,7 @@ async function openLog(
         'CLUSTER_EXISTS',
         'the database holds another cluster than clusterId or the anchor names; check its address',
       )
+    if (isAccepted) await acceptRollbackOf(claimed.log, { signal })
     if (mark !== null) await removeStopMark(client, signal)
     if (claimed.key !== first) await switchToKey(claimed, first, signal)
     await remember(signal)

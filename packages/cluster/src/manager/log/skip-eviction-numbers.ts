@@ -1,0 +1,17 @@
+import type { SealedLog } from '@leastwise/raftlog'
+import { encodePlain } from '../../storage/plain-data.ts'
+import { decide } from '../state/cluster-decider.ts'
+import type { ClusterCommand } from '../state/cluster-state.ts'
+import { openStore } from '../state/store.ts'
+
+/**
+ * The first command after a restore or an accepted rollback. Nodes may hold eviction lists that the log has lost. They
+ * would ignore a new list that reuses such a number.
+ */
+export const SKIP_EVICTION_NUMBERS: ClusterCommand = { part: 'evictions', command: { type: 'restored' } }
+
+/** Skips eviction numbers in a log on disk that has no open store. `more` commands go into the same entry. */
+export async function skipEvictionNumbers(log: SealedLog, ...more: readonly ClusterCommand[]): Promise<void> {
+  const { state } = await openStore(log)
+  await log.append([encodePlain(decide(state(), [SKIP_EVICTION_NUMBERS, ...more]))])
+}
