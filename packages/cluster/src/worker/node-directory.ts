@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { type KeyFile, openKeyFile, systemClock, systemFiles, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
@@ -186,7 +186,11 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
         ownKey = next.privateKey
       },
       saveManagers: async (named) => {
-        writeFileSync(managersFile, JSON.stringify(named.map((manager) => manager.address)), { mode: 0o600 })
+        // The file is replaced and not opened, because it may be a link that another user of the volume has made.
+        const next = `${managersFile}.tmp`
+        rmSync(next, { force: true })
+        writeFileSync(next, JSON.stringify(named.map((manager) => manager.address)), { mode: 0o600, flag: 'wx' })
+        renameSync(next, managersFile)
         await Promise.resolve()
       },
       leave: async (end) => {
