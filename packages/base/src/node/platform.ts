@@ -5,6 +5,18 @@ import type { FileHandle } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
 import { promisify } from 'node:util'
 
+// Table (systems and runtimes):
+// - Linux, Node 20.19 to 26 | everything | all tests
+// - macOS | all but secrets as files | on Linux without `/proc` and tmpfs; no real Mac
+// - Windows | nodes with function tasks; managers and journals for development | a test under Wine 8, where Node's
+//   `fetch` fails; real Windows was not tried
+// - Jest | managers, nodes, journals, the testbed | once with Jest 29 and 30; a test imitates its realm
+// - Yarn Plug'n'Play | managers, nodes, journals | once with Yarn 4
+// - TypeScript, `moduleResolution: node` | each entry point | a test
+// - Bun | nodes and journals; `openManager` is refused | once with Bun 1.5
+// - Deno | managers and journals; `openNode` is refused | once with Deno 2.9
+// - `node --permission` | refused if it forbids `fsync` | once with Node 20, 22 and 26
+
 /** Windows has no file modes, no sockets in directories, and no way to flush a directory. */
 export const isWindows = (): boolean => process.platform === 'win32'
 

@@ -13,6 +13,13 @@ import {
 } from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
 
+// Table (stopped rotations):
+// - does not get the value | repair its node, or remove the task
+// - is [held back](../operations/status.md), for example because the value does not fit its template | remove the cause
+//   or the task, or go back
+// - has the other value in a [variable](tasks.md#variables) | replace it by a new task
+// - has the value and does not say that it uses it, as a program without signal and `watch` | make sure that it does
+
 /** The calls that a rotation makes to a manager, in this process or another. */
 export interface RotationCalls {
   /** Returns the versions, the newest first. */

@@ -4,6 +4,17 @@ import type { PeerIdentity, Role } from '@leastwise/identity'
 import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
 import { asError, codeOf } from '../errors.ts'
 
+// Table (ends of connections):
+// - either side renews its certificate | drain
+// - a [planned root rotation](../operations/root-rotation.md) | drain
+// - a certificate of either side expires within 10 minutes | drain
+// - a certificate of either side has expired | are cut
+// - the peer is evicted or changes its role, or autolock withdraws its key | are cut at once, with the event
+//   `peer-refused`
+// - an exposed root leaves | are cut at once, with the event `peer-refused`
+// - this node is evicted | are cut by the peers, or else after 2 seconds
+// - `node.close()` or `manager.close()` | are cut; requests fail with `NODE_CLOSED` or `MANAGER_NOT_RUNNING`
+
 /** The node at the other end of a connection. */
 export interface Peer {
   readonly nodeId: string

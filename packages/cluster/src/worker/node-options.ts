@@ -45,6 +45,20 @@ export interface NodeOptions {
    * - A value of `secrets.get` counts as taken up for the whole node. Use `secrets.watch` if a rotation has to wait for
    *   each process.
    * - `leave`, the option `trust`, testbeds, Windows and a directory that other users can write are refused.
+   *
+   * @example
+   * ```ts
+   * import { openManager, openNode } from 'leastwise'
+   *
+   * const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+   * const { token } = await manager.tokens.create({ role: 'worker' })
+   * const options = { directory: 'node', managers: [manager.address], token, multiProcess: true }
+   * const [first, second] = await Promise.all([openNode(options), openNode(options)])
+   * await first.close()
+   * assert.equal(second.id, first.id)
+   * await second.close()
+   * await manager.close()
+   * ```
    */
   readonly multiProcess?: boolean
   /** The node's name in lists. The default is the host name of this machine. */

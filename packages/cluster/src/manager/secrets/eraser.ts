@@ -2,6 +2,14 @@ import { ClusterError, codeOf } from '../../errors.ts'
 import type { Eraser } from '../ports/eraser.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 
+// Table (erasure of values):
+// - `secret retire db 2`, the end of a rotation | before the command answers
+// - `secret rm`, `secret create --replace`, `secret update --keep N` | before the command answers, except in a long
+//   series
+// - an update that pushes out the oldest former value, the end of a task with a value of its own from a source | after
+//   about 30 seconds
+// - the expiry of a former value | within an hour
+
 /** Values that are removed within this time share one erasure, unless a caller waits for the erasure. */
 export const ERASE_AFTER_MS = 30_000
 /** Consecutive erasures may take this long in total. After that, they may use only the fraction `SHARE` of the time. */

@@ -12,6 +12,14 @@ import { parseTarget } from './proof-url.ts'
 import { createProvenSigners, type ProvenSigner, type SignerRules } from './proven-signers.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 
+// Table (rules of a proof):
+// - signed | method, URL with its query, and the body if one is given; no other header
+// - body | `peerOf` checks it, and leaves it readable. After a body parser, pass the raw bytes as `{ body }`
+// - time | a minute by the manager's clock; that of a node may be five minutes off
+// - retries | each needs a new proof. `http.fetch` follows no redirect
+// - origin | from the options, never from a header. A proxy must keep path and query
+// - refusals | the event `peer-refused` has the code, and `{ onRefused }` also gets the reason
+
 // Limit (Proofs of requests): time by which a proof is dated ahead | $ | `PROOF_EXPIRED`
 const MAX_AHEAD_MS = 5000
 // Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`

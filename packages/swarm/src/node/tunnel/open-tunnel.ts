@@ -6,6 +6,13 @@ import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
 
+// Table (errors of a tunnel):
+// - `UPGRADE_MISSING` | A proxy dropped the `Upgrade` header.
+// - `UPGRADE_REFUSED` | An error page, a login, a redirect or a wrong path. Or the HTTPS certificate is unknown: set
+//   `NODE_EXTRA_CA_CERTS`.
+// - `MANAGER_UNREACHABLE` | No connection, or a status such as 502. Nodes try again. Operators get
+//   `MANAGER_NOT_RUNNING`.
+
 async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
   const opening = new AbortController()
   const abort = (): void => {

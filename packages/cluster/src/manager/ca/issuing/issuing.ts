@@ -24,6 +24,12 @@ import { fingerprintOf } from './fingerprint.ts'
 import { createRetryQueue, type Refusal } from './retry-queue.ts'
 import { unsignedIn } from './unsigned.ts'
 
+// Table (signers of certificates):
+// - a worker | a manager, from its intermediate
+// - a manager, an intermediate | the root, by any running manager that has its key
+// - an operator, a CRL, the next root | the root, at the manager that you ask. One without the key answers
+//   `ROOT_KEY_OUTSIDE`
+
 /** The dependencies for issuing certificates. */
 export interface IssuingOptions extends Pick<ManagerParts, 'now' | 'store'>, Partial<Pick<ManagerParts, 'sleep'>> {
   /** Signs with the root key if that key is not in the log; otherwise null. */

@@ -7,6 +7,15 @@ import type { Outside } from '../../secrets/sources/outside.ts'
 import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './find-conditions.ts'
 
+// Table (places of conditions):
+// - `leastwise status` | a line for each condition, and `degraded` in place of `ready`
+// - `leastwise status --json` | `degraded`, and the list `conditions`. Each has `kind`, `since`, and its subject
+// - `leastwise secret inspect`, `secrets.inspect` | the `conditions` of this secret
+// - [events](../reference/events.md) | `condition-began` and `condition-ended`, each once. A manager that starts
+//   announces the conditions that it finds
+// - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
+//   `leastwise_condition_start_timestamp_seconds{kind,secret,task,zone}` names each
+
 export interface ConditionParts
   extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly outside: Pick<Outside, 'stale'>

@@ -11,6 +11,15 @@ import { receiptsIn } from '../../state/parts/receipt-book.ts'
 import { hasEnded, tasksOn } from '../../state/parts/task-list.ts'
 import { readersOn, validVersionsSent } from '../../state/reader-commands.ts'
 
+// Table (theft of a worker):
+// - the running machine | the secrets of its tasks, in memory; new ones until you remove the node
+// - the disk | the node's key and certificate, the managers' addresses, ids and exit codes of tasks. No secret, unless
+//   memory was written to swap: the event `delivery` says `swappable`
+// - the disk, and connects with it | what the node would get; nothing while the real node runs, because the manager
+//   [notices two machines](#two-machines-with-one-identity)
+// - a join token that was left in a file | as many nodes as the token still allows. `leastwise token ls` and `token
+//   revoke ID` end it
+
 interface ValidValues {
   readonly has: (version: number) => boolean
   /** When the oldest of the valid values was created. */
