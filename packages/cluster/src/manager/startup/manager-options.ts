@@ -102,8 +102,8 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
    */
   readonly maxConnections?: number
   /**
-   * The maximum number of unauthenticated connections from one address. The default is 1,024. Raise it if more nodes
-   * share one address.
+   * The maximum number of unauthenticated connections from one address. The default is 1,024, and 2,048 with `url`.
+   * Raise it if more nodes share one address.
    */
   readonly maxConnectionsPerAddress?: number
   /** Aborts the start, or closes the manager if it is open. */
