@@ -36,7 +36,7 @@ const CLUSTER = 'packages/cluster/src/'
 
 /** The folders of `cluster`. A folder imports only from later rows. Type imports count. */
 const LAYERS = [
-  ['cli', 'testing', 'etcd', 'root'],
+  ['cli', 'testing', 'etcd', 'postgres', 'root'],
   ['api'],
   ['manager', 'worker'],
   ['operator'],
@@ -113,7 +113,7 @@ module.exports = {
         path: '^packages/[^/]+/',
         pathNot: [
           '^packages/$2/',
-          '^packages/[^/]+/(src|dist)/((node|node/connect|x509|operator|testing)/)?index\\.(ts|js|d\\.ts)$',
+          '^packages/[^/]+/(src|dist)/((node|node/connect|x509|operator|testing|etcd|postgres)/)?index\\.(ts|js|d\\.ts)$',
         ],
       },
     },
@@ -157,7 +157,7 @@ module.exports = {
     doNotFollow: { path: 'node_modules' },
     // The programs run where the whole is installed.
     exclude: {
-      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(programs|postgresql|mariadb)/)',
+      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(programs|postgresql|mariadb|web-app)/)',
     },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {
