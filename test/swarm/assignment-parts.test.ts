@@ -36,7 +36,7 @@ const setOf = (kind: AssignmentSet['kind'], changes: readonly AssignmentChange[]
 })
 const bytesOf = (set: AssignmentSet): number => toBinary(AssignmentsMessageSchema, encodeAssignmentSet(set)).length
 
-describe('a set of assignments in parts', () => {
+describe("an assignment set that is sent in parts", () => {
   const item = fc.oneof(
     fc.nat(500_000).map((size) => (id: string) => secret(id, size)),
     fc
@@ -75,7 +75,7 @@ describe('a set of assignments in parts', () => {
     expect(join(next)).toBe(next)
   })
 
-  it('is not split for a stock engine if it is complete, because the engine stops unlisted tasks', () => {
+  it("is not split for a Docker engine if it is a complete set, because the engine stops unlisted tasks", () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
     expect([...partsOf(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
     expect([...partsOf(setOf('incremental', changes), false)].length).toBeGreaterThan(1)

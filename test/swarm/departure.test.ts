@@ -19,7 +19,7 @@ async function leave(credentials: NodeCredentials, managers: readonly [string, .
 }
 
 describe('a node that leaves', () => {
-  it('is named by its certificate, and a manager or an older release is refused', async () => {
+  it("is identified by its certificate; a manager cannot leave, and an older manager refuses the call", async () => {
     const left: string[] = []
     const note = async (nodeId: string): Promise<void> => {
       left.push(await Promise.resolve(nodeId))

@@ -244,7 +244,7 @@ describe('the fast path answers exactly as Connect does:', () => {
     expect(answer).toEqual(await answerTo(connects.session, headers, body))
     expect(answer.heard.length + answer.reset).toBeGreaterThan(0)
   })
-  it('and it answers valid requests without Connect', async () => {
+  it("for valid requests, which it answers without Connect", async () => {
     const alone = await serve(withoutConnect)
     onTestFinished(alone.close)
     for (const name of ['a bundle', 'a status', 'a status for a node that may wait', 'a certificate', 'a session']) {

@@ -79,7 +79,7 @@ describe('joining', () => {
     expect(refusal).toContain(`valid from ${new Date(cluster.root.notBefore).toISOString()}`)
   })
 
-  it('does not retry a manager that its own authorizer refuses, and throws that error', async () => {
+  it("does not retry a manager that the node's authorizer refuses, and throws that error", async () => {
     const { address, workerToken } = await startManager()
     let asked = 0
     const authorize = (): void => {
@@ -178,7 +178,7 @@ describe('a join that must not succeed', () => {
     )
   })
 
-  it('refuses a certificate that comes with a different request', async () => {
+  it("refuses a certificate that was issued for another CSR", async () => {
     const { address, workerToken, manager } = await startManager()
     manager.settings.foreignCsr = new TextEncoder().encode('another request')
     await expect(joinCluster({ addresses: [address], token: workerToken, ...world })).rejects.toThrowCode(
@@ -218,7 +218,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it('who relays the right bundle is detected by its own certificate', async () => {
+  it("that relays the right bundle is detected by its certificate", async () => {
     const { workerToken, port, manager } = await startManager()
     const relay = await startRelay(await testCluster(), port)
     await expect(joinCluster({ addresses: [relay.address], token: workerToken, ...world })).rejects.toThrowCode(

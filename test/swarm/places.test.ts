@@ -36,7 +36,7 @@ const several = (count: number, address?: string): Connection[] =>
   Array.from({ length: count }, () => new Connection(address))
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
-describe('peers that are not known yet', () => {
+describe("connections that are not authenticated yet", () => {
   it('are limited for each address, and the connection of median age is closed', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
@@ -46,7 +46,7 @@ describe('peers that are not known yet', () => {
     expect(openOf(others)).toBe(4)
   })
 
-  it('lose connections at the address that has the most, when the total limit is reached', () => {
+  it("are closed at the address that has the most, when the total limit is reached", () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
     const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')

@@ -7,7 +7,7 @@ import { createRegistrationPace } from '../../packages/swarm/src/agent/registrat
 const START = Date.UTC(2026, 10, 22)
 
 describe('a node that paces its registrations', () => {
-  it('is never refused by the limit of a manager, however often it has something to report', () => {
+  it("is never refused by the manager's rate limit, however often it has something to report", () => {
     const wishes = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 2 * REGISTRATION_WINDOW_MS })), {
       maxLength: 60,
     })

@@ -56,7 +56,7 @@ it('a request is assembled into one buffer of its own size, however it is split'
     expect(await read(parts)).toEqual({ pieces: [new Uint8Array(whole)], held: [60], error: null })
 })
 
-it('a request over the share of its sender is refused by its prefix, without waiting for the rest', async () => {
+it("a request over its sender's memory quota is refused by its length prefix, without waiting for the rest", async () => {
   const { pieces, error } = await read([message(101).subarray(0, 9)], { ends: false })
   expect(pieces.map(({ length }) => length)).toEqual([5])
   expect(error).toMatchObject({ code: Code.InvalidArgument, rawMessage: 'request is too large' })
@@ -142,7 +142,7 @@ describe('a request of any number of messages', () => {
   })
 })
 
-it('calls start in turns, so a peer with many calls delays only itself', async () => {
+it("calls of different peers start in turns, so a peer with many calls delays only itself", async () => {
   const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {

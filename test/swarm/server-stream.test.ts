@@ -39,7 +39,7 @@ const deaf: AsyncIterable<string> = {
 const replaced = new SwarmError('SESSION_REPLACED', 'listen there')
 
 describe('a stream of the manager', () => {
-  it('yields the messages of each value, and uses no signal if the server calls return', async () => {
+  it("yields the messages of each value, and needs no abort signal if the server calls return()", async () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),
@@ -54,7 +54,7 @@ describe('a stream of the manager', () => {
     expect(seen).toEqual({ cut: 0, signals: 0 })
   })
 
-  it('ends with the signal of the call if the server does not call return', async () => {
+  it("ends with the call's abort signal if the server does not call return()", async () => {
     const { context, seen, over } = call({ returns: false })
     const stream = new ServerStream(context, () => ({ values: deaf, encode: String }))
     const waiting = stream.next()

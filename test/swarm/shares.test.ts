@@ -22,7 +22,7 @@ function unfinished(bytes: number): Uint8Array {
   return head
 }
 
-describe('the share of a peer', () => {
+describe("the resource quota of a peer", () => {
   it('is small and separate for each anonymous connection', () => {
     const shares = createPeerShares(64)
     const [one, other] = [shares.enter(null), shares.enter(null)]

@@ -61,7 +61,7 @@ function turns() {
 }
 
 describe('a manager with many new connections at once', () => {
-  it('starts one handshake in each turn, the newest first, and passes on the received bytes', () => {
+  it("starts one handshake in each turn of the event loop, the newest first, and passes on the received bytes", () => {
     const { come, turn, begun } = turns()
     come('a')
     const newest = come('b')
@@ -87,7 +87,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it('spends no turn on a closed or silent connection', () => {
+  it("spends no turn of the event loop on a closed or silent connection", () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()

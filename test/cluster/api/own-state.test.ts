@@ -23,7 +23,7 @@ const push = (list: unknown[], event: unknown): unknown[] => {
 }
 
 describe('the encoding of a state', () => {
-  it('copies any value exactly, and reports whether the plain form does, too', () => {
+  it("copies any value exactly, and reports whether the plain encoding is exact, too", () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
@@ -71,7 +71,7 @@ describe('a large state', () => {
     expect(await entriesCopied(11_000)).toBeLessThan(16)
   })
 
-  it('is copied each time for a caller that has changed it before', () => {
+  it("is copied for each call once a caller has mutated it", () => {
     const own = ownState({ initial: ['x'.repeat(200_000)], evolve: push })
     const lend = own.lend('state')
     let history = History.EMPTY
@@ -94,7 +94,7 @@ describe('a large state', () => {
     expect(add(add(full, ''), 'x'.repeat(10_000)).bytes).toBeLessThan(11_000)
   })
 
-  it('is announced once if no snapshot can hold it', async () => {
+  it("causes one event if it is too large for a snapshot", async () => {
     await using bed = createTestbed()
     const codes: string[] = []
     const mean = {

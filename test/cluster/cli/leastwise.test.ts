@@ -79,7 +79,7 @@ describe('the help of leastwise', () => {
       expect(answerOf(await operate(['help', ...words]), (text) => text)).toBe(former)
   })
 
-  it('refuses a command that does not exist, repeats it and names the nearest', async () => {
+  it("refuses an unknown command, and suggests the most similar one", async () => {
     for (const [words, message] of [
       [['bogus'], 'there is no command "bogus"; see leastwise help'],
       [['help', 'bogus'], 'there is no command "bogus"; see leastwise help'],
@@ -93,7 +93,7 @@ describe('the help of leastwise', () => {
       expect(await leastwise(...words)).toMatchObject({ code: 2, stderr: `leastwise: USAGE: ${message}\n` })
   })
 
-  it('is suggested for the command whose option is wrong', async () => {
+  it("is suggested in the error for a wrong option", async () => {
     const { code, stderr } = await leastwise('task', 'run', '--nod', 'x', '--', 'true')
     expect(code).toBe(2)
     expect(stderr).toContain('the option --nod is unknown here; did you mean --node?\n')
@@ -129,13 +129,13 @@ describe('the help of leastwise', () => {
     for (const word of ['version', '--version']) expect(await shown(word)).toBe(`${version}\n`)
   })
 
-  it('says where a task starts and how files get there', async () => {
+  it("names the working directory of a task, and how to share files with it", async () => {
     const text = await shown('help', 'task', 'run')
     for (const fact of ['starts in /', '--share DIR', '--wait']) expect(text).toContain(fact)
   })
 })
 
-describe('what leastwise prints of an event', () => {
+describe("an event as leastwise prints it", () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
   it('has timestamps and durations in readable form, and other numbers unchanged', () => {

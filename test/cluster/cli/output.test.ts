@@ -31,7 +31,7 @@ function unheard(sandbox: Sandbox, args: readonly string[]) {
 }
 
 describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk', () => {
-  it('loses no unlock key that the manager has taken', async () => {
+  it("does not lose an unlock key that the manager has stored", async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { code, stderr } = await unheard(sandbox, ['autolock', 'on', '--data', manager.data]).ended

@@ -32,7 +32,7 @@ const page = (cluster: OverviewAnswer): readonly string[] => {
   return show({ state: 'ready', clusterId: 'c1', cluster }, styleOf(PROFILES.leastwise, new PassThrough())).split('\n')
 }
 
-it('the overview of a cluster begins with what needs an operator, and counts workers by zone and state', async () => {
+it("the overview of a cluster shows warnings first, and counts workers by zone and state", async () => {
   const start = Date.now()
   let now = start
   const store = await openStore(memoryLog())

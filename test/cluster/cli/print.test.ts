@@ -28,7 +28,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-describe('text that a user or node chose', () => {
+describe("a string from a user or a node", () => {
   it('is shown on one line without control codes, and other letters stay', () => {
     expect(onOneLine(HOSTILE)).toBe(SHOWN)
     expect(onOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
@@ -59,7 +59,7 @@ describe('text that a user or node chose', () => {
     })
   })
 
-  it('takes one line in what a process announces, in words and in JSON', () => {
+  it("takes one line in a printed event, in plain output and in JSON", () => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
     for (const asJson of [false, true]) announcer(asJson, PROFILES.leastwise)({ event: 'task', host: HOSTILE })
     const [words = '', record = ''] = write.mock.calls.map(([text]) => String(text))

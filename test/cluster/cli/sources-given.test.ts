@@ -11,7 +11,7 @@ const given = (...sources: readonly string[]): ReturnType<typeof sourcesIn> =>
   sourcesIn({ options: { 'secret-source': sources }, positionals: [], rest: [] })
 
 describe('sources of secrets on the command line', () => {
-  it('give a secret its value, and each task one of its own', async () => {
+  it("give a secret its value, and each task a separate value", async () => {
     const [directory, files] = [tempDir(), tempDir()]
     const vault = await mockVault(null)
     vault.secrets.set('db/prod', { password: 'crane' })

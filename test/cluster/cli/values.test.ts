@@ -72,7 +72,7 @@ describe('an address', () => {
     ['manager.default.svc.cluster.local.:2377', 'manager.default.svc.cluster.local'],
     ['Büro.local:2377', 'Büro.local'],
     ['[fe80::1%eth0]:2377', 'fe80::1%eth0'],
-  ])('takes the host of %s as its network writes it', (words, host) => {
+  ])("normalizes the host of %s", (words, host) => {
     expect(parseAddress(words)).toEqual({ host, port: 2377 })
   })
 
@@ -117,7 +117,7 @@ describe('an address', () => {
 })
 
 describe('a table', () => {
-  it('lines its columns up and leaves no space at the end of a line', () => {
+  it("aligns its columns, and leaves no space at the end of a line", () => {
     expect(
       table(
         ['ID', 'NAME', 'N'],
@@ -140,7 +140,7 @@ describe('a table', () => {
   })
 })
 
-describe('an announcement', () => {
+describe("a printed event", () => {
   afterEach(() => {
     vi.restoreAllMocks()
   })
@@ -153,7 +153,7 @@ describe('an announcement', () => {
     return write.mock.calls.map(([chunk]) => String(chunk)).join('')
   }
 
-  it('is one JSON object a line for machines', () => {
+  it("is one JSON object on each line with --json", () => {
     const line = printed(true)
     expect(line.endsWith('\n')).toBe(true)
     expect(line.trimEnd()).not.toContain('\n')
@@ -162,7 +162,7 @@ describe('an announcement', () => {
     expect(facts).toEqual({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
   })
 
-  it('is one line for people', () => {
+  it("is one readable line without --json", () => {
     expect(printed(false)).toMatch(
       /^\d{4}-\d\d-\d\dT[\d:.]+Z ready {16}address=127\.0\.0\.1:1 nodes=2 more=\{"a":\[1\]\}\n$/,
     )

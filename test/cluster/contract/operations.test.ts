@@ -70,7 +70,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-it('finds the operations of every noun, each with a path of its own', () => {
+it("every operation has a unique path", () => {
   expect(new Set(operations.map(({ path }) => path)).size).toBe(operations.length)
   expect(operations.length).toBeGreaterThanOrEqual(54)
 })

@@ -52,7 +52,7 @@ describe('network keys', () => {
     expect(numbersOf(one.rings[2])).toEqual([8, [6, 8, 10]])
   })
 
-  it('that an evicted node knows are gone within minutes', async () => {
+  it("are replaced within minutes after an eviction", async () => {
     const { bed, manager, join } = await cluster()
     await using _ = bed
     const { rings } = ringsOf(await join('stays'))
@@ -82,7 +82,7 @@ describe('network keys', () => {
   })
 })
 
-describe('the ring', () => {
+describe("the ring of network keys", () => {
   const fresh = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
   const first = networkRing
     .decide(null, { type: 'change', fresh, evictions: 0, now: 0 })
@@ -94,7 +94,7 @@ describe('the ring', () => {
     expect(wireKeys(first).every(({ key }) => key.length === 16)).toBe(true)
   })
 
-  it('changes even if the clock was years ahead', () => {
+  it("rotates its keys even after the clock was years ahead", () => {
     expect(isChangeDue(first, { evictions: 0, now: 11 * HOUR_MS })).toBe(false)
     expect(isChangeDue(first, { evictions: 0, now: 12 * HOUR_MS })).toBe(true)
     expect(isChangeDue(first, { evictions: 0, now: -9e11 })).toBe(true)

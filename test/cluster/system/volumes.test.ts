@@ -44,7 +44,7 @@ async function joinOptions(manager: Manager, directory: string) {
 const counter = { initial: 0, evolve: (sum: number, add: number) => sum + add }
 
 describe('a data directory', () => {
-  it.each([0o755, 0o777, 0o2770])('is tightened if it is empty and has mode %o', (mode) => {
+  it.each([0o755, 0o777, 0o2770])("gets mode 0700 if it is empty and has mode %o", (mode) => {
     const path = directoryWith(mode, 'lost+found')
     prepareDataDirectory(path)
     expect(modeOf(path)).toBe(0o700)
@@ -81,7 +81,7 @@ describe('a data directory', () => {
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
   })
 
-  it('is neither tightened nor created with parents under strict rules', () => {
+  it("is neither restricted nor created with its parents under strict rules", () => {
     onTestFinished(setStrictFileRules(true))
     expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
@@ -138,7 +138,7 @@ describe('a key file', () => {
     expect(() => readKey(mountedKey(0o644))).toThrowCode('USAGE')
   })
 
-  it('is tightened in a volume with fsGroup, and refused with that mode elsewhere', () => {
+  it("is restricted to its owner in a volume with fsGroup, and refused with that mode elsewhere", () => {
     const [inVolume, elsewhere] = [join(directoryWith(0o700, 'key'), 'key'), join(directoryWith(0o700, 'key'), 'key')]
     applyFsGroup(join(inVolume, '..'))
     chmodSync(elsewhere, 0o660)
@@ -148,7 +148,7 @@ describe('a key file', () => {
 })
 
 describe('a directory that is in use', () => {
-  it('goes to exactly one of many callers after its holder has died', async () => {
+  it("is acquired by exactly one of many callers after its holder has died", async () => {
     const path = join(tempDir(), 'worker.sock')
     for (let round = 0; round < 10; round += 1) {
       // An ordinary file refuses connections, like the socket of a dead process.

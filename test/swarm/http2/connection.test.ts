@@ -99,7 +99,7 @@ it('a client that reads nothing is disconnected when more than 1,024 replies wai
   expect(socket.destroyed).toBe(true)
 })
 
-it('headers on a call that has ended count as broken calls, of which 33 more are allowed each second', async () => {
+it("headers on an ended call count against the limit of 33 broken calls a second", async () => {
   const { written, client, send } = await connectInMemory()
   await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)), times(999, frame(HEADERS, END_HEADERS, 1)))
   client.now += 1001
@@ -117,7 +117,7 @@ it('a clock that is set back does not count as broken calls', async () => {
   expect(written).toEqual([])
 })
 
-it.each([0x7e, 0x0f, 0x1f])('a reference to a long name costs as much as one to a short name (form %i)', (form) => {
+it.each([0x7e, 0x0f, 0x1f])("an HPACK reference to a long name costs as much as one to a short name (form %i)", (form) => {
   const reference = form === 0x7e ? Buffer.of(form, 0) : Buffer.of(form, 0x2f, 0)
   const microsFor = (name: string): number => {
     const list = Buffer.concat([Buffer.of(0x40), block([[name, '']]).subarray(1), times(20_000, reference)])

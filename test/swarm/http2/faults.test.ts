@@ -237,7 +237,7 @@ const isFatal = (caller: Caller): boolean =>
   caller === 'a member at node:http2' && process.versions.node.startsWith('22.')
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it.skipIf(isFatal(caller))('who sends invalid frames gets an error, and other callers are not affected', async () => {
+  it.skipIf(isFatal(caller))("that sends invalid frames gets an error, and other callers are not affected", async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
@@ -255,7 +255,7 @@ describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
     }
   })
 
-  it('who sends corrupt bytes does not affect other callers', async () => {
+  it("that sends corrupt bytes does not affect other callers", async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const forms = Object.values(FORMS)

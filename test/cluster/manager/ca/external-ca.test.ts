@@ -64,7 +64,7 @@ const givenOf = (...words: readonly string[]): Given => ({
 const refused = async (data: string, more: readonly string[]): Promise<string> =>
   refusalCode(await run(['manager', '--data', sandbox.path(data), '--listen', '127.0.0.1:0', '--json', ...more]))
 
-describe('a cluster whose key is with an external CA', () => {
+describe("a cluster whose root key is held by an external CA", () => {
   it("is founded on the CA's root, and ca info shows where the key is", async () => {
     const answer = await info()
     expect(answer.certificate).toBe(ca.root.pem)
@@ -76,7 +76,7 @@ describe('a cluster whose key is with an external CA', () => {
     expect(answerOf(shown, (text) => text)).toContain(`key           outside, with ${ca.address}`)
   })
 
-  it('had the CA sign a test request for a made-up node before the founding', async () => {
+  it("has the CA sign a test request before the cluster is founded", async () => {
     const [throwAway, own] = ca.asked
     expect(own).toBe(manager.nodeId)
     expect(throwAway).not.toBe(manager.nodeId)
@@ -95,7 +95,7 @@ describe('a cluster whose key is with an external CA', () => {
     }
   })
 
-  it('knows no worker that had the CA sign the identity of another one', async () => {
+  it("refuses a worker that had the CA sign a certificate with another worker's identity", async () => {
     const { id } = (await nodes()).find(({ role }) => role === 'worker')!
     const { identity, chain } = await credentialsIn(sandbox.path('worker'))
     const outside = openExternalAuthority({
@@ -139,7 +139,7 @@ describe('a cluster whose key is with an external CA', () => {
     ['refusing', 'EXTERNAL_CA_REFUSED'],
     ['widening', 'ISSUED_SUBJECT_MISMATCH'],
     ['repeating', 'ISSUED_SERIAL_REPEATED'],
-  ] as const)('admits nobody with what a %s CA gives, and says why: %s', async (mood, code) => {
+  ] as const)("admits no node with a certificate from a %s CA, and names the cause: %s", async (mood, code) => {
     ca.mood = mood
     const { serial } = (await kept(manager.data)).leaf
     const tokenFile = sandbox.tokenFile(manager.workerToken)
@@ -246,7 +246,7 @@ describe('founding with an external CA', () => {
     await expect(founding).rejects.toThrowCode(code)
   })
 
-  it('keeps the key of its request tokens in no file and shows it nowhere', async () => {
+  it("neither stores nor prints the key that authenticates its requests", async () => {
     await using authed = await FakeExternalCa.start({ tokenKey: TOKEN_KEY })
     const keyFile = join(sandbox.directory, 'token-key')
     writeFileSync(keyFile, `${TOKEN_KEY}\n`, { mode: 0o600 })

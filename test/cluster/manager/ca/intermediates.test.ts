@@ -42,8 +42,8 @@ const proven = async (data: string) => {
   return { chain, peer: await verifyPeer(chain, trust) }
 }
 
-describe('a manager that issues from an intermediate of its own', () => {
-  it('gives workers leaf and intermediate, and has its own certificate from the root', async () => {
+describe("a manager that issues from its own intermediate CA", () => {
+  it("gives workers a leaf and the intermediate, and has its own certificate signed by the root", async () => {
     const { chain, peer } = await proven(worker.data)
     expect(chain).toHaveLength(2)
     expect(managerOfIntermediate(chain[1]!)).toBe(manager.nodeId)
@@ -74,7 +74,7 @@ describe('a manager that issues from an intermediate of its own', () => {
     expect((await credentialsIn(next.data)).chain[1]!.serial).toBe(before.chain[1]!.serial)
   })
 
-  it('is asked no certificate that its intermediate may not give: whoever has stolen the key finds nobody who believes it', async () => {
+  it("cannot make a forbidden certificate valid: peers refuse it even if the intermediate's key is stolen", async () => {
     const thief = await stealIssuer(manager.data)
     const { nodeId } = manager
     const [role, other] = ['swarm-manager', 'z'.repeat(25)]
@@ -126,7 +126,7 @@ describe('a manager that issues from an intermediate of its own', () => {
     await manager.call('node/rm', { node: promoted.nodeId })
   })
 
-  it('has another key after its keys are locked, and is no issuer without the unlock key', async () => {
+  it("replaces the intermediate's key when autolock is turned on, and cannot issue without the unlock key", async () => {
     const [before] = await issuers()
     const { unlockKey } = answerOf<{ readonly unlockKey: string }>(await manager.operate(['autolock', 'on']))
     await expect(stealIssuer(manager.data)).rejects.toThrowCode('KEY_FILE_LOCKED')

@@ -276,7 +276,7 @@ describe('the intermediate of a manager', () => {
     await until(() => events('intermediate').length === 1)
   })
 
-  it('is withdrawn with its manager, whose nodes are told to renew, and those of others are not', async () => {
+  it("is revoked when its manager is removed, and only the nodes below it are told to renew", async () => {
     const { issuer, holder, store, events, admit, now, issued, signal, parts } = await scene()
     holder()
     const [second, worker, byRoot] = [await admit('manager'), await admit('worker'), await admit('worker')]
@@ -321,7 +321,7 @@ describe('the intermediate of a manager', () => {
     expect(issued(second.nodeId)).toHaveLength(1)
   })
 
-  it('is withdrawn by a small log entry, however many nodes are below it', async () => {
+  it("is revoked by one small log entry, however many nodes are below it", async () => {
     const { issuer, holder, store, events, admit, now, issued } = await scene()
     holder()
     const second = await admit('manager')
@@ -359,7 +359,7 @@ describe('a request for an intermediate', () => {
     await store.commit(() => [command])
   }
 
-  it('is refused when another manager made it, or nobody who is one', async () => {
+  it("is refused if it comes from another manager, or from a node that is not a manager", async () => {
     const { store, clusterId, nodeId, admit, holder, events, issued, now } = await scene()
     const [thief, worker, gone] = [await admit('manager'), await admit('worker'), await admit('manager')]
     await store.commit((state) => evictionCommands(state, gone.nodeId, 'gone', now()))

@@ -86,7 +86,7 @@ const ask = async (
   })
 
 describe('admission of a manager to the shared log', () => {
-  it('wraps the data key for a manager that the cluster knows, and hands it the pin', async () => {
+  it("wraps the data key for a known manager, and gives it the pin that identifies the log", async () => {
     const here = await setting()
     const pin = await ask(here)
     expect(pin).toEqual(here.log.membership.pin)
@@ -121,7 +121,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses a stranger, another node’s name, another cluster, an old request and another node’s member id', async () => {
+  it("refuses an unknown node, another node’s name, another cluster, an old request and another node’s member id", async () => {
     const here = await setting()
     const stranger = await newCluster(NOW)
     const other = parseNodeId('a'.repeat(25))
@@ -141,7 +141,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('refuses a certificate from before a role was changed, which says manager and was one', async () => {
+  it("refuses a manager certificate that was issued before the node was demoted", async () => {
     const here = await setting()
     const nodeId = parseNodeId(here.nodeId)
     const setRole = (role: 'manager' | 'worker') =>
@@ -169,7 +169,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it('gives an admitted manager the current pin, even if other keys were admitted under its name', async () => {
+  it("gives an admitted manager the current pin, even if other keys were admitted with its node id", async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)

@@ -127,7 +127,7 @@ describe('a manager that changes its box key', () => {
 })
 
 describe('a manager that is removed', () => {
-  it('leaves no key behind that it let in under the name of another one', async () => {
+  it("leaves no key in the log that it admitted with another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const other = await newCluster(Date.now())
@@ -150,7 +150,7 @@ describe('a manager that is removed', () => {
     await engine.close()
   })
 
-  it("leaves no key under another manager's name when a third manager removes it", async () => {
+  it("leaves no key with another manager's node id when a third manager removes it", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
     const second = `${nodeId}.2`

@@ -64,7 +64,7 @@ async function setting() {
 
 const names = ({ store }: Running): readonly string[] => listSecrets(store.state().secrets).map(({ name }) => name)
 
-it('a manager refuses an etcd that was set back, until its operator accepts that log, once', async () => {
+it("a manager refuses an etcd that was rolled back, until its operator accepts that log once", async () => {
   const { first, start, everything, putBack } = await setting()
   const older = await everything()
   await first.store.commit(() => [createSecret('kept')])

@@ -161,7 +161,7 @@ it('a statement without a valid version still reports its nodes', () => {
     expect(decodePresence(encodePresence({ ...statement, version } as PresenceStatement))).toStrictEqual(statement)
 })
 
-it('a presence statement counts only if a manager of the cluster signed it for itself, recently, and it is no replay', async () => {
+it("a presence statement counts only if it is recent, not replayed, and signed by the manager that it names", async () => {
   const { clusterId, clock, stop, board, admit, put, heard, first } = await setting()
   const second = await admit('manager')
   const worker = await admit('worker')

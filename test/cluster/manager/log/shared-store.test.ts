@@ -135,7 +135,7 @@ describe('a store that managers share', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it('answers a command that takes a right away only after the head is saved, and rejects it if the save fails', async () => {
+  it("acknowledges a revocation only after the head of the log is saved, and rejects it if the save fails", async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false

@@ -50,7 +50,7 @@ describe('expired evictions', () => {
     await expect(running).rejects.toThrow('enough')
   })
 
-  it('are not ended by a clock that is ahead, at the start or later', async () => {
+  it("are not removed early by a clock that is ahead, at the start or later", async () => {
     const right = manualClock()
     const log = memoryLog()
     const evictedAt = right.now()

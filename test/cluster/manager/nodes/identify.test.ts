@@ -142,8 +142,8 @@ async function scene() {
   }
 }
 
-describe('a node whose issuer was withdrawn', () => {
-  it('loses its connection, and comes in again for a renewal and nothing else', async () => {
+describe("a node whose issuer was revoked", () => {
+  it("loses its connection, and may reconnect only to renew", async () => {
     const { first, enter, standing, evict } = await scene()
     const before = (await enter(first.identity))!
     standing.authorize(before)
@@ -179,7 +179,7 @@ describe('a node whose issuer was withdrawn', () => {
     expect(await enter(first.identity)).toBeNull()
   })
 
-  it('is not who has a certificate that the log does not know, though it bears the same number', async () => {
+  it("is not identified by a certificate that has its serial number but is not in the log", async () => {
     const { first, enter, evict } = await scene()
     const thief = await leaf('renew', 'c'.repeat(64))
     const signer = createNodeKey()

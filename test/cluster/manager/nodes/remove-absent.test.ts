@@ -17,7 +17,7 @@ const AWAY_MS = 5 * MINUTE_MS
 
 const noteTime = (past: number): ClusterCommand => ({ part: 'absences', command: { type: 'note-time', past } })
 
-describe('the time away of a temporary node', () => {
+describe("the absence of a temporary node", () => {
   it('counts from its join if it never opens a session, and begins again after a short session', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
@@ -62,7 +62,7 @@ describe('the time away of a temporary node', () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it('does not count while another manager has the node, or has fallen silent with it', async () => {
+  it("does not count while the node is connected to another manager, or while that manager is silent", async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]
@@ -178,7 +178,7 @@ describe('the state of a cluster with temporary nodes', () => {
     }
   })
 
-  it('admits no more of them when their evictions could fill the list', () => {
+  it("refuses further temporary nodes when their evictions could fill the list", () => {
     const withSize = (size: number) => (): void => {
       checkRoomForRemoval({ evictions: { ...emptyCluster.evictions, size } })
     }

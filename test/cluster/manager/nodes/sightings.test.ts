@@ -56,7 +56,7 @@ async function setUp(stored: Uint8Array | null = null) {
   return { clock, store, presence, keeper, disk, announced, identity, onDisk, close }
 }
 
-describe('the sightings of a manager', () => {
+describe("the host names and last-heard times that a manager stores", () => {
   it('are saved within a second of a change, once a minute while a node is connected, and at the end', async () => {
     const { clock, presence, disk, onDisk, close } = await setUp()
     await clock.advance(120_000)
@@ -82,7 +82,7 @@ describe('the sightings of a manager', () => {
     expect(disk.writes).toBeLessThanOrEqual(5)
   })
 
-  it('come back at a start without a state, and only for members', async () => {
+  it("are loaded at a start, only for members, and without a connection state", async () => {
     const stranger = { nodeId: nodeId(2), host: 'gone', heardAt: 5 }
     const { clock, presence, disk, onDisk } = await setUp(sealSightings([...SIGHTINGS, stranger], [KEY]))
     expect([{ nodeId: WORKER, ...presence.seen(WORKER) }]).toEqual(SIGHTINGS)
@@ -92,7 +92,7 @@ describe('the sightings of a manager', () => {
     expect([onDisk(), disk.writes]).toEqual([SIGHTINGS, 1])
   })
 
-  it('lose a removed node, also if another manager still reports it', async () => {
+  it("drop a removed node, also if another manager still reports it", async () => {
     const { clock, store, presence, disk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
     presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
     await store.commit((state) => evictionCommands(state, WORKER, 'gone', clock.now()))
@@ -124,8 +124,8 @@ describe('the sightings of a manager', () => {
   })
 })
 
-describe('the file of sightings', () => {
-  it('shows no name, and gives nothing if it is cut or changed', () => {
+describe("the file of host names and last-heard times", () => {
+  it("shows no host name in clear text, and is ignored if it is truncated or changed", () => {
     const bytes = sealSightings(SIGHTINGS, [KEY])
     expect(Buffer.from(bytes).toString()).not.toMatch(new RegExp(`db-1|${WORKER}`))
     for (const [at, byte] of bytes.entries()) {
@@ -139,7 +139,7 @@ describe('the file of sightings', () => {
     expect(openSightings(bytes, KEY)).toEqual(SIGHTINGS)
   })
 
-  it('is private, and replaces what a crash has left', async () => {
+  it("has mode 0600, and replaces a temporary file that a crash has left", async () => {
     const directory = tempDir()
     const path = join(directory, 'sightings')
     const file = sightingsFileAt(path)

@@ -64,7 +64,7 @@ async function scene(kind: Engine['kind'] = 'file') {
 
 const db = { secretId: 's1', secret: 'db' }
 
-describe('a condition begins once and ends once', () => {
+describe("a condition causes one event when it begins and one when it ends", () => {
   it('for a secret whose value expires', async () => {
     const { clock, news, update } = await scene()
     await update(2, { expiresAt: clock.now() + 60_000 })
@@ -128,7 +128,7 @@ describe('a condition begins once and ends once', () => {
     ])
   })
 
-  it('for a shared log that refuses or is silent', async () => {
+  it("for a shared log that refuses requests or does not answer", async () => {
     const { store, outer, news } = await scene('etcd')
     outer.upToDate = async () => {
       await Promise.reject(new ClusterError('LOCKED', 'refused'))

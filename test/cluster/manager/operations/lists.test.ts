@@ -23,7 +23,7 @@ const sorted = (items: readonly Item[]): readonly Item[] =>
 const itemOf = (id: string, at: number, size = 1): Item => ({ id, at, text: 'x'.repeat(size) })
 
 describe('a list for an operator', () => {
-  it('comes in pages of little more than 4 MiB, which are the whole list together', () => {
+  it("comes in pages of about 4 MiB, which together are the whole list", () => {
     const items = Array.from({ length: 30 }, (_, at) => itemOf(`i${at}`, at % 7, MIB))
     const pages: ListPage<Item>[] = []
     for (let after: string | null = ''; after !== null; after = pages.at(-1)?.next ?? null)
@@ -32,7 +32,7 @@ describe('a list for an operator', () => {
     expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
   })
 
-  it('misses and repeats no lasting item while other items are added and removed', () => {
+  it("neither misses nor repeats an item while other items are added and removed", () => {
     const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
     const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
     fc.assert(

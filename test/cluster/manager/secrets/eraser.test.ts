@@ -56,7 +56,7 @@ async function start(log: SealedLog = memoryLog()) {
 }
 
 describe('a dropped value of a secret', () => {
-  it('has left the log when rm, create --replace or update --keep answers', async () => {
+  it("is erased from the log before rm, create --replace or update --keep answers", async () => {
     const { log, write, remove } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     expect(await holds(log, 'first-value')).toBe(true)
@@ -68,7 +68,7 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'third-value')).toBe(false)
   })
 
-  it('leaves the log in the background when an update pushes it out', async () => {
+  it("is erased from the log in the background when an update drops it", async () => {
     const { log, clock, seen, write } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     for (const value of ['b', 'c', 'd', 'e']) await write('secret/update', value, { secret: 'db' })
@@ -76,7 +76,7 @@ describe('a dropped value of a secret', () => {
     expect([await holds(log, 'first-value'), seen.erasures]).toEqual([false, 1])
   })
 
-  it.each(['time', 'flush', 'close'] as const)('shares an erasure in a long series, which %s completes', async (by) => {
+  it.each(['time', 'flush', 'close'] as const)("is erased together with others in a long series, at the latest by %s", async (by) => {
     const { log, store, clock, eraser, seen, remove } = await start()
     const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)
     await store.commit(() => names.map((name, at) => createSecretWithId(`s${at}`, name)))
@@ -108,7 +108,7 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'first-value')).toBe(false)
   })
 
-  it('leaves a shared log, also when two managers erase at once', async () => {
+  it("is erased from a shared log, even when two managers erase at once", async () => {
     const [cluster, signal] = [testCluster(), stopping()]
     const first = await cluster.create('a')
     const managers = await Promise.all(

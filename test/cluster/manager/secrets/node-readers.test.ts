@@ -43,7 +43,7 @@ async function zoneOf(count: number) {
 }
 
 describe('the readers of a granted secret', () => {
-  it('are the only nodes that get its value, and only until another process takes their place', async () => {
+  it("are the only nodes that get its value, until another process opens the same node", async () => {
     const { parts, ask, firstSet } = await zoneOf(2)
     expect(await ask(nodeId(1), ['db', 'missing', 'no name'])).toEqual(['', 'SECRET_NOT_GRANTED', 'SECRET_NOT_GRANTED'])
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
@@ -85,7 +85,7 @@ describe('the readers of a granted secret', () => {
     ])
   })
 
-  it('lose it by one event in a zone of 2,000 nodes', async () => {
+  it("lose the secret by a single log event, even in a zone of 2,000 nodes", async () => {
     const { store, ids, ask } = await zoneOf(2000)
     await Promise.all(ids.map(async (id) => await ask(id)))
     expect(readersOf(store.state().grants, 's1')).toHaveLength(2000)

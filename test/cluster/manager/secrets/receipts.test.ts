@@ -57,7 +57,7 @@ describe('the receipts of secrets', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it('accept only the wiping of held versions for a removed task', () => {
+  it("accept only reports of wiped versions for a removed task", () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -81,7 +81,7 @@ describe('the receipts of secrets', () => {
     }
   })
 
-  it('follow each new version through the tasks that have the secret', () => {
+  it("record each new version for every task that has the secret", () => {
     const update = { type: 'update', id: 's1', value: new Uint8Array([9]), now: 8 } as const
     const updated = after(told(running, [reportOf('held'), reportOf('taken')]), { part: 'secrets', command: update })
     const two = { version: 2 }
@@ -93,7 +93,7 @@ describe('the receipts of secrets', () => {
     expect([...receiptsIn(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
   })
 
-  it('cannot be made arbitrarily long by one node', () => {
+  it("cannot be flooded by one node", () => {
     const report = fc.record({
       taskId: fc.constantFrom('t1', 't2', 't3'),
       secretId: fc.constantFrom('s1', 's1.t1', 's1.t2', 's2'),

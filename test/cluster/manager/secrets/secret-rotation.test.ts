@@ -109,7 +109,7 @@ describe('a rotation', () => {
     expect([states(), has('newer')]).toEqual([['current', 'retired', 'retired', 'retired'], true])
   })
 
-  it('is for one operator at a time, so that the source and the tasks have the same value', async () => {
+  it("can be run by only one operator at a time, so that the source and the tasks have the same value", async () => {
     const { rotate, states, has } = await scene()
     const changed: string[] = []
     const one = (name: string, unfinished: RotateOptions['unfinished'] = null) =>
@@ -175,7 +175,7 @@ describe('a rotation', () => {
     expect(states()).toEqual(['current', 'retired', 'retired'])
   })
 
-  it('goes back from the new value, too', async () => {
+  it("can be rolled back after tasks have switched to the new value", async () => {
     const does = { held: true, taken: false }
     const { rotate, states, has } = await scene(does)
     const stop = new AbortController()
@@ -190,7 +190,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('keeps its direction when going back is repeated or continued', async () => {
+  it("still returns to the old value when the rollback is repeated or continued", async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
     const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
@@ -206,7 +206,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it('cannot go back after it has ended with the new value', async () => {
+  it("cannot be rolled back after it has ended with the new value", async () => {
     const { rotate, has } = await scene()
     expect(await rotate()).toEqual({ value: 'new', unconfirmed: [] })
     await expect(rotate({ unfinished: 'back' })).rejects.toThrowCode('NOT_FOUND')
@@ -242,7 +242,7 @@ describe('a rotation', () => {
     },
   )
 
-  it('does not continue past a task that is held back, until its node delivers the value', async () => {
+  it("does not continue while a node withholds the new value from a task", async () => {
     const { store, clock, calls, report, rotate, states } = await scene({ held: false, taken: false })
     await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't2' } }])
     await calls.offer(bytes('new'), null)
@@ -259,7 +259,7 @@ describe('a rotation', () => {
     expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
   })
 
-  it('does not continue past a variable with the former value, and does not wait for it when going back', async () => {
+  it("does not continue while a task has the old value in a variable, and a rollback does not wait for that task", async () => {
     const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
     const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
     const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }

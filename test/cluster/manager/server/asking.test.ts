@@ -12,7 +12,7 @@ const judge = ({ secrets }: ClusterState): void => {
 }
 
 describe('a remote operator', () => {
-  it('is judged by what a commit changes, not by what a manager knew when he asked', async () => {
+  it("is authorized against the state that the commit changes, not the state at the time of the request", async () => {
     const store = await openStore(memoryLog())
     const before = store.state()
     /** Another manager is faster each time, and this one has not heard of it. */
@@ -29,7 +29,7 @@ describe('a remote operator', () => {
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
-  it('is judged again before anything is read, when the manager has caught up', async () => {
+  it("is authorized again before a read, after the manager has caught up with the log", async () => {
     const store = await openStore(memoryLog())
     let caughtUp = store.state()
     const lagging: Store = {

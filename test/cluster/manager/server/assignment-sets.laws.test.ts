@@ -75,7 +75,7 @@ function apply(
 }
 
 describe('the assignments of a node', () => {
-  it('are its living tasks and exactly their secrets, after each change and after skipped states', async () => {
+  it("are its unfinished tasks and exactly their secrets, after each change and after skipped states", async () => {
     const secrets = Array.from({ length: 5 }, (_, at) => createSecretWithId(`s${at + 1}`, `name-${at + 1}`))
     const initial = decide(emptyCluster, secrets).reduce(evolve, emptyCluster)
     await fc.assert(

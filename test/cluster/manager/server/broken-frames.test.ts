@@ -49,7 +49,7 @@ async function converse(open: () => Socket, speech: Speech, seed: number): Promi
   clearTimeout(late)
 }
 
-it('no server of ours ends, or stops to answer, whatever a stranger, a node or an operator sends', async () => {
+it("no server crashes or stops answering, whatever frames an anonymous caller, a node or an operator sends", async () => {
   const { privateKey, certificateChain, trustBundle } = await contentOfKeyFile(join(worker.data, 'node.key'))
   const node = clientContextOptions({ privateKey, certificateChain: certificateChain ?? '', trustBundle })
   const stranger = { ALPNProtocols: ['h2'] }

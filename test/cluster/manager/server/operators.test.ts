@@ -125,7 +125,7 @@ describe('a remote operator', () => {
     expect(told['operator']).toBe(listed?.id)
   })
 
-  it('writes no file on the machine of the manager', async () => {
+  it("cannot write a file on the machine of the manager", async () => {
     const file = sandbox.path('from-afar.backup')
     expect(refusalCode(await afar(alice, ['backup', file]))).toBe('OPERATOR_REFUSED')
     expect(existsSync(file)).toBe(false)
@@ -148,7 +148,7 @@ describe('a remote operator', () => {
     expect(answerOf<readonly NodeAnswer[]>(await afar(identity, list))).toHaveLength(2)
   })
 
-  it('is no node, and a node is no operator: workers and managers are refused', async () => {
+  it("cannot act as a node, and workers and managers cannot act as operators", async () => {
     const nodes = [
       await ofNode(join(worker.data, 'node.key'), 'of-worker'),
       await ofNode(join(manager.data, 'state', 'node.key'), 'of-manager'),
@@ -243,7 +243,7 @@ describe('a remote operator', () => {
     expect(operators.map(({ name }) => name)).not.toContain('another-name')
   })
 
-  it('believes nobody but a manager of the cluster, and is believed by no other', async () => {
+  it("trusts only a manager of its cluster, and is refused by managers of other clusters", async () => {
     const carol = await operator('carol')
     const other = await start('other')
     const theirs = await operator('dave', other)

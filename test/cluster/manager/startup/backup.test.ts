@@ -58,7 +58,7 @@ describe('a backup of a manager', () => {
     )
   })
 
-  it('gives nodes lists of evictions again, also those that have heard of later ones', {
+  it("sends eviction lists to nodes after a restore, also to nodes that know newer lists", {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

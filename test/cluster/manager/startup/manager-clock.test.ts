@@ -32,7 +32,7 @@ describe('the clock of a manager', () => {
       expect(scene(said).clock.now()).toBe(said)
   })
 
-  it("runs on from the certificate's time while the machine's clock says 2000, until that clock is corrected", () => {
+  it("counts from the certificate's time while the machine's clock says 2000, until that clock is corrected", () => {
     const { clock, world, told, pass } = scene(Date.UTC(2000, 0, 1))
     const { saidAt } = issuerClock(issued(ISSUED_AT))
     expect(clock.now()).toBe(Math.round(saidAt))
@@ -43,20 +43,20 @@ describe('the clock of a manager', () => {
     expect(told).toEqual(['clock-doubted', 'clock-believed'])
   })
 
-  it('never trusts a time from before this program was written', () => {
+  it("never trusts a time before the release date", () => {
     const { clock, pass } = scene(Date.UTC(2000, 0, 1))
     pass(1000 * CORRECTION_MS)
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
-  it("trusts the machine after a minute if the cluster's own timestamps are in the future", () => {
+  it("trusts the machine's clock after a minute if the cluster's own timestamps are in the future", () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
     pass(CORRECTION_MS + 1)
     expect(clock.now()).toBe(world.said)
   })
 
-  it('trusts the machine at once after believe(), except for a time from before this program was written', () => {
+  it("trusts the machine's clock at once after believe(), except for a time before the release date", () => {
     const { clock, world } = scene(Date.UTC(2000, 0, 1))
     clock.believe()
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
@@ -64,7 +64,7 @@ describe('the clock of a manager', () => {
     expect(clock.now()).toBe(world.said)
   })
 
-  it("trusts a machine at once whose clock is only behind the manager's certificate", () => {
+  it("trusts the machine's clock at once if it is earlier than the certificate but later than the join", () => {
     const { clock, told } = scene(MEMBER_SINCE + DAY_MS)
     expect(clock.now()).toBe(MEMBER_SINCE + DAY_MS)
     expect(told).toEqual([])

@@ -55,7 +55,7 @@ describe('events of a log', () => {
     expect(log.lastIndex).toBe(1n)
   })
 
-  it('say whether they take something away', () => {
+  it("are classified by whether they revoke something", () => {
     const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
     const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
     expect([takesAway([announced]), takesAway([announced, removed])]).toEqual([false, true])

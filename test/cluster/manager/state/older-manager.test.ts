@@ -46,7 +46,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     ['service', { service: 'shop' }],
     ['spec', { command: [], spec: '{}' }],
     ['templates', { templates: { 'a.ini': ['b'] } }],
-  ])('a task is refused that this manager would start without its %s', (_, more) => {
+  ])("a task is refused if the older manager would start it without its %s", (_, more) => {
     const command = {
       type: 'run',
       id: 't1',
@@ -99,7 +99,7 @@ it('a manager announces its event generation again when another manager first an
   await expect(running).rejects.toThrow()
 })
 
-it('own state gets no version while a manager of release 0.2 is in the cluster', () => {
+it("application state cannot get a version while a manager of release 0.2 is in the cluster", () => {
   const mixed = evolve(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
     part: 'managers',
     event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 2 },

@@ -80,7 +80,7 @@ describe('the task list', () => {
     expect(() => taskList.decide(after(taskList.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
   })
 
-  it('accepts at most 50,000 tasks of one node, without limiting other nodes', () => {
+  it("accepts at most 50,000 tasks for one node, without limiting other nodes", () => {
     let tasks = taskList.initial
     const task = { ...findTask(after(tasks, runOf('t')), 't')! }
     for (let at = 1; at < 50_000; at += 1)
@@ -95,7 +95,7 @@ describe('the task list', () => {
     expect(() => taskList.decide(taskList.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
-  it("records when a task started and ended, also after a snapshot, and counts each node's living tasks", () => {
+  it("records when a task started and ended, also after a snapshot, and counts each node's unfinished tasks", () => {
     const tasks = after(
       taskList.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
@@ -113,7 +113,7 @@ describe('the task list', () => {
     expect(livingOn(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
   })
 
-  it('lets a node speak of its own tasks only', () => {
+  it("accepts a node's reports only for its own tasks", () => {
     const tasks = after(taskList.initial, runOf('t1'))
     expect(taskList.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
     expect(taskList.decide(tasks, report('t2'))).toEqual([])
@@ -155,7 +155,7 @@ describe('the task list', () => {
       ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
     )
 
-    it('keeps the ended tasks, and makes the living ones orphans', () => {
+    it("keeps the ended tasks, and marks the unfinished ones as orphaned", () => {
       const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
       expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
       expect(listTasks(tasks).slice(1)).toMatchObject([
@@ -172,7 +172,7 @@ describe('the task list', () => {
     })
   })
 
-  it('notes once that the worker of a running task stops', () => {
+  it("records once that the worker of a running task is stopping", () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
     const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })

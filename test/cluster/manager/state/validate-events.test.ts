@@ -45,7 +45,7 @@ const open = async (
   await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
 
 describe('an attacker who can write to the log', () => {
-  it('brings in no root that the one in force has not signed, and all go on', async () => {
+  it("cannot add a root that the current root has not signed, and the managers keep running", async () => {
     const twin = await crossed(next, ours, now)
     const strange: readonly ClusterEvent[] = [
       changeTo(his, his.certificate.pem),
@@ -83,7 +83,7 @@ describe('an attacker who can write to the log', () => {
     expect(bundle(store)).toBe(ours.certificate.pem)
   })
 
-  it('brings one in by no snapshot either, for those who start and for those who lag behind', async () => {
+  it("cannot add a root by a snapshot, neither for a starting manager nor for a lagging one", async () => {
     const cluster = testCluster()
     const log = await cluster.create()
     await log.append([encodePlain(authority(ours))])

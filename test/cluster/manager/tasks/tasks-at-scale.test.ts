@@ -91,7 +91,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
     ['one task more', run],
     ['one task less', { type: 'remove', id: 'task-5000-3' } as const],
     ['a node that is gone', { type: 'forget-node', nodeId: nodeIdOf(5000), now: 9 } as const],
-  ])('%s copies what lies on its way, and looks at no task of another node', (_what, command) => {
+  ])("%s copies only the changed path of the state, and reads no task of another node", (_what, command) => {
     looks = 0
     const after = decided(full, command)
     expect(looks).toBeLessThanOrEqual(2 * PER_NODE)
@@ -100,7 +100,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
     expect(count).toBeLessThan(1500)
   })
 
-  it('a node looks at its own tasks when one of them changes, and at nothing when others’ do', async () => {
+  it("a node's assignments are recomputed when its own task changes, and not when another node's task does", async () => {
     const states: ClusterState[] = []
     const of = (tasks: TaskList): ClusterState => ({ ...emptyCluster, tasks })
     let tasks = full
@@ -133,7 +133,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
 })
 
 describe('with ten thousand tasks on one node', () => {
-  it('one more and one less are sent to it at the cost of a few, and a report of one costs no message', async () => {
+  it("adding or removing one task sends only a few items, and a status report sends no message", async () => {
     let seen = 0
     let tasks = taskList.initial
     for (let number = 0; number < 10_000; number += 1) {

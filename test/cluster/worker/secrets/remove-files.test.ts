@@ -47,7 +47,7 @@ describe('files that cannot be wiped', () => {
     await until('the next attempt', async () => (await mount.list()).length === 0)
   })
 
-  it('are not confused with those of the next run', async () => {
+  it("are not confused with the files of the task's next run", async () => {
     const { files, stuck, announced, mount, give } = await place('a')
     stuck.add('a')
     await files.remove('a')

@@ -148,7 +148,7 @@ describe('a running task', () => {
     expect(worker.reports).not.toContain('s1 2 taken')
   })
 
-  it('reads the new value at its signal, by its working directory and by require', async () => {
+  it("reads the new value after its reload signal, by a relative path and by require", async () => {
     const worker = await startWorker()
     const script = `process.chdir(process.env.LEASTWISE_SECRETS_DIR)
       const path = process.env.LEASTWISE_SECRETS_DIR + '/a.json'
@@ -169,7 +169,7 @@ describe('a running task', () => {
     expect(worker.printed().split('\n')).toHaveLength(4)
   })
 
-  it('is reported as held back by a value that its template refuses, and gets the next one', async () => {
+  it("is reported as held back when its template refuses a value, and gets the next value", async () => {
     const worker = await startWorker()
     await worker.apply(
       value('one', 1),
@@ -225,7 +225,7 @@ it('the next worker reports that the tasks of a killed worker hold no values, in
 })
 
 describe('a handler', () => {
-  it('is given each value in turn, and the newest when it asks', async () => {
+  it("receives each new value in order, and the newest value when it asks", async () => {
     const seen: string[] = []
     const worker = await startWorker(inMemory, async ({ secret: newest, secrets }) => {
       for await (const one of secrets.watch('db')) {
@@ -245,7 +245,7 @@ describe('a handler', () => {
   })
 })
 
-describe('a function takes up a new version', () => {
+describe("a function confirms a new version of a secret", () => {
   /** Starts a function that waits, so that the test can act in its place. */
   async function startFunction(labels: Readonly<Record<string, string>> = {}) {
     const tasks: HandledTask[] = []
@@ -283,7 +283,7 @@ describe('a function takes up a new version', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('when each of its loops, also one over a template, asks for the next value', async () => {
+  it("when each of its watch loops, also one over a template, asks for the next value", async () => {
     const { own, update, isTaken } = await startFunction()
     const loops = ['db', 'a.json'].map((name) => own.secrets.watch(name))
     for (const loop of loops) await loop.next()
@@ -296,7 +296,7 @@ describe('a function takes up a new version', () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it('not when its loop fails at the new value', async () => {
+  it("but not when its watch loop fails at the new value", async () => {
     const { own, update, isTaken } = await startFunction()
     const loop = own.secrets.watch('db')
     await loop.next()

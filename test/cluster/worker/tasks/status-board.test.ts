@@ -43,7 +43,7 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it('resolves told() when its readers have processed all updates', async () => {
+  it("resolves told() after its readers have processed all updates", async () => {
     const board = createStatusBoard()
     const stop = new AbortController()
     await board.told(stop)

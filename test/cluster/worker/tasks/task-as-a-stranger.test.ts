@@ -74,7 +74,7 @@ const processesOf = (uid: number): readonly string[] =>
     }
   })
 
-describe.runIf(isRoot)('a task of a worker that is root', () => {
+describe.runIf(isRoot)("a task under a worker that runs as root", () => {
   let sandbox: Sandbox
   let manager: Manager
   beforeAll(async () => {
@@ -90,7 +90,7 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
   it.each([
     ['namespace', []],
     ['uid', WITHOUT_MOUNTS],
-  ] as const)('reads no file that was open when its worker was started (%s)', async (level, through) => {
+  ] as const)("cannot read a file descriptor that was open when its worker was started (%s)", async (level, through) => {
     // As in the manual of flock(1). Node closes low numbers itself.
     const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
     const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
@@ -134,7 +134,7 @@ describe.runIf(isRoot)('a task of a worker that is root', () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it('cannot escape its end by forking, and does not outlive a killed worker', async () => {
+  it("cannot avoid being stopped by forking, and does not outlive a killed worker", async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
     // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`

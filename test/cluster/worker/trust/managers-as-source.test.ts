@@ -82,7 +82,7 @@ describe.skipIf(missing !== null)(
       ).close()
     })
 
-    it('accepts no older metadata from a manager', async () => {
+    it("a node accepts no older signed metadata from a manager", async () => {
       cpSync(place('given'), place('older'), { recursive: true })
       await publisher.sign({ greet: null })
       bring()
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it('trusts no manager when updates are withheld for too long, and reconnects when they arrive', async () => {
+    it("a node trusts no manager while metadata updates are withheld for too long, and reconnects when they arrive", async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
