@@ -3,7 +3,7 @@ import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog, openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { postgresClient } from '../../packages/cluster/src/storage/postgres/postgres-client.ts'
+import { createPostgresClient } from '../../packages/cluster/src/storage/postgres/postgres-client.ts'
 import { etcdClientContract } from '../contract/etcd-client.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { startPostgres, type TestDatabase, type TestPostgres } from './support/postgres.ts'
@@ -11,8 +11,8 @@ import { startPostgres, type TestDatabase, type TestPostgres } from './support/p
 const call = { signal: new AbortController().signal }
 const put = (key: string, byte: number) => ({ kind: 'put', key, value: Uint8Array.of(byte) }) as const
 
-function connect(target: Parameters<typeof postgresClient>[0]): EtcdClient {
-  const client = postgresClient(target)
+function connect(target: Parameters<typeof createPostgresClient>[0]): EtcdClient {
+  const client = createPostgresClient(target)
   onTestFinished(client.close)
   return client
 }

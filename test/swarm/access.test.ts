@@ -206,7 +206,7 @@ describe('a connection', () => {
     expect(liveStream.stream.closed).toBe(false)
   })
 
-  it("over the limit for its address replaces another anonymous connection", async () => {
+  it('over the limit for its address replaces another anonymous connection', async () => {
     const running = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
     const open = async () => await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
     const [first, second] = [await open(), await open()]

@@ -2,12 +2,17 @@ import { getEventListeners } from 'node:events'
 import { formatManagerAddress, parseManagerAddress } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { linkSignals, onAbort, until, within } from '../../packages/swarm/src/abortable.ts'
+import {
+  awaitUnlessAborted,
+  iterateUntilAborted,
+  linkSignals,
+  listenForAbort,
+} from '../../packages/swarm/src/abortable.ts'
 import { nextSessionBackoff, randomFraction, statusPollBackoff } from '../../packages/swarm/src/agent/backoff.ts'
 import { createEventQueue } from '../../packages/swarm/src/agent/event-queue.ts'
-import { firstOf } from '../../packages/swarm/src/agent/first-of.ts'
+import { raceJobs } from '../../packages/swarm/src/agent/first-of.ts'
 import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
-import { runConsecutiveSessions, type Successor } from '../../packages/swarm/src/agent/succession.ts'
+import { type PreparedSession, runConsecutiveSessions } from '../../packages/swarm/src/agent/succession.ts'
 import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
@@ -40,7 +45,7 @@ describe('consecutive sessions', () => {
   async function run(begins: readonly boolean[]) {
     const seen: string[] = []
     let count = 0
-    const next = (): Successor => {
+    const next = (): PreparedSession => {
       const number = count
       count += 1
       return {
@@ -49,7 +54,7 @@ describe('consecutive sessions', () => {
           if (begins[number] !== true) throw new Error(`${number} was refused`)
           await takeOver()
           seen.push(`${number} begins`)
-          using abortion = onAbort(signal)
+          using abortion = listenForAbort(signal)
           await abortion.aborted.catch(() => seen.push(`${number} ends`))
         },
         due: async () => {
@@ -185,7 +190,7 @@ describe('waiting', () => {
     const failing = async (): Promise<void> => {
       throw new Error('first')
     }
-    await expect(firstOf(new AbortController().signal, [patient('a'), failing, patient('b')])).rejects.toThrow('first')
+    await expect(raceJobs(new AbortController().signal, [patient('a'), failing, patient('b')])).rejects.toThrow('first')
     expect(stopped).toEqual(['a', 'b'])
   })
 
@@ -194,8 +199,8 @@ describe('waiting', () => {
     const source: AsyncIterable<number> = {
       [Symbol.asyncIterator]: () => ({ next: async () => await new Promise(() => undefined) }),
     }
-    const reading = until(source, controller.signal).next()
-    const held = within(new Promise(() => undefined), controller.signal)
+    const reading = iterateUntilAborted(source, controller.signal).next()
+    const held = awaitUnlessAborted(new Promise(() => undefined), controller.signal)
     const reason = new Error('enough')
     controller.abort(reason)
     await expect(reading).rejects.toBe(reason)
@@ -207,7 +212,7 @@ describe('waiting', () => {
       for (;;) yield await Promise.resolve({ value: new Uint8Array(8) })
     }
     const { signal } = new AbortController()
-    const reading = until(source(), signal)
+    const reading = iterateUntilAborted(source(), signal)
     const takeOne = async (): Promise<WeakRef<object>> => new WeakRef((await reading.next()).value!)
     const taken = await takeOne()
     await takeOne()

@@ -378,7 +378,7 @@ describe('renewal', () => {
   })
 })
 
-describe("a new certificate that could not be saved, after the previous one was invalidated", () => {
+describe('a new certificate that could not be saved, after the previous one was invalidated', () => {
   const scene = async () => {
     const nobodies = new Set<string>()
     const running = await startManager({ isNobody: (serial) => nobodies.has(serial) })

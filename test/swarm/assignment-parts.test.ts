@@ -3,7 +3,11 @@ import type { AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AssignmentsMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
-import { failureIn, joinParts, partsOf } from '../../packages/swarm/src/wire/assignment-parts.ts'
+import {
+  createPartJoiner,
+  readFailureCode,
+  splitAssignmentSet,
+} from '../../packages/swarm/src/wire/assignment-parts.ts'
 import { encodeAssignmentSet } from '../../packages/swarm/src/wire/assignments.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
@@ -36,7 +40,7 @@ const setOf = (kind: AssignmentSet['kind'], changes: readonly AssignmentChange[]
 })
 const bytesOf = (set: AssignmentSet): number => toBinary(AssignmentsMessageSchema, encodeAssignmentSet(set)).length
 
-describe("an assignment set that is sent in parts", () => {
+describe('an assignment set that is sent in parts', () => {
   const item = fc.oneof(
     fc.nat(500_000).map((size) => (id: string) => secret(id, size)),
     fc
@@ -49,7 +53,7 @@ describe("an assignment set that is sent in parts", () => {
     fc.assert(
       fc.property(fc.constantFrom('complete' as const, 'incremental' as const), changes, (kind, all) => {
         const set = setOf(kind, all)
-        const parts = [...partsOf(set, true)]
+        const parts = [...splitAssignmentSet(set, true)]
         expect(parts.flatMap((part) => part.changes)).toEqual(all)
         expect(parts.map(({ appliesTo }) => appliesTo)).toEqual([
           set.appliesTo,
@@ -67,24 +71,24 @@ describe("an assignment set that is sent in parts", () => {
       ...['a', 'b', 'c', 'd', 'e'].map((id) => secret(id, 400_000)),
       task('t', ['true']),
     ])
-    const parts = [...partsOf(large, true)]
+    const parts = [...splitAssignmentSet(large, true)]
     expect(parts.length).toBeGreaterThan(1)
-    const join = joinParts()
+    const join = createPartJoiner()
     expect(parts.map(join)).toEqual([...parts.slice(1).map(() => null), large])
     const next = setOf('incremental', [secret('f', 1)])
     expect(join(next)).toBe(next)
   })
 
-  it("is not split for a Docker engine if it is a complete set, because the engine stops unlisted tasks", () => {
+  it('is not split for a Docker engine if it is a complete set, because the engine stops unlisted tasks', () => {
     const changes = Array.from({ length: 9 }, (_, at) => secret(`s${at}`, 400_000))
-    expect([...partsOf(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
-    expect([...partsOf(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
+    expect([...splitAssignmentSet(setOf('complete', changes), false)]).toEqual([setOf('complete', changes)])
+    expect([...splitAssignmentSet(setOf('incremental', changes), false)].length).toBeGreaterThan(1)
   })
 
   it('is reported as failed only by a valid error code, whatever header the node sends', () => {
-    expect(failureIn('MOUNT_FULL')).toBe('MOUNT_FULL')
+    expect(readFailureCode('MOUNT_FULL')).toBe('MOUNT_FULL')
     for (const header of [null, '', 'none', 'mount full', 'MOUNT_FULL\u001b[2J', 'X'.repeat(65)])
-      expect(failureIn(header)).toBe(null)
+      expect(readFailureCode(header)).toBe(null)
   })
 
   it('reaches a node with more than 64 MiB of secrets, which then accepts the next set', async () => {

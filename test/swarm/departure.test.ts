@@ -3,7 +3,7 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createManagerPool } from '../../packages/swarm/src/agent/manager-pool.ts'
 import { offerDeparture } from '../../packages/swarm/src/node/agent/agent-departure.ts'
-import { holdIdentity } from '../../packages/swarm/src/node/agent/agent-identity.ts'
+import { createAgentIdentity } from '../../packages/swarm/src/node/agent/agent-identity.ts'
 import type { RunAgentOptions } from '../../packages/swarm/src/node/agent/run-agent-options.ts'
 import { startManager } from '../support/swarm-server.ts'
 
@@ -12,14 +12,18 @@ async function leave(credentials: NodeCredentials, managers: readonly [string, .
   const calls = await new Promise<Parameters<NonNullable<RunAgentOptions['onDeparture']>>[0]>((onDeparture) => {
     const given: Partial<RunAgentOptions> = { credentials, clock: systemClock, random: systemRandom, onDeparture }
     const options = given as RunAgentOptions
-    const parts = { identity: holdIdentity(options), pool: createManagerPool(managers), address: () => managers[0] }
+    const parts = {
+      identity: createAgentIdentity(options),
+      pool: createManagerPool(managers),
+      address: () => managers[0],
+    }
     offerDeparture(options, parts)
   })
   await calls.leave({ signal: new AbortController().signal })
 }
 
 describe('a node that leaves', () => {
-  it("is identified by its certificate; a manager cannot leave, and an older manager refuses the call", async () => {
+  it('is identified by its certificate; a manager cannot leave, and an older manager refuses the call', async () => {
     const left: string[] = []
     const note = async (nodeId: string): Promise<void> => {
       left.push(await Promise.resolve(nodeId))

@@ -7,9 +7,9 @@ import { systemClock } from '@leastwise/identity/node'
 import { createSessionRegistry, createSwarmRoutes, SwarmError, type SwarmManager } from '@leastwise/swarm'
 import { createId, type RandomSource } from '@leastwise/tokens'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
+import { toCallStream } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import { createCallHandler } from '../../packages/swarm/src/node/server/adapter.ts'
-import { createPeerShares } from '../../packages/swarm/src/node/server/peer-share.ts'
+import { createPeerQuotas } from '../../packages/swarm/src/node/server/peer-share.ts'
 import { field } from '../support/swarm-raw.ts'
 
 /** Of these each session has the same id, and is to come back after the same time. */
@@ -108,13 +108,13 @@ async function serve(wrap: (routes: (router: ConnectRouter) => void) => (router:
     },
   })
   const handle = createCallHandler({ routes: wrap(routes), maxCallMs: 60_000 })
-  const shares = createPeerShares(64)
+  const shares = createPeerQuotas(64)
   const server = createServer()
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined)
     const name = String(headers['x-caller'])
     const peer = Object.hasOwn(CALLERS, name) ? (CALLERS[name] ?? null) : ({ ...member, nodeId: name } as PeerIdentity)
-    handle(callOf(stream), headers, { peer, share: shares.enter(peer?.nodeId ?? null), reached: '127.0.0.1:1' })
+    handle(toCallStream(stream), headers, { peer, share: shares.enter(peer?.nodeId ?? null), reached: '127.0.0.1:1' })
   })
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -244,7 +244,7 @@ describe('the fast path answers exactly as Connect does:', () => {
     expect(answer).toEqual(await answerTo(connects.session, headers, body))
     expect(answer.heard.length + answer.reset).toBeGreaterThan(0)
   })
-  it("for valid requests, which it answers without Connect", async () => {
+  it('for valid requests, which it answers without Connect', async () => {
     const alone = await serve(withoutConnect)
     onTestFinished(alone.close)
     for (const name of ['a bundle', 'a status', 'a status for a node that may wait', 'a certificate', 'a session']) {

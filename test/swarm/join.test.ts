@@ -178,7 +178,7 @@ describe('a join that must not succeed', () => {
     )
   })
 
-  it("refuses a certificate that was issued for another CSR", async () => {
+  it('refuses a certificate that was issued for another CSR', async () => {
     const { address, workerToken, manager } = await startManager()
     manager.settings.foreignCsr = new TextEncoder().encode('another request')
     await expect(joinCluster({ addresses: [address], token: workerToken, ...world })).rejects.toThrowCode(
@@ -218,7 +218,7 @@ describe('a man in the middle', () => {
     expect(relay.heard()).not.toContain('CERTIFICATE REQUEST')
   })
 
-  it("that relays the right bundle is detected by its certificate", async () => {
+  it('that relays the right bundle is detected by its certificate', async () => {
     const { workerToken, port, manager } = await startManager()
     const relay = await startRelay(await testCluster(), port)
     await expect(joinCluster({ addresses: [relay.address], token: workerToken, ...world })).rejects.toThrowCode(

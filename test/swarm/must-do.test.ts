@@ -25,7 +25,7 @@ function recordingClock(): { readonly clock: Clock; readonly slept: number[] } {
   }
 }
 
-describe("a Docker engine can rely on", () => {
+describe('a Docker engine can rely on', () => {
   it('being served without ALPN, which it stops offering after its first renewal', async () => {
     const { port, member } = await startManager()
     const { ALPNProtocols: _dropped, ...options } = tlsOf(await member())
@@ -56,7 +56,7 @@ describe("a Docker engine can rely on", () => {
     expect(server.sessions()).toEqual([])
   })
 
-  it("a list of managers in every session message, and never being told to become a manager", async () => {
+  it('a list of managers in every session message, and never being told to become a manager', async () => {
     const { port, member, manager } = await startManager()
     for (const role of ['worker', 'manager'] as const) {
       const session = await rawHttp2(port, tlsOf(await member({ role })))
@@ -109,7 +109,7 @@ describe("a Docker engine can rely on", () => {
     expect(slept.filter((ms) => ms === 4000)).toHaveLength(1)
   })
 
-  it("its CSR being echoed byte for byte, with any line endings", async () => {
+  it('its CSR being echoed byte for byte, with any line endings', async () => {
     const { port, cluster, manager, workerToken } = await startManager()
     const csr = (await cluster.issue()).csr.pem
     const session = await rawHttp2(port, { ALPNProtocols: ['h2'] })

@@ -8,7 +8,11 @@ import {
 } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { SecretSchema, TaskSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/task_pb.ts'
 import { decodeAssignmentSet, encodeAssignmentSet } from '../../packages/swarm/src/wire/assignments.ts'
-import { decodeTaskStatuses, encodeTaskStatus, statusBatches } from '../../packages/swarm/src/wire/task-status.ts'
+import {
+  decodeTaskStatuses,
+  encodeTaskStatus,
+  splitStatusesIntoBatches,
+} from '../../packages/swarm/src/wire/task-status.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from '../../packages/swarm/src/wire/work.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
@@ -130,7 +134,9 @@ describe('a report', () => {
   })
 
   it('is split into as many calls as its strings need', () => {
-    const batches = [...statusBatches(Array.from({ length: 2500 }, (_, at) => ended(`t${at}`, '€'.repeat(5000))))]
+    const batches = [
+      ...splitStatusesIntoBatches(Array.from({ length: 2500 }, (_, at) => ended(`t${at}`, '€'.repeat(5000)))),
+    ]
     expect(batches.flat()).toHaveLength(2500)
     for (const batch of batches) {
       const request = create(UpdateTaskStatusRequestSchema, { sessionId: 's', updates: batch.map(encodeTaskStatus) })

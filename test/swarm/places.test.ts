@@ -2,9 +2,9 @@ import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import {
+  addressGroupOf,
   createConnectionSlots,
   MAX_UNKNOWN_PEERS,
-  networkOf,
 } from '../../packages/swarm/src/node/server/connection-slots.ts'
 
 let port = 0
@@ -36,7 +36,7 @@ const several = (count: number, address?: string): Connection[] =>
   Array.from({ length: count }, () => new Connection(address))
 const openOf = (connections: readonly Connection[]): number => connections.filter(({ isOpen }) => isOpen).length
 
-describe("connections that are not authenticated yet", () => {
+describe('connections that are not authenticated yet', () => {
   it('are limited for each address, and the connection of median age is closed', () => {
     const places = createConnectionSlots(LIMITS)
     const others = several(4, '10.0.0.2')
@@ -46,7 +46,7 @@ describe("connections that are not authenticated yet", () => {
     expect(openOf(others)).toBe(4)
   })
 
-  it("are closed at the address that has the most, when the total limit is reached", () => {
+  it('are closed at the address that has the most, when the total limit is reached', () => {
     const places = createConnectionSlots({ ...LIMITS, maxConnectionsPerAddress: MAX_UNKNOWN_PEERS })
     const crowd = several(MAX_UNKNOWN_PEERS - 2)
     const few = several(2, '10.0.0.2')
@@ -58,12 +58,12 @@ describe("connections that are not authenticated yet", () => {
   })
 
   it('are counted by network for IPv6 addresses', () => {
-    expect(networkOf('fe80::1')).toBe(networkOf('fe80::ffff:2'))
-    expect(networkOf('2001:db8:1:2:3:4:5:6')).toBe(networkOf('2001:db8:1:2::'))
-    expect(networkOf('2001:db8:1:2::1')).not.toBe(networkOf('2001:db8:1:3::1'))
-    expect(networkOf('::1')).toBe(networkOf('::2'))
-    expect(networkOf('::ffff:10.0.0.1')).not.toBe(networkOf('::ffff:10.0.0.2'))
-    expect(networkOf('')).toBe('')
+    expect(addressGroupOf('fe80::1')).toBe(addressGroupOf('fe80::ffff:2'))
+    expect(addressGroupOf('2001:db8:1:2:3:4:5:6')).toBe(addressGroupOf('2001:db8:1:2::'))
+    expect(addressGroupOf('2001:db8:1:2::1')).not.toBe(addressGroupOf('2001:db8:1:3::1'))
+    expect(addressGroupOf('::1')).toBe(addressGroupOf('::2'))
+    expect(addressGroupOf('::ffff:10.0.0.1')).not.toBe(addressGroupOf('::ffff:10.0.0.2'))
+    expect(addressGroupOf('')).toBe('')
   })
 })
 

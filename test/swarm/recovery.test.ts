@@ -6,7 +6,7 @@ import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
 import { type PendingKey, runAgent } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { Recovery } from '../../packages/swarm/src/gen/leastwise/v1/recovery_pb.ts'
-import { codeOf } from '../../packages/swarm/src/wire/status.ts'
+import { errorCodeOf } from '../../packages/swarm/src/wire/status.ts'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { DESCRIPTION, probeAgent } from '../support/swarm-probe.ts'
 import { type TestNodeOptions, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
@@ -242,6 +242,6 @@ describe('the recovery service', () => {
       .challenge({})
       .catch((error: unknown) => error)
     expect(answer).toMatchObject({ code: 12 })
-    expect(codeOf(answer)).toBe(null)
+    expect(errorCodeOf(answer)).toBe(null)
   })
 })

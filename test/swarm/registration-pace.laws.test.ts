@@ -2,7 +2,7 @@ import { systemRandom } from '@leastwise/identity/node'
 import { createSessionRegistry, MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createRegistrationPace } from '../../packages/swarm/src/agent/registration-pace.ts'
+import { createRegistrationRateLimit } from '../../packages/swarm/src/agent/registration-pace.ts'
 
 const START = Date.UTC(2026, 10, 22)
 
@@ -16,7 +16,7 @@ describe('a node that paces its registrations', () => {
     fc.assert(
       fc.property(wishes, latency, (pauses, latencyMs) => {
         const manager = createSessionRegistry({ random: systemRandom })
-        const pace = createRegistrationPace()
+        const pace = createRegistrationRateLimit()
         let now = START
         for (const pause of pauses) {
           now += pause
@@ -32,7 +32,7 @@ describe('a node that paces its registrations', () => {
   })
 
   it('does not wait before the limit is reached', () => {
-    const pace = createRegistrationPace()
+    const pace = createRegistrationRateLimit()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) {
       expect(pace.pauseMs(START)).toBe(0)
       pace.note(START)
@@ -42,7 +42,7 @@ describe('a node that paces its registrations', () => {
   })
 
   it('waits at most one window when its clock was set back', () => {
-    const pace = createRegistrationPace()
+    const pace = createRegistrationRateLimit()
     for (let count = 0; count < MAX_REGISTRATIONS; count += 1) pace.note(START)
     expect(pace.pauseMs(START - 3_600_000)).toBe(REGISTRATION_WINDOW_MS)
   })

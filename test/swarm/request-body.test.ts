@@ -5,14 +5,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Code } from '@connectrpc/connect'
 import { describe, expect, it } from 'vitest'
 import {
-  Reservation,
+  MemoryReservation,
   readRequestMessage,
   requestBody,
   requestMessages,
 } from '../../packages/swarm/src/node/grpc/request-body.ts'
-import { callOf } from '../../packages/swarm/src/node/http2/call-stream.ts'
+import { toCallStream } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import { createCallQueues } from '../../packages/swarm/src/node/server/call-queues.ts'
-import type { PeerShare } from '../../packages/swarm/src/node/server/peer-share.ts'
+import type { PeerQuota } from '../../packages/swarm/src/node/server/peer-share.ts'
 
 const message = (bytes: number): Buffer => {
   const framed = Buffer.alloc(5 + bytes, 7)
@@ -21,10 +21,10 @@ const message = (bytes: number): Buffer => {
 }
 
 /** A call whose request is that stream. */
-function callBy(stream: PassThrough, share: Omit<PeerShare, 'begin' | 'end' | 'release'> & Partial<PeerShare>) {
-  const call = callOf(stream as unknown as ServerHttp2Stream)
+function callBy(stream: PassThrough, share: Omit<PeerQuota, 'begin' | 'end' | 'release'> & Partial<PeerQuota>) {
+  const call = toCallStream(stream as unknown as ServerHttp2Stream)
   const whole = { begin: () => true, end: () => undefined, release: () => undefined, ...share }
-  return { call, held: new Reservation(whole) }
+  return { call, held: new MemoryReservation(whole) }
 }
 
 /** Reads a request whose parts are sent one after the other; `most` is what its sender has left. */
@@ -142,7 +142,7 @@ describe('a request of any number of messages', () => {
   })
 })
 
-it("calls of different peers start in turns, so a peer with many calls delays only itself", async () => {
+it('calls of different peers start in turns, so a peer with many calls delays only itself', async () => {
   const inTurn = createCallQueues()
   const begun: string[] = []
   const all = ['a', 'a', 'a', 'b', 'c', 'b'].map(async (line, at) => {

@@ -1,7 +1,7 @@
 import { createContextValues, type HandlerContext } from '@connectrpc/connect'
 import { SwarmError } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { cutKey, returnsKey } from '../../packages/swarm/src/access.ts'
+import { resetCallKey, serverCallsReturnKey } from '../../packages/swarm/src/access.ts'
 import type { Waiting } from '../../packages/swarm/src/manager/port.ts'
 import { OneStreamPerNode, ServerStream } from '../../packages/swarm/src/manager/server-stream.ts'
 
@@ -10,8 +10,8 @@ function call({ returns = true } = {}) {
   const over = new AbortController()
   const seen = { cut: 0, signals: 0 }
   const values = createContextValues()
-    .set(returnsKey, returns)
-    .set(cutKey, () => {
+    .set(serverCallsReturnKey, returns)
+    .set(resetCallKey, () => {
       seen.cut += 1
     })
   const context = {
@@ -39,7 +39,7 @@ const deaf: AsyncIterable<string> = {
 const replaced = new SwarmError('SESSION_REPLACED', 'listen there')
 
 describe('a stream of the manager', () => {
-  it("yields the messages of each value, and needs no abort signal if the server calls return()", async () => {
+  it('yields the messages of each value, and needs no abort signal if the server calls return()', async () => {
     const { context, seen } = call()
     const stream = new ServerStream(context, (scope) => ({
       values: letters('ab', '', 'c')(scope.options()),

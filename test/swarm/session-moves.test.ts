@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000
 const periodMs = 22_000
 const count = ({ events }: AgentProbe, kind: string): number => events.filter(({ type }) => type === kind).length
 
-it("the duration of a handshake does not count toward the timeout of a replacing session", async () => {
+it('the duration of a handshake does not count toward the timeout of a replacing session', async () => {
   let passOn = (pass: () => void): void => {
     pass()
   }

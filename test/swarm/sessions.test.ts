@@ -16,7 +16,7 @@ const registry = () => createSessionRegistry({ random: seededRandom(3) })
 const over = new SwarmError('SESSION_UNKNOWN', 'over')
 
 describe('the session registry', () => {
-  it("lets a node register three times in eight seconds, refuses a fourth time, and allows it again later", () => {
+  it('lets a node register three times in eight seconds, refuses a fourth time, and allows it again later', () => {
     const sessions = registry()
     for (let at = 0; at < 3; at += 1) sessions.register('a', 1000 + at)
     expect(() => sessions.register('a', 8999)).toThrowCode('REGISTRATION_LIMIT')

@@ -5,7 +5,7 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import { joinCluster } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
 import { MAX_CONNECTIONS_PER_NODE } from '../../packages/swarm/src/node/server/connected-peers.ts'
-import { createPeerShares } from '../../packages/swarm/src/node/server/peer-share.ts'
+import { createPeerQuotas } from '../../packages/swarm/src/node/server/peer-share.ts'
 import { MAX_REQUEST_BYTES } from '../../packages/swarm/src/wire/limits.ts'
 import { field, openCall, rawCall, rawHttp2, rawTls } from '../support/swarm-raw.ts'
 import { startManager } from '../support/swarm-server.ts'
@@ -22,9 +22,9 @@ function unfinished(bytes: number): Uint8Array {
   return head
 }
 
-describe("the resource quota of a peer", () => {
+describe('the resource quota of a peer', () => {
   it('is small and separate for each anonymous connection', () => {
-    const shares = createPeerShares(64)
+    const shares = createPeerQuotas(64)
     const [one, other] = [shares.enter(null), shares.enter(null)]
     expect(one.hold(16_384)).toBe(true)
     expect(one.hold(1)).toBe(false)
@@ -37,7 +37,7 @@ describe("the resource quota of a peer", () => {
   })
 
   it('is shared by all connections of a node, until the last one closes', () => {
-    const shares = createPeerShares(2)
+    const shares = createPeerQuotas(2)
     const [one, other, neighbour] = [shares.enter('a'), shares.enter('a'), shares.enter('b')]
     expect([one.hold(MAX_REQUEST_BYTES), other.hold(MAX_REQUEST_BYTES), one.hold(1)]).toEqual([true, true, false])
     expect([one.begin(), other.begin(), other.begin(), neighbour.begin()]).toEqual([true, true, false, true])

@@ -4,7 +4,7 @@ import { systemClock } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { nextSessionBackoff, randomFraction } from '../../packages/swarm/src/agent/backoff.ts'
 import { createSessionTimeout } from '../../packages/swarm/src/agent/session-timeout.ts'
-import { createHandshakes } from '../../packages/swarm/src/node/server/handshakes.ts'
+import { createHandshakeQueue } from '../../packages/swarm/src/node/server/handshakes.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
@@ -44,7 +44,7 @@ class Connection extends EventEmitter {
 function turns() {
   const waiting: (() => void)[] = []
   const begun: string[] = []
-  const handshakes = createHandshakes({ greetingMs: 10_000, whenIdle: (next) => waiting.push(next) })
+  const handshakes = createHandshakeQueue({ greetingMs: 10_000, whenIdle: (next) => waiting.push(next) })
   const come = (name: string, greets = true): Connection => {
     const connection = new Connection()
     handshakes(connection.socket, () => begun.push(name))
@@ -61,7 +61,7 @@ function turns() {
 }
 
 describe('a manager with many new connections at once', () => {
-  it("starts one handshake in each turn of the event loop, the newest first, and passes on the received bytes", () => {
+  it('starts one handshake in each turn of the event loop, the newest first, and passes on the received bytes', () => {
     const { come, turn, begun } = turns()
     come('a')
     const newest = come('b')
@@ -87,7 +87,7 @@ describe('a manager with many new connections at once', () => {
     expect(begun).toEqual(['63', '69'])
   })
 
-  it("spends no turn of the event loop on a closed or silent connection", () => {
+  it('spends no turn of the event loop on a closed or silent connection', () => {
     const { come, turn, begun } = turns()
     come('silent', false)
     come('gone').destroy()
@@ -118,7 +118,7 @@ function storm(nodes: number, patienceOf: () => { readonly take: () => number })
     if (due === undefined) agenda.set(slot, [act])
     else due.push(act)
   }
-  const handshakes = createHandshakes({
+  const handshakes = createHandshakeQueue({
     greetingMs: 10_000,
     whenIdle: (next) => {
       // What has just begun is not known yet.

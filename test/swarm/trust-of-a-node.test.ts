@@ -29,7 +29,7 @@ describe('a trust bundle that a manager pushes', () => {
   })
 })
 
-describe("the key for a node’s next certificate", () => {
+describe('the key for a node’s next certificate', () => {
   it('is not returned before it is durable, or if saving it fails', async () => {
     const cluster = await testCluster()
     const credentials = credentialsOf(await cluster.issue(), cluster)

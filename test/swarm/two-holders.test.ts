@@ -18,7 +18,7 @@ function registry() {
   return { open, beat, rival }
 }
 
-describe("one machine is not mistaken for two machines with the same identity", () => {
+describe('one machine is not mistaken for two machines with the same identity', () => {
   it('when it reconnects after a lost connection, or moves to its next certificate', () => {
     const { open, beat, rival } = registry()
     let last = open(null)
@@ -60,7 +60,7 @@ describe("one machine is not mistaken for two machines with the same identity", 
   })
 })
 
-describe("two machines with the same identity", () => {
+describe('two machines with the same identity', () => {
   it('are detected when the first reconnects after the second has replaced its session', () => {
     const { open, beat, rival } = registry()
     const first = open(null)

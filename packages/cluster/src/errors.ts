@@ -194,7 +194,7 @@ export class ClusterError extends Error {
 }
 
 /** Returns the `code` of any error that has one, including errors of the operating system. */
-export function codeOf(error: unknown): string | null {
+export function errorCodeOf(error: unknown): string | null {
   return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : null
 }
 
@@ -203,7 +203,7 @@ export function codeOf(error: unknown): string | null {
  * else `INTERNAL`.
  */
 export function toPublicError(error: unknown): { readonly code: string; readonly message: string } {
-  const code = codeOf(error)
+  const code = errorCodeOf(error)
   if (
     isError(error) &&
     code !== null &&

@@ -1,23 +1,23 @@
-import type { Profile } from './cli/profile.ts'
+import type { CommandProfile } from './cli/profile.ts'
 import { keepDebuggerShut } from './system/debugger.ts'
 
 /** The commands that run until they are stopped. */
-const SERVERS: readonly string[] = ['manager', 'worker']
+const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'worker']
 /** How long a stopped manager or worker waits until its last output has been read. */
-const LONGEST_READ_MS = 2000
+const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 
 /** Runs the command line of this process. */
-export async function start(command: Profile['command']): Promise<void> {
+export async function start(command: CommandProfile['command']): Promise<void> {
   keepDebuggerShut()
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   // The command's code is imported only after the debugger is closed, because the import takes a long time.
-  const { run } = await import('./cli/command-line.ts')
+  const { runCommandLine } = await import('./cli/command-line.ts')
   const [, , ...args] = process.argv
-  process.exitCode = await run(command, args)
-  if (SERVERS.includes(args[0] ?? ''))
+  process.exitCode = await runCommandLine(command, args)
+  if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
     setTimeout(() => {
       process.exit()
-    }, LONGEST_READ_MS).unref()
+    }, OUTPUT_FLUSH_TIMEOUT_MS).unref()
 }

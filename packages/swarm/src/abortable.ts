@@ -4,7 +4,7 @@ interface AbortListener extends Disposable {
 }
 
 /** Listens to a signal until the result is disposed, so that long-lived signals do not collect unused listeners. */
-export function onAbort(signal: AbortSignal): AbortListener {
+export function listenForAbort(signal: AbortSignal): AbortListener {
   let listener: () => void = () => undefined
   const aborted = new Promise<never>((_resolve, reject) => {
     listener = () => {
@@ -24,8 +24,8 @@ export function onAbort(signal: AbortSignal): AbortListener {
 }
 
 /** Waits for a promise, or throws when the signal aborts. */
-export async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  using abortion = onAbort(signal)
+export async function awaitUnlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  using abortion = listenForAbort(signal)
   return await Promise.race([work, abortion.aborted])
 }
 
@@ -60,7 +60,10 @@ export function linkSignals(...parents: readonly AbortSignal[]): LinkedSignal {
 }
 
 /** Yields the source's values until the source ends or the signal aborts, even if the source ignores the signal. */
-export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, void> {
+export async function* iterateUntilAborted<T>(
+  source: AsyncIterable<T>,
+  signal: AbortSignal,
+): AsyncGenerator<T, void, void> {
   const iterator = source[Symbol.asyncIterator]()
   let ended = false
   try {
@@ -69,7 +72,7 @@ export async function* until<T>(source: AsyncIterable<T>, signal: AbortSignal): 
       signal.throwIfAborted()
       // Each read waits for the abort separately. One abort promise for the whole stream would keep every value in
       // memory.
-      const next = await within(iterator.next(), signal)
+      const next = await awaitUnlessAborted(iterator.next(), signal)
       if (next.done === true) {
         ended = true
         return

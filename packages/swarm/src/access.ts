@@ -8,9 +8,9 @@ import { toConnectError } from './wire/status.ts'
 /** The callers that may use a method: any caller, or nodes with these roles. */
 export type Access = 'anonymous' | readonly NodeRole[]
 
-const ANY_NODE: Access = ['worker', 'manager']
-const MANAGERS: Access = ['manager']
-const WORKERS: Access = ['worker']
+const ANY_NODE_ACCESS: Access = ['worker', 'manager']
+const MANAGERS_ONLY: Access = ['manager']
+const WORKERS_ONLY: Access = ['worker']
 
 /**
  * The callers that may use each method. Docker's methods have the same rules as in Docker Swarm. A method that is not
@@ -20,24 +20,24 @@ const WORKERS: Access = ['worker']
  */
 export const ACCESS_TABLE: Readonly<Record<string, Access>> = {
   'docker.swarmkit.v1.CA/GetRootCACertificate': 'anonymous',
-  'docker.swarmkit.v1.CA/GetUnlockKey': MANAGERS,
+  'docker.swarmkit.v1.CA/GetUnlockKey': MANAGERS_ONLY,
   'docker.swarmkit.v1.NodeCA/IssueNodeCertificate': 'anonymous',
   'docker.swarmkit.v1.NodeCA/NodeCertificateStatus': 'anonymous',
-  'docker.swarmkit.v1.Dispatcher/Session': ANY_NODE,
-  'docker.swarmkit.v1.Dispatcher/Heartbeat': ANY_NODE,
-  'docker.swarmkit.v1.Dispatcher/UpdateTaskStatus': ANY_NODE,
-  'docker.swarmkit.v1.Dispatcher/Assignments': ANY_NODE,
-  'docker.swarmkit.v1.LogBroker/ListenSubscriptions': ANY_NODE,
-  'docker.swarmkit.v1.LogBroker/PublishLogs': ANY_NODE,
-  'leastwise.v1.Departure/Leave': WORKERS,
-  'leastwise.v1.Departure/Stop': WORKERS,
-  'leastwise.v1.Evictions/Follow': ANY_NODE,
-  'leastwise.v1.Logs/Read': MANAGERS,
-  'leastwise.v1.Metadata/Fetch': ANY_NODE,
+  'docker.swarmkit.v1.Dispatcher/Session': ANY_NODE_ACCESS,
+  'docker.swarmkit.v1.Dispatcher/Heartbeat': ANY_NODE_ACCESS,
+  'docker.swarmkit.v1.Dispatcher/UpdateTaskStatus': ANY_NODE_ACCESS,
+  'docker.swarmkit.v1.Dispatcher/Assignments': ANY_NODE_ACCESS,
+  'docker.swarmkit.v1.LogBroker/ListenSubscriptions': ANY_NODE_ACCESS,
+  'docker.swarmkit.v1.LogBroker/PublishLogs': ANY_NODE_ACCESS,
+  'leastwise.v1.Departure/Leave': WORKERS_ONLY,
+  'leastwise.v1.Departure/Stop': WORKERS_ONLY,
+  'leastwise.v1.Evictions/Follow': ANY_NODE_ACCESS,
+  'leastwise.v1.Logs/Read': MANAGERS_ONLY,
+  'leastwise.v1.Metadata/Fetch': ANY_NODE_ACCESS,
   'leastwise.v1.Recovery/Challenge': 'anonymous',
   'leastwise.v1.Recovery/Recover': 'anonymous',
-  'leastwise.v1.SecretReports/Ask': ANY_NODE,
-  'leastwise.v1.SecretReports/Report': ANY_NODE,
+  'leastwise.v1.SecretReports/Ask': ANY_NODE_ACCESS,
+  'leastwise.v1.SecretReports/Report': ANY_NODE_ACCESS,
 }
 
 /**
@@ -92,7 +92,7 @@ export function checkAccess(method: string, caller: PeerIdentity | null, rules: 
  * The context key for the address, `host:port`, on which the caller's connection arrived. The value is `null` if
  * unknown.
  */
-export const reachedKey: ContextKey<string | null> = createContextKey<string | null>(null, {
+export const localAddressKey: ContextKey<string | null> = createContextKey<string | null>(null, {
   description: 'the address that the caller has dialled',
 })
 
@@ -100,7 +100,7 @@ export const reachedKey: ContextKey<string | null> = createContextKey<string | n
  * The context key for a function that resets a call whose caller has stopped reading. An error message would wait
  * behind the unread answer forever, and both would stay in memory.
  */
-export const cutKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
+export const resetCallKey: ContextKey<() => void> = createContextKey<() => void>(() => undefined, {
   description: 'ends a call whose caller does not read the answer',
 })
 
@@ -109,7 +109,7 @@ export const cutKey: ContextKey<() => void> = createContextKey<() => void>(() =>
  * the iterator waits for a message. Otherwise the iterator must listen to the call's signal, which uses memory until
  * the call ends.
  */
-export const returnsKey: ContextKey<boolean> = createContextKey<boolean>(false, {
+export const serverCallsReturnKey: ContextKey<boolean> = createContextKey<boolean>(false, {
   description: 'the server calls return on an answer when its call ends',
 })
 
@@ -142,18 +142,20 @@ async function* checkEachMessage<T>(
 }
 
 /** Checks whether a caller may call a method now. Throws to refuse. */
-export type Gate = (service: string, method: string, caller: PeerIdentity | null) => void
+export type AccessCheck = (service: string, method: string, caller: PeerIdentity | null) => void
 
-const gates = new WeakMap<Interceptor, Gate>()
+const accessChecksByInterceptor = new WeakMap<Interceptor, AccessCheck>()
 
 /**
- * Returns the access check of an interceptor from {@link accessInterceptor}, or undefined for any other interceptor.
+ * Returns the access check of an interceptor from {@link createAccessInterceptor}, or undefined for any other
+ * interceptor.
  */
-export const gateOf = (interceptor: Interceptor): Gate | undefined => gates.get(interceptor)
+export const accessCheckOf = (interceptor: Interceptor): AccessCheck | undefined =>
+  accessChecksByInterceptor.get(interceptor)
 
 /** Creates the interceptor that runs before every handler. It checks access, and converts all errors for the wire. */
-export function accessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
-  const gate: Gate = (service, method, caller) => {
+export function createAccessInterceptor(rules: AccessRules & { readonly clock: Pick<Clock, 'now'> }): Interceptor {
+  const gate: AccessCheck = (service, method, caller) => {
     checkExpiry(caller, rules.clock.now())
     checkAccess(`${service}/${method}`, caller, rules)
   }
@@ -171,12 +173,12 @@ export function accessInterceptor(rules: AccessRules & { readonly clock: Pick<Cl
       throw toConnectError(error)
     }
   }
-  gates.set(interceptor, gate)
+  accessChecksByInterceptor.set(interceptor, gate)
   return interceptor
 }
 
 /** Returns the caller of a method that is closed to anonymous callers. */
-export function callerOf(context: HandlerContext): PeerIdentity {
+export function requireCaller(context: HandlerContext): PeerIdentity {
   const caller = context.values.get(callerKey)
   if (caller === null)
     throw new SwarmError('CALLER_ANONYMOUS', 'this call needs a client certificate, join the cluster first')

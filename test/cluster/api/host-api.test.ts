@@ -6,7 +6,7 @@ import { type Journal, type JournalOptions, openJournal, openManager, openNode }
 import { createTestbed } from '@leastwise/cluster/testing'
 import { type EtcdClient, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { onTestFinished } from 'vitest'
-import { logThrough } from '../../../packages/cluster/src/manager/startup/etcd-log.ts'
+import { createEtcdSharedLog } from '../../../packages/cluster/src/manager/startup/etcd-log.ts'
 import { hostApiContract, severalManagersContract } from '../../contract/host-api.ts'
 import { ownStateContract } from '../../contract/own-state.ts'
 
@@ -32,7 +32,7 @@ function inMemoryEtcd() {
   const delayNews = (): void => {
     isSlow = true
   }
-  return { openManager, openNode, log: logThrough(connect, null), delayNews }
+  return { openManager, openNode, log: createEtcdSharedLog(connect, null), delayNews }
 }
 
 hostApiContract('with its log on disk', () => ({ openManager, openNode }))

@@ -139,7 +139,7 @@ describe("the manager's methods", () => {
     await manager.close()
   })
 
-  it("stops waiting for the task of a lost node after lostAfterMs, and reports nodes that connect and disconnect", async () => {
+  it('stops waiting for the task of a lost node after lostAfterMs, and reports nodes that connect and disconnect', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     const heard: string[] = []
     const manager = await openManager({

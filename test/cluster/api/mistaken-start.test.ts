@@ -6,7 +6,7 @@ import { type Manager, type Node, openManager, openNode } from '@leastwise/clust
 import { callManager } from '@leastwise/cluster/operator'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { tokenFrom } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
+import { readJoinToken } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
 import { until } from '../../support/until.ts'
 
 let directory: string
@@ -39,7 +39,7 @@ it.each(['127.0.0.1:0', 'manager.example:0', '0.0.0.0:4242', '[::]:4242', '[::ff
   },
 )
 
-it("a cluster that was founded with a clock two days ahead accepts nodes after a root rotation", async () => {
+it('a cluster that was founded with a clock two days ahead accepts nodes after a root rotation', async () => {
   const { now } = Date
   const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * 86_400_000)
   await (await open('manager')).close()
@@ -56,11 +56,11 @@ it("a cluster that was founded with a clock two days ahead accepts nodes after a
   expect(node.clusterId).toBe(manager.clusterId)
 })
 
-describe("the error for an unusable key file does not advise the only manager to delete it", () => {
+describe('the error for an unusable key file does not advise the only manager to delete it', () => {
   const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
 
   it.runIf(process.getuid?.() === 0)(
-    "when another user owns the file, and the manager starts once the owner is restored",
+    'when another user owns the file, and the manager starts once the owner is restored',
     async () => {
       await (await open('manager')).close()
       chownSync(at('manager/state/node.key'), 12_345, 0)
@@ -100,7 +100,7 @@ describe('a join token for a directory that has an identity', () => {
     expect(joined.clusterId).toBe(other.clusterId)
   })
 
-  it("starts a node with its used token, with an invalid token, and with a token from before a rotation", async () => {
+  it('starts a node with its used token, with an invalid token, and with a token from before a rotation', async () => {
     await using manager = await open('manager')
     const used = await workerToken(manager)
     const reported = async (token: string, meanwhile?: (events: string[]) => Promise<void>): Promise<boolean> => {
@@ -124,7 +124,7 @@ describe('a join token for a directory that has an identity', () => {
     expect(await reported(used)).toBe(true)
   })
 
-  it("is reported when the manager belongs to another cluster with the same CA", async () => {
+  it('is reported when the manager belongs to another cluster with the same CA', async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const ownCa = { certificates: certificate.pem, privateKey }
     const former = await open('former', { ownCa })
@@ -139,7 +139,7 @@ describe('a join token for a directory that has an identity', () => {
   it('is not read from a pipe, which would block a node that needs no token', () => {
     execFileSync('mkfifo', [at('pipe')])
     const given = { options: { 'token-file': at('pipe') }, positionals: [], rest: [] }
-    expect(() => tokenFrom(given, 'optional')).toThrowCode('TOKEN_NEEDED')
+    expect(() => readJoinToken(given, 'optional')).toThrowCode('TOKEN_NEEDED')
   })
 
   it('refuses a manager whose directory belongs to another cluster than the manager that it should join', async () => {

@@ -8,7 +8,7 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
 import { joinCluster, openManagerLink, openTunnel, readMetadata } from '@leastwise/swarm/node'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { connectionLimits } from '../../../packages/cluster/src/manager/server/connection-limits.ts'
+import { pickConnectionLimits } from '../../../packages/cluster/src/manager/server/connection-limits.ts'
 import { readIdentityFile } from '../../../packages/cluster/src/operator/identity-file.ts'
 import { listenForTest, setProxyVariables } from '../../support/forward-proxy.ts'
 import { probeAgent } from '../../support/swarm-probe.ts'
@@ -141,8 +141,8 @@ describe('a manager at a URL', () => {
 
   it('has room for 2,048 unknown callers from one address, unless the option says otherwise', () => {
     const url = 'https://app.example/leastwise'
-    expect([connectionLimits({}), connectionLimits({ url })]).toEqual([{}, { maxConnectionsPerAddress: 2048 }])
-    expect(connectionLimits({ url, maxConnectionsPerAddress: 9 })).toEqual({ maxConnectionsPerAddress: 9 })
+    expect([pickConnectionLimits({}), pickConnectionLimits({ url })]).toEqual([{}, { maxConnectionsPerAddress: 2048 }])
+    expect(pickConnectionLimits({ url, maxConnectionsPerAddress: 9 })).toEqual({ maxConnectionsPerAddress: 9 })
   })
 
   it('refuses wrong options and servers by name', async () => {

@@ -2,20 +2,25 @@ import { readFileSync } from 'node:fs'
 import { createTestbed } from '@leastwise/cluster/testing'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { historyIn } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
-import { inSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
-import { applyEntry, encodeSnapshot, inSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
-import { History } from '../../../packages/cluster/src/storage/own-state/history.ts'
-import { OwnState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
-import { rulesOf } from '../../../packages/cluster/src/storage/own-state/rules.ts'
-import { decodeState, encodeState, MAX_DEPTH } from '../../../packages/cluster/src/storage/own-state/state-text.ts'
-import { decodePlain, encodePlain } from '../../../packages/cluster/src/storage/plain-data.ts'
+import { historyOfState } from '../../../packages/cluster/src/manager/state/parts/host-state.ts'
+import { decodeClusterSnapshot as inClusterSnapshot } from '../../../packages/cluster/src/manager/state/validate-events.ts'
+import { applyEntry, decodeSnapshot, encodeSnapshot } from '../../../packages/cluster/src/storage/journal-records.ts'
+import { StateHistory } from '../../../packages/cluster/src/storage/own-state/history.ts'
+import { HostState } from '../../../packages/cluster/src/storage/own-state/own-state.ts'
+import { parseDeciderVersions } from '../../../packages/cluster/src/storage/own-state/rules.ts'
+import {
+  decodeState,
+  encodeState,
+  MAX_NESTING_DEPTH,
+} from '../../../packages/cluster/src/storage/own-state/state-text.ts'
+import { decodePlainData, encodePlainData } from '../../../packages/cluster/src/storage/plain-data.ts'
 
 const ROOM = 2 ** 28
 const PLACE = { directory: 'manager', listen: '127.0.0.1:0' }
 
-const ownState = (decider: object): OwnState => new OwnState({ name: 'the state', rules: rulesOf('test', decider) })
-const stateAfter = (history: History, decider: object): unknown => ownState(decider).lend('state')(history).value
+const ownState = (decider: object): HostState =>
+  new HostState({ name: 'the state', rules: parseDeciderVersions('test', decider) })
+const stateAfter = (history: StateHistory, decider: object): unknown => ownState(decider).lend('state')(history).value
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const push = (list: unknown[], event: unknown): unknown[] => {
   list.push(event)
@@ -23,14 +28,14 @@ const push = (list: unknown[], event: unknown): unknown[] => {
 }
 
 describe('the encoding of a state', () => {
-  it("copies any value exactly, and reports whether the plain encoding is exact, too", () => {
+  it('copies any value exactly, and reports whether the plain encoding is exact, too', () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true }
     fc.assert(
       fc.property(fc.anything(options), (value) => {
         const { text, isPlain, flaw } = encodeState(value)
         expect(encodeState(decodeState(text)).text).toBe(text)
         expect(decodeState(text)).toEqual(value)
-        if (flaw === null) expect(encodeState(decodePlain(encodePlain(value))).text === text).toBe(isPlain)
+        if (flaw === null) expect(encodeState(decodePlainData(encodePlainData(value))).text === text).toBe(isPlain)
       }),
     )
   })
@@ -38,8 +43,8 @@ describe('the encoding of a state', () => {
   it("refuses a value that is nested too deeply for the log's parser", () => {
     const nested = (levels: number): unknown =>
       Array.from({ length: levels }).reduce((inner) => new Map([[1, inner]]), 0)
-    expect(encodeState(decodePlain(encodePlain(nested(MAX_DEPTH)))).flaw).toBeNull()
-    expect(() => encodeState(nested(MAX_DEPTH + 1))).toThrow(TypeError)
+    expect(encodeState(decodePlainData(encodePlainData(nested(MAX_NESTING_DEPTH)))).flaw).toBeNull()
+    expect(() => encodeState(nested(MAX_NESTING_DEPTH + 1))).toThrow(TypeError)
   })
 
   it('counts an object once for each place where it occurs in a snapshot', () => {
@@ -71,10 +76,10 @@ describe('a large state', () => {
     expect(await entriesCopied(11_000)).toBeLessThan(16)
   })
 
-  it("is copied for each call once a caller has mutated it", () => {
+  it('is copied for each call once a caller has mutated it', () => {
     const own = ownState({ initial: ['x'.repeat(200_000)], evolve: push })
     const lend = own.lend('state')
-    let history = History.EMPTY
+    let history = StateHistory.EMPTY
     for (let length = 2; length < 30; length += 1) {
       history = own.accept('commit', history, ['event'], ROOM).after
       const list = lend(history).value as unknown[]
@@ -88,13 +93,14 @@ describe('a large state', () => {
       initial: [],
       evolve: (list: unknown[], text: string) => (text === '' ? [] : push(list, text)),
     })
-    const add = (history: History, text: string): History => own.accept('commit', history, [text], 25_000).after
-    const full = add(add(History.EMPTY, 'x'.repeat(10_000)), 'x'.repeat(10_000))
+    const add = (history: StateHistory, text: string): StateHistory =>
+      own.accept('commit', history, [text], 25_000).after
+    const full = add(add(StateHistory.EMPTY, 'x'.repeat(10_000)), 'x'.repeat(10_000))
     expect(() => add(full, 'x'.repeat(10_000))).toThrowCode('STATE_TOO_LARGE')
     expect(add(add(full, ''), 'x'.repeat(10_000)).bytes).toBeLessThan(11_000)
   })
 
-  it("causes one event if it is too large for a snapshot", async () => {
+  it('causes one event if it is too large for a snapshot', async () => {
     await using bed = createTestbed()
     const codes: string[] = []
     const mean = {
@@ -119,7 +125,7 @@ describe('stored forms of own state', () => {
       { part: 'host', event: { type: 'host-kept', name: 'jobs' } },
       { part: 'host', event: { type: 'host-recorded', name: 'jobs', event: 'later' } },
     ]
-    const history = historyIn(inClusterSnapshot(encodePlain(stored)).host, 'jobs')
+    const history = historyOfState(inClusterSnapshot(encodePlainData(stored)).host, 'jobs')
     expect(() => stateAfter(history, { initial: [], evolve: push })).toThrowCode('STATE_UNREADABLE')
     const recover = (list: unknown[]): unknown => push(list, 'lost')
     expect(stateAfter(history, { initial: [], evolve: push, recover })).toEqual(['lost', 'later'])
@@ -129,8 +135,8 @@ describe('stored forms of own state', () => {
     const path = new URL('../../vectors/cluster/own-state.json', import.meta.url)
     const stored = JSON.parse(readFileSync(path, 'utf8')) as Record<'entry' | 'journal' | 'manager', string>
     const histories = [
-      applyEntry(inSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
-      historyIn(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
+      applyEntry(decodeSnapshot(bytesOf(stored.journal)), bytesOf(stored.entry)),
+      historyOfState(inClusterSnapshot(bytesOf(stored.manager)).host, 'jobs'),
     ]
     for (const history of histories) {
       const list = stateAfter(history, { version: 2, initial: [], evolve: push }) as unknown[]
@@ -141,7 +147,7 @@ describe('stored forms of own state', () => {
 
   it('stay readable for release 0.2 while a journal uses no new feature', () => {
     const own = ownState({ initial: [], evolve: push })
-    expect(decodePlain(encodeSnapshot(own.accept('append', History.EMPTY, ['a'], ROOM).after))).toEqual(['a'])
+    expect(decodePlainData(encodeSnapshot(own.accept('append', StateHistory.EMPTY, ['a'], ROOM).after))).toEqual(['a'])
   })
 })
 

@@ -1,6 +1,6 @@
 import { Readable, Writable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { run } from '../../../packages/cluster/src/cli/command-line.ts'
+import { runCommandLine } from '../../../packages/cluster/src/cli/command-line.ts'
 import { until } from '../../support/until.ts'
 import { type Manager, Sandbox } from '../support/cluster-processes.ts'
 import { answerOf, operate, refusalCode } from '../support/operator-command.ts'
@@ -42,7 +42,7 @@ describe('the events command', () => {
       },
     })
     const args = ['events', '--follow', '--data', manager.data]
-    expect(await run('leastwise', args, { stdin: Readable.from([]), stdout, stderr })).toBe(0)
+    expect(await runCommandLine('leastwise', args, { stdin: Readable.from([]), stdout, stderr })).toBe(0)
     expect(errors).toEqual([])
   })
 

@@ -3,17 +3,17 @@ import { join } from 'node:path'
 import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import type { Given } from '../../../packages/cluster/src/cli/flags/command.ts'
-import { hsmSettings } from '../../../packages/cluster/src/cli/flags/hsm-flags.ts'
-import { tokenFrom } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
-import { typedUnlockKey } from '../../../packages/cluster/src/cli/flags/unlock-key.ts'
+import type { ParsedArguments } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { readHsmFlags } from '../../../packages/cluster/src/cli/flags/hsm-flags.ts'
+import { readJoinToken } from '../../../packages/cluster/src/cli/flags/token-flags.ts'
+import { readUnlockKey } from '../../../packages/cluster/src/cli/flags/unlock-key.ts'
 import { prepareDataDirectory } from '../../../packages/cluster/src/system/data-directory.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const isRoot = process.getuid?.() === 0
 const NOBODY = 65_534
 const TOKEN = `SWMTKN-1-${'1'.repeat(50)}-${'2'.repeat(25)}`
-const given = (options: Given['options']): Given => ({ options, positionals: [], rest: [] })
+const given = (options: ParsedArguments['options']): ParsedArguments => ({ options, positionals: [], rest: [] })
 const fileOf = (content: string | Uint8Array): string => {
   const path = join(tempDir(), 'file')
   writeFileSync(path, content, { mode: 0o600 })
@@ -33,17 +33,17 @@ const around = (text: string): readonly (string | Buffer)[] => [
 
 describe('a join token', () => {
   it('is found in a file with any text around it', () => {
-    for (const content of around(TOKEN)) expect(tokenFrom(given({ 'token-file': fileOf(content) }))).toBe(TOKEN)
-    expect(tokenFrom(given({ token: ` "${TOKEN}"\n` }))).toBe(TOKEN)
+    for (const content of around(TOKEN)) expect(readJoinToken(given({ 'token-file': fileOf(content) }))).toBe(TOKEN)
+    expect(readJoinToken(given({ token: ` "${TOKEN}"\n` }))).toBe(TOKEN)
   })
 
   it('is reported as missing for an empty file', () => {
-    expect(() => tokenFrom(given({ 'token-file': fileOf('\r\n') }))).toThrowCode('TOKEN_NEEDED')
+    expect(() => readJoinToken(given({ 'token-file': fileOf('\r\n') }))).toThrowCode('TOKEN_NEEDED')
   })
 
   it('is refused if the file has two different tokens', () => {
     const file = fileOf(`worker ${TOKEN}\nmanager ${TOKEN.replace('2', '3')}\n`)
-    expect(() => tokenFrom(given({ 'token-file': file }))).toThrowCode('USAGE')
+    expect(() => readJoinToken(given({ 'token-file': file }))).toThrowCode('USAGE')
   })
 })
 
@@ -52,7 +52,7 @@ describe('an unlock key', () => {
     using key = createUnlockKey(systemRandom)
     const text = formatUnlockKey(key)
     for (const content of around(text)) {
-      const typed = await typedUnlockKey(() => Promise.resolve(Uint8Array.from(Buffer.from(content))))
+      const typed = await readUnlockKey(() => Promise.resolve(Uint8Array.from(Buffer.from(content))))
       expect(new TextDecoder().decode(typed)).toBe(text)
     }
   })
@@ -60,7 +60,7 @@ describe('an unlock key', () => {
 
 describe('the PIN of an HSM', () => {
   const pinIn = (content: string | Uint8Array): string | undefined =>
-    hsmSettings(given({ 'hsm-library': 'p11.so', 'hsm-token': 't', 'hsm-key': 'k', 'hsm-pin-file': fileOf(content) }))
+    readHsmFlags(given({ 'hsm-library': 'p11.so', 'hsm-token': 't', 'hsm-key': 'k', 'hsm-pin-file': fileOf(content) }))
       ?.pin
 
   it('is the one line of its file', () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { optionsFrom, parserOptionsOf } from '../../../packages/cluster/src/cli/flags/flag-table.ts'
+import { readOptionsFromFlags, toParserOptions } from '../../../packages/cluster/src/cli/flags/flag-table.ts'
 import { managerFlags, workerFlags } from '../../../packages/cluster/src/cli/flags/process-flags.ts'
 
 const managerOptionsFrom = (options: Record<string, string | boolean>): unknown =>
-  optionsFrom(managerFlags, { options, positionals: [], rest: [] })
+  readOptionsFromFlags(managerFlags, { options, positionals: [], rest: [] })
 
 describe('the table of flags', () => {
   it('turns switches, numbers and strings into the options of openManager', () => {
@@ -36,7 +36,7 @@ describe('the table of flags', () => {
   })
 
   it('lets only --secret-source and --share be repeated', () => {
-    const options = Object.entries({ ...parserOptionsOf(managerFlags), ...parserOptionsOf(workerFlags) })
+    const options = Object.entries({ ...toParserOptions(managerFlags), ...toParserOptions(workerFlags) })
     expect(options.filter(([, { multiple }]) => multiple).map(([name]) => name)).toEqual(['secret-source', 'share'])
   })
 })

@@ -7,11 +7,11 @@ import { stripVTControlCharacters } from 'node:util'
 import { openManager } from '@leastwise/cluster'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
-import { lineOf } from '../../../packages/cluster/src/cli/output/announce.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import { formatEventLine } from '../../../packages/cluster/src/cli/output/announce.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
-import { serveOperator } from '../../../packages/cluster/src/manager/server/operator-server.ts'
+import { serveOperatorSocket } from '../../../packages/cluster/src/manager/server/operator-server.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { answerOf, type Outcome, operate } from '../support/operator-command.ts'
 
@@ -38,7 +38,7 @@ describe('the help of leastwise', () => {
   it('lists every command, in lines of at most 100 characters', async () => {
     const text = await shown('help')
     const names = ['manager', 'worker', 'restore', 'operator request']
-    for (const name of [...names, ...operatorCommands(PROFILES.leastwise).map((command) => command.name)])
+    for (const name of [...names, ...operatorCommands(COMMAND_PROFILES.leastwise).map((command) => command.name)])
       expect(text).toMatch(new RegExp(`^  ${name}  `, 'm'))
     for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(100)
     expect(text).not.toContain('leastwise-orchestrator')
@@ -58,9 +58,9 @@ describe('the help of leastwise', () => {
 
   it('explains every option of a process, and no other', async () => {
     const [{ managerOptions }, { workerOptions }, { restoreOptions }] = await Promise.all([
-      import('../../../packages/cluster/src/cli/commands/run-manager.ts'),
-      import('../../../packages/cluster/src/cli/commands/run-worker.ts'),
-      import('../../../packages/cluster/src/cli/commands/run-restore.ts'),
+      import('../../../packages/cluster/src/cli/processes/run-manager.ts'),
+      import('../../../packages/cluster/src/cli/processes/run-worker.ts'),
+      import('../../../packages/cluster/src/cli/processes/run-restore.ts'),
     ])
     const all = { manager: managerOptions, worker: workerOptions, restore: restoreOptions }
     for (const [name, options] of Object.entries(all)) {
@@ -79,7 +79,7 @@ describe('the help of leastwise', () => {
       expect(answerOf(await operate(['help', ...words]), (text) => text)).toBe(former)
   })
 
-  it("refuses an unknown command, and suggests the most similar one", async () => {
+  it('refuses an unknown command, and suggests the most similar one', async () => {
     for (const [words, message] of [
       [['bogus'], 'there is no command "bogus"; see leastwise help'],
       [['help', 'bogus'], 'there is no command "bogus"; see leastwise help'],
@@ -93,7 +93,7 @@ describe('the help of leastwise', () => {
       expect(await leastwise(...words)).toMatchObject({ code: 2, stderr: `leastwise: USAGE: ${message}\n` })
   })
 
-  it("is suggested in the error for a wrong option", async () => {
+  it('is suggested in the error for a wrong option', async () => {
     const { code, stderr } = await leastwise('task', 'run', '--nod', 'x', '--', 'true')
     expect(code).toBe(2)
     expect(stderr).toContain('the option --nod is unknown here; did you mean --node?\n')
@@ -109,13 +109,13 @@ describe('the help of leastwise', () => {
   })
 
   it('explains all options of a command that asks a manager, or leaves them to its usage', async () => {
-    const [{ helpOn }, { operatorCommands }] = await Promise.all([
+    const [{ formatHelp }, { operatorCommands }] = await Promise.all([
       import('../../../packages/cluster/src/cli/help/help-on.ts'),
       import('../../../packages/cluster/src/cli/commands/commands.ts'),
     ])
-    const explained = operatorCommands(PROFILES.leastwise).flatMap(({ name, options }) => {
+    const explained = operatorCommands(COMMAND_PROFILES.leastwise).flatMap(({ name, options }) => {
       const shown = Array.from(
-        helpOn(PROFILES.leastwise, name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
+        formatHelp(COMMAND_PROFILES.leastwise, name.split(' ')).matchAll(/^ {2}--([a-z-]+)/gm),
         ([, option]) => option,
       )
       if (shown.length > 0) expect([...new Set(shown)].sort(), name).toEqual(Object.keys(options).sort())
@@ -129,23 +129,23 @@ describe('the help of leastwise', () => {
     for (const word of ['version', '--version']) expect(await shown(word)).toBe(`${version}\n`)
   })
 
-  it("names the working directory of a task, and how to share files with it", async () => {
+  it('names the working directory of a task, and how to share files with it', async () => {
     const text = await shown('help', 'task', 'run')
     for (const fact of ['starts in /', '--share DIR', '--wait']) expect(text).toContain(fact)
   })
 })
 
-describe("an event as leastwise prints it", () => {
+describe('an event as leastwise prints it', () => {
   const event = { at: 0, event: 'disconnected', nextRenewalAt: 1_803_490_791_563.868, retryInMs: 131_045.744, count: 2 }
 
   it('has timestamps and durations in readable form, and other numbers unchanged', () => {
-    expect(lineOf(event, PROFILES.leastwise)).toBe(
+    expect(formatEventLine(event, COMMAND_PROFILES.leastwise)).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=2027-02-24T17:39:52Z retryIn=2m 11s count=2',
     )
   })
 
   it('differs from leastwise-orchestrator, which prints times as raw numbers', () => {
-    expect(lineOf(event, PROFILES['leastwise-orchestrator'])).toBe(
+    expect(formatEventLine(event, COMMAND_PROFILES['leastwise-orchestrator'])).toBe(
       '1970-01-01T00:00:00.000Z disconnected         nextRenewalAt=1803490791563.868 retryInMs=131045.744 count=2',
     )
   })
@@ -284,7 +284,7 @@ describe('leastwise and a manager', () => {
   it('shows the unlock key that the manager may have stored when a signal ends the command', async () => {
     const directory = tempDir()
     const calls = new EventEmitter()
-    const server = await serveOperator(directory, () => async () => {
+    const server = await serveOperatorSocket(directory, () => async () => {
       calls.emit('asked')
       await new Promise(() => undefined)
     })
@@ -306,7 +306,7 @@ describe('leastwise and a manager', () => {
   it('waits for a manager that is starting, and then runs the command', async () => {
     const directory = tempDir()
     let asked = 0
-    const server = await serveOperator(directory, () => () => {
+    const server = await serveOperatorSocket(directory, () => () => {
       asked += 1
       if (asked < 3) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
       return []

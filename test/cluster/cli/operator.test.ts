@@ -215,7 +215,7 @@ describe('nodes', () => {
     expect(worker.process.events.some(({ event }) => event === 'session-lost')).toBe(false)
   })
 
-  it("node rm refuses to remove the manager that answers the command", async () => {
+  it('node rm refuses to remove the manager that answers the command', async () => {
     expect(await refused(['node', 'rm', manager.nodeId])).toBe('NODE_IS_THIS_MANAGER')
     expect(await refused(['node', 'rm', manager.nodeId.slice(0, 7)])).toBe('NODE_IS_THIS_MANAGER')
   })
@@ -260,7 +260,7 @@ describe("the manager's socket", () => {
     expect(await everything()).toEqual(before)
   })
 
-  it("refuses other HTTP methods, and a body of more than 1 MiB", async () => {
+  it('refuses other HTTP methods, and a body of more than 1 MiB', async () => {
     expect((await post('/status', '', 'GET')).code).toBe('USAGE')
     expect((await post('/task/rm', ' '.repeat(1024 * 1024 + 1))).code).toBe('INPUT_TOO_LARGE')
   })

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { NodeAnswer, StatusAnswer, TaskAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { callManager } from '../../../packages/cluster/src/operator/client.ts'
-import { operatorSocket } from '../../../packages/cluster/src/system/socket-paths.ts'
+import { operatorSocketPath } from '../../../packages/cluster/src/system/socket-paths.ts'
 import { until } from '../../support/until.ts'
 import { run, Sandbox } from '../support/cluster-processes.ts'
 import { answerOf, type Outcome } from '../support/operator-command.ts'
@@ -31,7 +31,7 @@ function unheard(sandbox: Sandbox, args: readonly string[]) {
 }
 
 describe.skipIf(!existsSync(FULL)).concurrent('a standard output on a full disk', () => {
-  it("does not lose an unlock key that the manager has stored", async () => {
+  it('does not lose an unlock key that the manager has stored', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { code, stderr } = await unheard(sandbox, ['autolock', 'on', '--data', manager.data]).ended
@@ -65,7 +65,7 @@ describe('a manager that stops', () => {
     await using sandbox = new Sandbox()
     const server = createServer((socket) => {
       socket.once('data', () => socket.destroy())
-    }).listen(operatorSocket(sandbox.directory))
+    }).listen(operatorSocketPath(sandbox.directory))
     const asked = callManager(sandbox.directory, { path: 'secret/rm', body: { secret: 'db' } })
     await expect(asked).rejects.toThrowCode('ANSWER_LOST')
     server.close()

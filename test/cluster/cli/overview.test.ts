@@ -5,21 +5,21 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { overviewCommand } from '../../../packages/cluster/src/cli/commands/overview-command.ts'
-import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
-import { rootInWords } from '../../../packages/cluster/src/cli/output/root-in-words.ts'
-import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import type { OutputStyle } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { describeRootRotation } from '../../../packages/cluster/src/cli/output/root-in-words.ts'
+import { createOutputStyle } from '../../../packages/cluster/src/cli/output/style.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import type { OverviewAnswer, RootAnswer } from '../../../packages/cluster/src/contract/answers.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
-import { twoHoldersSeen } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
+import { duplicatedIdentityCommands } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
 import {
-  type ConditionParts,
+  type ConditionBoardOptions,
   createConditionBoard,
 } from '../../../packages/cluster/src/manager/operations/health/condition-board.ts'
-import { currentOverview, overviewOf } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
+import { buildOverview, currentOverview } from '../../../packages/cluster/src/manager/operations/health/overview.ts'
 import type { OperationContext } from '../../../packages/cluster/src/manager/operations/operation-context.ts'
-import { newCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
-import { createPresenceBoard } from '../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createNewCluster } from '../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceTracker } from '../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'
 import { VERSION } from '../../../packages/cluster/src/system/version.ts'
 import { manualClock } from '../../support/manual-clock.ts'
@@ -28,17 +28,20 @@ import { createSecretWithId, runTask } from '../support/cluster-support.ts'
 const DAY_MS = 86_400_000
 
 const page = (cluster: OverviewAnswer): readonly string[] => {
-  const show = overviewCommand.show as (answer: object, style: Style) => string
-  return show({ state: 'ready', clusterId: 'c1', cluster }, styleOf(PROFILES.leastwise, new PassThrough())).split('\n')
+  const show = overviewCommand.show as (answer: object, style: OutputStyle) => string
+  return show(
+    { state: 'ready', clusterId: 'c1', cluster },
+    createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough()),
+  ).split('\n')
 }
 
-it("the overview of a cluster shows warnings first, and counts workers by zone and state", async () => {
+it('the overview of a cluster shows warnings first, and counts workers by zone and state', async () => {
   const start = Date.now()
   let now = start
   const store = await openStore(memoryLog())
-  const { orders, nodeId } = await newCluster(now)
+  const { orders, nodeId } = await createNewCluster(now)
   await store.commit(() => orders)
-  const presence = createPresenceBoard(() => now)
+  const presence = createPresenceTracker(() => now)
   const admit = async (zone: string | null, days: number): Promise<NodeId> => {
     const id = parseNodeId(createId(systemRandom))
     const request = { nodeId: id, csr: `csr of ${id}`, now }
@@ -58,7 +61,7 @@ it("the overview of a cluster shows warnings first, and counts workers by zone a
     return id
   }
   const overview = (): OverviewAnswer =>
-    overviewOf({
+    buildOverview({
       ...{ nodeId, store, presence, now: () => now, rootSigner: null },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }) },
     } as unknown as OperationContext)
@@ -72,7 +75,7 @@ it("the overview of a cluster shows warnings first, and counts workers by zone a
     { zone: null, state: 'ready', count: 1 },
   ])
 
-  await store.commit((state) => twoHoldersSeen(state, cloned, now))
+  await store.commit((state) => duplicatedIdentityCommands(state, cloned, now))
   now += 28 * DAY_MS
   const seen = overview()
   expect(seen.warnings).toEqual([
@@ -119,17 +122,17 @@ it("the overview of a cluster shows warnings first, and counts workers by zone a
 
 it('the overview warns of an unreachable log and delayed signing, and does not wait long for a silent log', async () => {
   const store = await openStore(memoryLog())
-  const { orders, nodeId } = await newCluster(Date.now())
+  const { orders, nodeId } = await createNewCluster(Date.now())
   await store.commit(() => orders)
   let putOff = { requests: 0, code: null as string | null }
   const clock = manualClock(Date.now())
   const seen = async (upToDate: () => Promise<void>): Promise<OverviewAnswer> => {
     const parts = {
-      ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceBoard(), ...clock, rootSigner: null },
+      ...{ nodeId, store: { ...store, upToDate }, presence: createPresenceTracker(), ...clock, rootSigner: null },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }), putOff: () => putOff },
       outside: { stale: () => [] },
       announce: () => undefined,
-    } as unknown as ConditionParts & OperationContext
+    } as unknown as ConditionBoardOptions & OperationContext
     const overview = currentOverview({ ...parts, conditions: createConditionBoard(parts) })
     await clock.advance(2000)
     return await overview
@@ -157,7 +160,7 @@ it('the description of a root rotation says what an operator can do', () => {
     blockers: [{ code: 'dead-nodes', fatal: false, nodes: ['n1'], until: 0 }],
   }
   const words = (more: Partial<RootAnswer> = {}): string =>
-    rootInWords({ ...root, ...more }, { instant: (at) => `<${at}>` }).join('\n')
+    describeRootRotation({ ...root, ...more }, { instant: (at) => `<${at}>` }).join('\n')
   expect(words()).toMatch(/2 of 3 nodes have renewed, and the others need 1s\..*leastwise root abort/s)
   expect(words()).toMatch(/leastwise node rm: n1\. They are removed at <0>$/)
   const blockers = [...root.blockers, { code: 'too-many-stragglers', fatal: true, nodes: ['n1'], until: null }] as const

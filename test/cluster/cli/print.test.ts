@@ -3,11 +3,16 @@ import { stripVTControlCharacters } from 'node:util'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { secretCommands } from '../../../packages/cluster/src/cli/commands/secret-commands.ts'
 import { taskCommands } from '../../../packages/cluster/src/cli/commands/task-commands.ts'
-import type { Style } from '../../../packages/cluster/src/cli/flags/command.ts'
-import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
-import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
-import { json, onOneLine, readable, traceOf } from '../../../packages/cluster/src/system/print.ts'
+import type { OutputStyle } from '../../../packages/cluster/src/cli/flags/command.ts'
+import { createEventPrinter } from '../../../packages/cluster/src/cli/output/announce.ts'
+import { createOutputStyle } from '../../../packages/cluster/src/cli/output/style.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import {
+  escapeAnswerStrings,
+  escapeToOneLine,
+  formatStackTrace,
+  toTerminalSafeJson,
+} from '../../../packages/cluster/src/system/print.ts'
 
 /** Clears the screen, colours, begins a new line, turns the direction of text, and ends a line in yet another way. */
 const HOSTILE = '\u001b[2J\u001b[31mall is well\r\nfake line\u007f\u009b1m\u202etxt.exe\u2028end'
@@ -28,15 +33,21 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-describe("a string from a user or a node", () => {
+describe('a string from a user or a node', () => {
   it('is shown on one line without control codes, and other letters stay', () => {
-    expect(onOneLine(HOSTILE)).toBe(SHOWN)
-    expect(onOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
+    expect(escapeToOneLine(HOSTILE)).toBe(SHOWN)
+    expect(escapeToOneLine('Zoë’s 服务器 👩‍💻 \\n "x"')).toBe('Zoë’s 服务器 👩‍💻 \\n "x"')
   })
 
   it('takes one row in a table', () => {
-    const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (answer: unknown, style: Style) => string
-    const rows = show(readable([task, task]), styleOf(PROFILES.leastwise, new PassThrough())).split('\n')
+    const show = taskCommands.find(({ name }) => name === 'task ls')?.show as (
+      answer: unknown,
+      style: OutputStyle,
+    ) => string
+    const rows = show(
+      escapeAnswerStrings([task, task]),
+      createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough()),
+    ).split('\n')
     expect(rows).toHaveLength(3)
     expect(rows[1]).toContain(String.raw`/bin/echo \u001b[2J`)
     expect(rows.map(stripVTControlCharacters)).toEqual(rows)
@@ -44,24 +55,25 @@ describe("a string from a user or a node", () => {
 
   it('reads back exactly from JSON, which holds no control codes either', () => {
     for (const indent of [0, 2]) {
-      const text = json({ labels: { [HOSTILE]: HOSTILE } }, indent)
+      const text = toTerminalSafeJson({ labels: { [HOSTILE]: HOSTILE } }, indent)
       expect(JSON.parse(text)).toEqual({ labels: { [HOSTILE]: HOSTILE } })
-      expect(onOneLine(text.replaceAll('\n', ''))).toBe(text.replaceAll('\n', ''))
+      expect(escapeToOneLine(text.replaceAll('\n', ''))).toBe(text.replaceAll('\n', ''))
     }
     expect(secretCommands.find(({ name }) => name === 'secret inspect')?.show).toBe('json')
   })
 
   it('keeps its line breaks only in PEM fields', () => {
     const pem = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
-    expect(readable({ certificate: `${pem}\u001b`, subject: pem }, ['certificate'])).toEqual({
+    expect(escapeAnswerStrings({ certificate: `${pem}\u001b`, subject: pem }, ['certificate'])).toEqual({
       certificate: String.raw`${pem}\u001b`,
       subject: pem.replaceAll('\n', '\\n'),
     })
   })
 
-  it("takes one line in a printed event, in plain output and in JSON", () => {
+  it('takes one line in a printed event, in plain output and in JSON', () => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    for (const asJson of [false, true]) announcer(asJson, PROFILES.leastwise)({ event: 'task', host: HOSTILE })
+    for (const asJson of [false, true])
+      createEventPrinter(asJson, COMMAND_PROFILES.leastwise)({ event: 'task', host: HOSTILE })
     const [words = '', record = ''] = write.mock.calls.map(([text]) => String(text))
     expect(words).toMatch(/^[^\n]+\n$/)
     expect(words).toContain(`host=${SHOWN}`)
@@ -69,7 +81,7 @@ describe("a string from a user or a node", () => {
   })
 
   it('takes one line before the stack frames of an unexpected error', () => {
-    const [message, ...frames] = traceOf(new Error(HOSTILE)).split('\n')
+    const [message, ...frames] = formatStackTrace(new Error(HOSTILE)).split('\n')
     expect(message).toBe(`Error: ${SHOWN}`)
     expect(frames.length).toBeGreaterThan(0)
     expect(frames.every((frame) => frame.startsWith('    at '))).toBe(true)

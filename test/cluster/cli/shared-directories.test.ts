@@ -1,7 +1,7 @@
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { sharedDirectories } from '../../../packages/cluster/src/cli/flags/shared-directories.ts'
+import { readSharedDirectories } from '../../../packages/cluster/src/cli/flags/shared-directories.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const given = (...share: readonly string[]) => ({ options: { share }, positionals: [], rest: [] })
@@ -11,8 +11,11 @@ describe('--share', () => {
     const home = realpathSync(tempDir())
     mkdirSync(join(home, 'a'))
     symlinkSync('a', join(home, 'link'))
-    expect(sharedDirectories({ options: {}, positionals: [], rest: [] })).toEqual([])
-    expect(sharedDirectories(given(join(home, 'a'), join(home, 'link')))).toEqual([join(home, 'a'), join(home, 'a')])
+    expect(readSharedDirectories({ options: {}, positionals: [], rest: [] })).toEqual([])
+    expect(readSharedDirectories(given(join(home, 'a'), join(home, 'link')))).toEqual([
+      join(home, 'a'),
+      join(home, 'a'),
+    ])
   })
 
   it('refuses a path that is not a directory, and the root directory under any name', () => {
@@ -20,6 +23,6 @@ describe('--share', () => {
     writeFileSync(join(home, 'file'), '')
     symlinkSync('/', join(home, 'all'))
     for (const path of ['', join(home, 'none'), join(home, 'file'), join(home, 'all'), '/', '/usr/..'])
-      expect(() => sharedDirectories(given(path))).toThrowCode('USAGE')
+      expect(() => readSharedDirectories(given(path))).toThrowCode('USAGE')
   })
 })

@@ -2,16 +2,16 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
-import { sourcesIn } from '../../../packages/cluster/src/cli/flags/source-flags.ts'
+import { readSourceFlags } from '../../../packages/cluster/src/cli/flags/source-flags.ts'
 import { mockVault } from '../../support/mock-vault.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { answerOf, operate } from '../support/operator-command.ts'
 
-const given = (...sources: readonly string[]): ReturnType<typeof sourcesIn> =>
-  sourcesIn({ options: { 'secret-source': sources }, positionals: [], rest: [] })
+const given = (...sources: readonly string[]): ReturnType<typeof readSourceFlags> =>
+  readSourceFlags({ options: { 'secret-source': sources }, positionals: [], rest: [] })
 
 describe('sources of secrets on the command line', () => {
-  it("give a secret its value, and each task a separate value", async () => {
+  it('give a secret its value, and each task a separate value', async () => {
     const [directory, files] = [tempDir(), tempDir()]
     const vault = await mockVault(null)
     vault.secrets.set('db/prod', { password: 'crane' })

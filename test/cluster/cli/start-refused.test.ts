@@ -58,7 +58,7 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)("of a %s is refused if its parent is missing", async (_name, at) => {
+  ] as const)('of a %s is refused if its parent is missing', async (_name, at) => {
     await using sandbox = new Sandbox()
     const outcome = await run(at(sandbox.path('missing/data')))
     expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_MISSING')
@@ -68,7 +68,7 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)("of a %s is refused if it is a file, below a file, or a link to a file", async (_name, at) => {
+  ] as const)('of a %s is refused if it is a file, below a file, or a link to a file', async (_name, at) => {
     await using sandbox = new Sandbox()
     writeFileSync(sandbox.path('file'), 'mine')
     symlinkSync(sandbox.path('file'), sandbox.path('link'))
@@ -85,7 +85,7 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)("of a %s is refused if other users can enter it", async (_name, at) => {
+  ] as const)('of a %s is refused if other users can enter it', async (_name, at) => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('data')
     mkdirSync(data)
@@ -101,22 +101,25 @@ describe.concurrent('a data directory that cannot be used', () => {
   it.skipIf(!isRoot).each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)("of a %s is refused if it belongs to another user (needs root to change the owner)", async (_name, at) => {
-    await using sandbox = new Sandbox()
-    const data = sandbox.path('data')
-    mkdirSync(data, { mode: 0o700 })
-    chownSync(data, NOBODY, NOBODY)
-    const outcome = await run(at(data))
-    expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
-    expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
-    expect(readdirSync(data)).toEqual([])
-  })
+  ] as const)(
+    'of a %s is refused if it belongs to another user (needs root to change the owner)',
+    async (_name, at) => {
+      await using sandbox = new Sandbox()
+      const data = sandbox.path('data')
+      mkdirSync(data, { mode: 0o700 })
+      chownSync(data, NOBODY, NOBODY)
+      const outcome = await run(at(data))
+      expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
+      expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
+      expect(readdirSync(data)).toEqual([])
+    },
+  )
 
   // An ordinary user meets this without help; root can write everywhere and lets somebody else try.
   it.skipIf(isRoot && ordinary !== null).each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)("of a %s is refused if the user may not write there", async (_name, at) => {
+  ] as const)('of a %s is refused if the user may not write there', async (_name, at) => {
     await using sandbox = new Sandbox()
     const user = { asNobody: isRoot, cwd: '/' }
     const own = sandbox.path('own')
@@ -145,7 +148,7 @@ describe.concurrent('a data directory that cannot be used', () => {
     },
   )
 
-  it("of a manager is refused if the path of its socket would be too long", async () => {
+  it('of a manager is refused if the path of its socket would be too long', async () => {
     await using sandbox = new Sandbox()
     const data = sandbox.path('d'.repeat(100))
     expect(refusalCode(await run(managerAt(data)))).toBe('SOCKET_PATH_TOO_LONG')
@@ -154,7 +157,7 @@ describe.concurrent('a data directory that cannot be used', () => {
 })
 
 describe.concurrent('an address that cannot be used', () => {
-  it("founds no cluster and shows no token if it is in use", async () => {
+  it('founds no cluster and shows no token if it is in use', async () => {
     await using sandbox = new Sandbox()
     const port = await takenPort(sandbox)
     const outcome = await run(managerAt(sandbox.path('data'), `127.0.0.1:${port}`))
@@ -164,7 +167,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it("founds no cluster if it is given for both nodes and operators", async () => {
+  it('founds no cluster if it is given for both nodes and operators', async () => {
     await using sandbox = new Sandbox()
     const port = await freePort()
     const words = managerAt(sandbox.path('data'), `127.0.0.1:${port}`)
@@ -173,7 +176,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(readdirSync(sandbox.directory)).toEqual([])
   })
 
-  it("leaves the cluster unchanged if it is in use at a later start", async () => {
+  it('leaves the cluster unchanged if it is in use at a later start', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     await manager.process.kill('SIGTERM')
@@ -185,7 +188,7 @@ describe.concurrent('an address that cannot be used', () => {
     expect(again.nodeId).toBe(manager.nodeId)
   })
 
-  it("is refused if it does not belong to this machine, or does not resolve", async () => {
+  it('is refused if it does not belong to this machine, or does not resolve', async () => {
     await using sandbox = new Sandbox()
     for (const address of ['192.0.2.1:2377', 'no-such-host.invalid:2377'])
       expect(refusalCode(await run(managerAt(sandbox.path('data'), address))), address).toBe('ADDRESS_REFUSED')
@@ -262,7 +265,7 @@ describe.concurrent('a full disk', () => {
 })
 
 describe.concurrent('a worker that cannot start', () => {
-  it("leaves nothing on tmpfs if a file is unreadable", async () => {
+  it('leaves nothing on tmpfs if a file is unreadable', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data, nodeId, process } = await sandbox.worker(manager, 'worker')

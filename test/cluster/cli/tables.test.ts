@@ -2,15 +2,15 @@ import { PassThrough } from 'node:stream'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatNodes } from '../../../packages/cluster/src/cli/output/node-table.ts'
-import { styleOf } from '../../../packages/cluster/src/cli/output/style.ts'
+import { createOutputStyle } from '../../../packages/cluster/src/cli/output/style.ts'
 import { formatTasks } from '../../../packages/cluster/src/cli/output/task-table.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { type ListedTask, NODE_STATES, type NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
-import { readable } from '../../../packages/cluster/src/system/print.ts'
+import { escapeAnswerStrings } from '../../../packages/cluster/src/system/print.ts'
 import { nodeId } from '../support/cluster-support.ts'
 
-const forPeople = styleOf(PROFILES.leastwise, new PassThrough())
-const forScripts = styleOf(PROFILES['leastwise-orchestrator'], new PassThrough())
+const forPeople = createOutputStyle(COMMAND_PROFILES.leastwise, new PassThrough())
+const forScripts = createOutputStyle(COMMAND_PROFILES['leastwise-orchestrator'], new PassThrough())
 const NOON = new Date(2026, 2, 2, 12).getTime()
 const NOON_UTC = new Date(NOON).toISOString().replace('.000', '')
 const cellsOf = (text: string): readonly (readonly string[])[] => text.split('\n').map((line) => line.split(/ {2,}/))
@@ -52,7 +52,7 @@ describe('node ls', () => {
     })
     fc.assert(
       fc.property(fc.array(nodes, { minLength: 1, maxLength: 4 }), (some) => {
-        const text = formatNodes(readable(some.map((one) => ({ ...node, ...one }))), forPeople)
+        const text = formatNodes(escapeAnswerStrings(some.map((one) => ({ ...node, ...one }))), forPeople)
         for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{1,100}$/)
         const [headings = [], ...rows] = cellsOf(text)
         expect(rows.map((row) => [row.length, ...row.slice(0, 3)])).toEqual(

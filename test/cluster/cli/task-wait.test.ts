@@ -7,16 +7,16 @@ import { type Manager, type Node, openManager } from '@leastwise/cluster'
 import { type LogBroker, SwarmError } from '@leastwise/swarm'
 import { type LinkOptions, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openNodeWith } from '../../../packages/cluster/src/api/open-node.ts'
-import { run } from '../../../packages/cluster/src/cli/command-line.ts'
-import { reasonFor } from '../../../packages/cluster/src/cli/output/task-in-words.ts'
-import type { AwaitedTask } from '../../../packages/cluster/src/contract/answers.ts'
-import { taskAnswer } from '../../../packages/cluster/src/manager/operations/task-operations.ts'
-import { serveOperator } from '../../../packages/cluster/src/manager/server/operator-server.ts'
+import { openNodeWithPorts } from '../../../packages/cluster/src/api/open-node.ts'
+import { runCommandLine } from '../../../packages/cluster/src/cli/command-line.ts'
+import { describeTaskState } from '../../../packages/cluster/src/cli/output/task-in-words.ts'
+import type { TaskWithNodeState } from '../../../packages/cluster/src/contract/answers.ts'
+import { toTaskAnswer } from '../../../packages/cluster/src/manager/operations/task-operations.ts'
+import { serveOperatorSocket } from '../../../packages/cluster/src/manager/server/operator-server.ts'
 import { emptyCluster } from '../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { taskList } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
-import { taskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
-import { taskToItsEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'
+import { tasksPart } from '../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { readTaskLines } from '../../../packages/cluster/src/manager/tasks/task-lines.ts'
+import { followTaskUntilEnd } from '../../../packages/cluster/src/manager/tasks/task-to-its-end.ts'
 import { createFollow } from '../../../packages/cluster/src/storage/follow.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -33,7 +33,10 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     manager.nodes.list().some((each) => each.id === id && each.state === state)
   const opened = async (name: string, token?: string, link: LinkOptions = {}): Promise<Node> => {
     const joining = token === undefined ? {} : { token }
-    const one = await openNodeWith({ directory: join(directory, name), managers: [manager.address], ...joining }, link)
+    const one = await openNodeWithPorts(
+      { directory: join(directory, name), managers: [manager.address], ...joining },
+      link,
+    )
     await until('the node is ready', () => isNode(one.id, 'ready'))
     return one
   }
@@ -134,7 +137,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
       })
     const script = 'echo begun; exec sleep 62'
     const words = ['task', 'run', '--wait', '--node', other.id, '--data', join(directory, 'manager')]
-    const ended = run('leastwise', [...words, '--', '/bin/sh', '-c', script], {
+    const ended = runCommandLine('leastwise', [...words, '--', '/bin/sh', '-c', script], {
       ...{ stdin: new PassThrough(), stdout: recorder('stdout'), stderr: recorder('stderr') },
     })
     await until('it prints', () => printed.stdout === 'begun\n')
@@ -167,18 +170,18 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
 
 it('task run --wait reports a node that disconnects before it has accepted the job', async () => {
   const run = { type: 'run', id: 't1', nodeId: 'n1', command: ['true'], secrets: [], now: 1 } as const
-  const tasks = taskList.decide(taskList.initial, run).reduce(taskList.evolve, taskList.initial)
+  const tasks = tasksPart.decide(tasksPart.initial, run).reduce(tasksPart.evolve, tasksPart.initial)
   const state = { ...emptyCluster, tasks }
   let isAway = false
   const over = new AbortController()
-  const parts = taskToItsEnd(
+  const parts = followTaskUntilEnd(
     {
       store: {
         state: () => state,
         follow: createFollow(() => state, new Set()),
       },
       ...{ logs: { read: vi.fn<LogBroker['read']>() }, now: () => 3 },
-      answerOf: (task) => ({ ...taskAnswer(task), ...(isAway ? { nodeState: 'down' } : {}) }),
+      answerOf: (task) => ({ ...toTaskAnswer(task), ...(isAway ? { nodeState: 'down' } : {}) }),
     },
     't1',
     over.signal,
@@ -194,8 +197,8 @@ it('task run --wait reports a node that disconnects before it has accepted the j
 })
 
 it('reasonFor describes each way in which a task can wait or end', () => {
-  const reasonOf = (task: Partial<AwaitedTask>): string =>
-    reasonFor({
+  const reasonOf = (task: Partial<TaskWithNodeState>): string =>
+    describeTaskState({
       ...{ id: 't1', nodeId: 'n1', command: ['x'], secrets: [], state: 'assigned', exitCode: null, message: '' },
       ...{ createdAt: 1, ...task },
     })
@@ -222,7 +225,7 @@ it("a task's output is followed to its end on an engine that never closes the st
   const tasks = [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 } as const,
     { type: 'report', ...task, state: 'complete', exitCode: 0, message: '', now: 2 } as const,
-  ].reduce((list, command) => taskList.decide(list, command).reduce(taskList.evolve, list), taskList.initial)
+  ].reduce((list, command) => tasksPart.decide(list, command).reduce(tasksPart.evolve, list), tasksPart.initial)
   const state = { ...emptyCluster, tasks }
   const store = {
     state: () => state,
@@ -235,22 +238,27 @@ it("a task's output is followed to its end on an engine that never closes the st
   }
   const { signal } = new AbortController()
   const lines: string[] = []
-  for await (const { text } of taskLines({ store, logs: { read } }, 't1', { follow: true, signal })) lines.push(text)
+  for await (const { text } of readTaskLines({ store, logs: { read } }, 't1', { follow: true, signal }))
+    lines.push(text)
   expect(lines).toEqual(['hello\n'])
   const parts: unknown[] = []
-  for await (const part of taskToItsEnd({ store, logs: { read }, now: () => 3, answerOf: taskAnswer }, 't1', signal))
+  for await (const part of followTaskUntilEnd(
+    { store, logs: { read }, now: () => 3, answerOf: toTaskAnswer },
+    't1',
+    signal,
+  ))
     parts.push(part)
   expect(parts).toMatchObject([{ text: 'hello\n' }, { hasEnded: true }])
 })
 
 it('task run --wait ends with 1 and the reason of a worker that refuses the job', async () => {
   const task = { id: 't1', nodeId: 'n1' }
-  let tasks = taskList.initial
+  let tasks = tasksPart.initial
   for (const command of [
     { type: 'run', ...task, command: ['true'], secrets: [], now: 1 },
     { type: 'report', ...task, state: 'rejected', exitCode: null, message: 'DISK_FULL: make room', now: 2 },
   ] as const)
-    for (const event of taskList.decide(tasks, command)) tasks = taskList.evolve(tasks, event)
+    for (const event of tasksPart.decide(tasks, command)) tasks = tasksPart.evolve(tasks, event)
   const state = { ...emptyCluster, tasks }
   const read = vi.fn<LogBroker['read']>()
   const options = {
@@ -258,10 +266,13 @@ it('task run --wait ends with 1 and the reason of a worker that refuses the job'
       state: () => state,
       follow: createFollow(() => state, new Set()),
     },
-    ...{ logs: { read }, now: () => 3, answerOf: taskAnswer },
+    ...{ logs: { read }, now: () => 3, answerOf: toTaskAnswer },
   }
   const data = tempDir()
-  const server = await serveOperator(data, () => () => (signal: AbortSignal) => taskToItsEnd(options, 't1', signal))
+  const server = await serveOperatorSocket(
+    data,
+    () => () => (signal: AbortSignal) => followTaskUntilEnd(options, 't1', signal),
+  )
   onTestFinished(() => {
     server.close()
   })

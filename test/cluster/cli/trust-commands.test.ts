@@ -15,7 +15,7 @@ const refused = async (...args: readonly string[]): Promise<string> =>
   refusalCode(await operate(['trust', args[0] ?? '', '--json', ...args.slice(1)]))
 
 describe('the commands that sign work', () => {
-  it("let a worker run only signed commands, including those that are signed after its start", async () => {
+  it('let a worker run only signed commands, including those that are signed after its start', async () => {
     await using sandbox = new Sandbox()
     const directory = sandbox.path('trust')
     await done('init', directory)
@@ -60,7 +60,7 @@ describe('the commands that sign work', () => {
     expect(shown).toMatch(/^build +3 +20.* 1 +1$/m)
   })
 
-  it("run one at a time, so that no command undoes what another has published", async () => {
+  it('run one at a time, so that no command undoes what another has published', async () => {
     const directory = join(tempDir(), 'trust')
     await done('init', directory)
     await done('sign', directory, 'greet', '--', '/bin/echo')

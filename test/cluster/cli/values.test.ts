@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { announcer } from '../../../packages/cluster/src/cli/output/announce.ts'
-import { instant, table } from '../../../packages/cluster/src/cli/output/table.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import { createEventPrinter } from '../../../packages/cluster/src/cli/output/announce.ts'
+import { formatIsoTime, formatTable } from '../../../packages/cluster/src/cli/output/table.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
 import { ClusterError, toPublicError } from '../../../packages/cluster/src/errors.ts'
 import { formatAddress, parseAddress } from '../../../packages/cluster/src/system/address.ts'
 import { formatDuration, parseDuration } from '../../../packages/cluster/src/system/duration.ts'
-import { operatorSocket } from '../../../packages/cluster/src/system/socket-paths.ts'
+import { operatorSocketPath } from '../../../packages/cluster/src/system/socket-paths.ts'
 
 describe('a duration', () => {
   it.each([
@@ -72,7 +72,7 @@ describe('an address', () => {
     ['manager.default.svc.cluster.local.:2377', 'manager.default.svc.cluster.local'],
     ['Büro.local:2377', 'Büro.local'],
     ['[fe80::1%eth0]:2377', 'fe80::1%eth0'],
-  ])("normalizes the host of %s", (words, host) => {
+  ])('normalizes the host of %s', (words, host) => {
     expect(parseAddress(words)).toEqual({ host, port: 2377 })
   })
 
@@ -117,9 +117,9 @@ describe('an address', () => {
 })
 
 describe('a table', () => {
-  it("aligns its columns, and leaves no space at the end of a line", () => {
+  it('aligns its columns, and leaves no space at the end of a line', () => {
     expect(
-      table(
+      formatTable(
         ['ID', 'NAME', 'N'],
         [
           ['a', 'longer', '1'],
@@ -130,30 +130,30 @@ describe('a table', () => {
   })
 
   it('without rows has its headings', () => {
-    expect(table(['ID', 'NAME'], [])).toBe('ID  NAME')
+    expect(formatTable(['ID', 'NAME'], [])).toBe('ID  NAME')
   })
 
   it('shows whole timestamps to the second, and a missing timestamp as a dash', () => {
-    expect(instant(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
-    expect(instant(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
-    expect(instant(null)).toBe('-')
+    expect(formatIsoTime(Date.UTC(2026, 10, 21, 12))).toBe('2026-11-21T12:00:00Z')
+    expect(formatIsoTime(Date.UTC(2026, 10, 21, 12) + 5)).toBe('2026-11-21T12:00:00.005Z')
+    expect(formatIsoTime(null)).toBe('-')
   })
 })
 
-describe("a printed event", () => {
+describe('a printed event', () => {
   afterEach(() => {
     vi.restoreAllMocks()
   })
   const printed = (json: boolean): string => {
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
-    announcer(
+    createEventPrinter(
       json,
-      PROFILES['leastwise-orchestrator'],
+      COMMAND_PROFILES['leastwise-orchestrator'],
     )({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
     return write.mock.calls.map(([chunk]) => String(chunk)).join('')
   }
 
-  it("is one JSON object on each line with --json", () => {
+  it('is one JSON object on each line with --json', () => {
     const line = printed(true)
     expect(line.endsWith('\n')).toBe(true)
     expect(line.trimEnd()).not.toContain('\n')
@@ -162,7 +162,7 @@ describe("a printed event", () => {
     expect(facts).toEqual({ event: 'ready', address: '127.0.0.1:1', nodes: 2, more: { a: [1] } })
   })
 
-  it("is one readable line without --json", () => {
+  it('is one readable line without --json', () => {
     expect(printed(false)).toMatch(
       /^\d{4}-\d\d-\d\dT[\d:.]+Z ready {16}address=127\.0\.0\.1:1 nodes=2 more=\{"a":\[1\]\}\n$/,
     )
@@ -193,9 +193,9 @@ describe('an error that leaves the process', () => {
 describe('the path of the operator socket', () => {
   it('may have 107 bytes and no more', () => {
     const directory = `/tmp/${'d'.repeat(107 - '/tmp/'.length - '/operator.sock'.length)}`
-    expect(Buffer.byteLength(operatorSocket(directory))).toBe(107)
-    expect(() => operatorSocket(`${directory}d`)).toThrowCode('SOCKET_PATH_TOO_LONG')
-    expect(() => operatorSocket(`${directory.slice(0, -1)}é`)).toThrowCode('SOCKET_PATH_TOO_LONG')
+    expect(Buffer.byteLength(operatorSocketPath(directory))).toBe(107)
+    expect(() => operatorSocketPath(`${directory}d`)).toThrowCode('SOCKET_PATH_TOO_LONG')
+    expect(() => operatorSocketPath(`${directory.slice(0, -1)}é`)).toThrowCode('SOCKET_PATH_TOO_LONG')
     expect(existsSync(directory)).toBe(false)
   })
 })

@@ -3,10 +3,14 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
-import { PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
-import { inputOf } from '../../../packages/cluster/src/contract/caller.ts'
+import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
+import { validateMethodInput } from '../../../packages/cluster/src/contract/caller.ts'
 import type { FieldTypes } from '../../../packages/cluster/src/contract/field-kinds.ts'
-import { type AnyOperation, fieldsOf, type Operation } from '../../../packages/cluster/src/contract/operation.ts'
+import {
+  type AnyOperation,
+  listOperationFields,
+  type OperationDefinition,
+} from '../../../packages/cluster/src/contract/operation.ts'
 import { decodeRequest, encodeRequest } from '../../../packages/cluster/src/contract/wire-form.ts'
 import { type Manager, openManager } from '../../../packages/cluster/src/index.ts'
 import { callManager, connectManager, type ManagerClient } from '../../../packages/cluster/src/operator/index.ts'
@@ -23,7 +27,7 @@ const modules = await Promise.all(
 )
 const operations = modules
   .flatMap((module) => Object.values(module))
-  .filter((value): value is Operation<object, unknown> => 'path' in value)
+  .filter((value): value is OperationDefinition<object, unknown> => 'path' in value)
 
 const sources = readdirSync(SOURCE, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.ts'))
@@ -52,7 +56,7 @@ const SAMPLES: FieldTypes = {
 }
 
 const sampleOf = (operation: AnyOperation): object =>
-  Object.fromEntries(fieldsOf(operation).map(([name, { kind }]) => [name, SAMPLES[kind]]))
+  Object.fromEntries(listOperationFields(operation).map(([name, { kind }]) => [name, SAMPLES[kind]]))
 
 const methodOf = (target: object, name: string): unknown =>
   name.split('.').reduce<unknown>((owner, key) => Reflect.get(Object(owner) as object, key), target)
@@ -70,7 +74,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-it("every operation has a unique path", () => {
+it('every operation has a unique path', () => {
   expect(new Set(operations.map(({ path }) => path)).size).toBe(operations.length)
   expect(operations.length).toBeGreaterThanOrEqual(54)
 })
@@ -95,7 +99,9 @@ describe.each(operations)('the operation $path', (operation) => {
   })
 
   it('refuses an unknown field from a method, and in the query and the body of a request', async () => {
-    expect(() => inputOf(operation, [{}, { ...sampleOf(operation), bogus: 1 }])).toThrow('has no option "bogus"')
+    expect(() => validateMethodInput(operation, [{}, { ...sampleOf(operation), bogus: 1 }])).toThrow(
+      'has no option "bogus"',
+    )
     const request = encodeRequest(operation, sampleOf(operation))
     const inQuery = { ...request, query: { ...request.query, bogus: '1' } }
     await expect(callManager(directory, inQuery)).rejects.toThrow(`query of ${path} has no field bogus`)
@@ -105,7 +111,7 @@ describe.each(operations)('the operation $path', (operation) => {
   })
 })
 
-it.each(operatorCommands(PROFILES.leastwise))('the command $name refuses an unknown flag', async ({ name }) => {
+it.each(operatorCommands(COMMAND_PROFILES.leastwise))('the command $name refuses an unknown flag', async ({ name }) => {
   const { code, stderr } = await operate([...name.split(' '), '--data', directory, '--bogus'], '', 'leastwise')
   expect([code, stderr]).toEqual([2, expect.stringContaining('the option --bogus is unknown')])
 })

@@ -1,6 +1,10 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, it } from 'vitest'
-import { createEventStream, KEPT_CHARS, KEPT_EVENTS } from '../../../packages/cluster/src/events/event-stream.ts'
+import {
+  createEventStream,
+  MAX_BUFFERED_CHARS,
+  MAX_BUFFERED_EVENTS,
+} from '../../../packages/cluster/src/events/event-stream.ts'
 
 interface Told {
   readonly event: 'told'
@@ -34,8 +38,8 @@ describe('a stream of events', () => {
     stream.announce(told(0))
     const slow = stream.read()
     expect((await slow.next()).value).toMatchObject(told(0))
-    for (let number = 1; number <= KEPT_EVENTS + 5; number += 1) stream.announce(told(number))
-    expect(stream.recent()).toHaveLength(KEPT_EVENTS)
+    for (let number = 1; number <= MAX_BUFFERED_EVENTS + 5; number += 1) stream.announce(told(number))
+    expect(stream.recent()).toHaveLength(MAX_BUFFERED_EVENTS)
     expect((await slow.next()).value).toMatchObject({ event: 'missed', count: 5 })
     expect((await slow.next()).value).toMatchObject(told(6))
     // Whoever begins now has missed nothing.
@@ -47,18 +51,18 @@ describe('a stream of events', () => {
     stream.announce({ event: 'log-failed', number: 0 })
     const reader = stream.read()
     await reader.next()
-    for (let number = 1; number <= 3 * KEPT_EVENTS; number += 1)
+    for (let number = 1; number <= 3 * MAX_BUFFERED_EVENTS; number += 1)
       stream.announce({ event: 'connection-refused', number })
-    expect(stream.recent()).toHaveLength(KEPT_EVENTS)
+    expect(stream.recent()).toHaveLength(MAX_BUFFERED_EVENTS)
     expect(stream.recent()[0]).toMatchObject({ event: 'log-failed' })
-    const firstKept = 2 * KEPT_EVENTS + 2
+    const firstKept = 2 * MAX_BUFFERED_EVENTS + 2
     expect((await reader.next()).value).toMatchObject({ event: 'missed', count: firstKept - 1 })
     expect((await reader.next()).value).toMatchObject({ event: 'connection-refused', number: firstKept })
   })
 
   it('limits the total size of the kept events, however long an event is', async () => {
     const stream = createEventStream<Told>('node')
-    const long = 'x'.repeat(KEPT_CHARS / 4)
+    const long = 'x'.repeat(MAX_BUFFERED_CHARS / 4)
     const reader = stream.read()
     for (let number = 0; number < 10; number += 1) stream.announce(told(number, { long }))
     expect(stream.recent()).toHaveLength(3)

@@ -197,7 +197,7 @@ it('a program changes roles, rotates tokens, and gives a secret file an owner an
   expect([usable.map(({ id }) => id), next.maxUses, old.maxUses]).toEqual([[next.id], 3, 1])
 })
 
-it("root.rotated resolves for a remote operator, whose identity is refused afterwards", async () => {
+it('root.rotated resolves for a remote operator, whose identity is refused afterwards', async () => {
   const { manager, connect, joinWorker } = await openCluster()
   const [client, node] = [await connect('identity'), await joinWorker()]
   await node.close()

@@ -2,7 +2,11 @@ import { inspect } from 'node:util'
 import type { NetworkKeys, Node } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it } from 'vitest'
-import { isChangeDue, networkRing, wireKeys } from '../../../packages/cluster/src/manager/state/parts/network-ring.ts'
+import {
+  isKeyRotationDue,
+  networkKeysPart,
+  toWireKeys,
+} from '../../../packages/cluster/src/manager/state/parts/network-ring.ts'
 import { until } from '../../support/until.ts'
 
 const HOUR_MS = 3_600_000
@@ -52,7 +56,7 @@ describe('network keys', () => {
     expect(numbersOf(one.rings[2])).toEqual([8, [6, 8, 10]])
   })
 
-  it("are replaced within minutes after an eviction", async () => {
+  it('are replaced within minutes after an eviction', async () => {
     const { bed, manager, join } = await cluster()
     await using _ = bed
     const { rings } = ringsOf(await join('stays'))
@@ -82,21 +86,21 @@ describe('network keys', () => {
   })
 })
 
-describe("the ring of network keys", () => {
+describe('the ring of network keys', () => {
   const fresh = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
-  const first = networkRing
+  const first = networkKeysPart
     .decide(null, { type: 'change', fresh, evictions: 0, now: 0 })
-    .reduce(networkRing.evolve, null)!
+    .reduce(networkKeysPart.evolve, null)!
 
   it('prints no key, and gives each key its own Lamport time', () => {
     expect(inspect(first, { depth: null })).toContain('value: [secret]')
-    expect(wireKeys(first).map(({ lamportTime }) => lamportTime)).toEqual([1n, 2n, 3n, 4n, 5n, 6n])
-    expect(wireKeys(first).every(({ key }) => key.length === 16)).toBe(true)
+    expect(toWireKeys(first).map(({ lamportTime }) => lamportTime)).toEqual([1n, 2n, 3n, 4n, 5n, 6n])
+    expect(toWireKeys(first).every(({ key }) => key.length === 16)).toBe(true)
   })
 
-  it("rotates its keys even after the clock was years ahead", () => {
-    expect(isChangeDue(first, { evictions: 0, now: 11 * HOUR_MS })).toBe(false)
-    expect(isChangeDue(first, { evictions: 0, now: 12 * HOUR_MS })).toBe(true)
-    expect(isChangeDue(first, { evictions: 0, now: -9e11 })).toBe(true)
+  it('rotates its keys even after the clock was years ahead', () => {
+    expect(isKeyRotationDue(first, { evictions: 0, now: 11 * HOUR_MS })).toBe(false)
+    expect(isKeyRotationDue(first, { evictions: 0, now: 12 * HOUR_MS })).toBe(true)
+    expect(isKeyRotationDue(first, { evictions: 0, now: -9e11 })).toBe(true)
   })
 })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { codeOf } from '../../../packages/cluster/src/errors.ts'
+import { errorCodeOf } from '../../../packages/cluster/src/errors.ts'
 import { createReplayGuard } from '../../../packages/cluster/src/services/proofs/replay-guard.ts'
 
 const SMALL = { share: 4, leastShare: 2, total: 12 }
@@ -23,7 +23,7 @@ describe('the memory of used proofs', () => {
             guard.take({ nodeId: String(node), id, madeAt }, now)
             taken.push(id)
           } catch (error) {
-            if (codeOf(error) !== 'PROOF_REPLAYED') throw error
+            if (errorCodeOf(error) !== 'PROOF_REPLAYED') throw error
           }
         }
         expect(new Set(taken).size).toBe(taken.length)

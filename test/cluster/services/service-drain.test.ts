@@ -116,7 +116,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(troubles()).toEqual([])
   })
 
-  it("are closed with an event when their root is removed as exposed", async () => {
+  it('are closed with an event when their root is removed as exposed', async () => {
     const { api, web, hub, rotate, refusals } = await openCluster()
     const lines = [
       ...(await openLines(web, api, { onlyNodes: true })),
@@ -129,7 +129,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     for (const { ask } of lines) expect(await ask()).toBe('ok')
   })
 
-  it("are closed with an event when autolock or a change of role revokes a key", async () => {
+  it('are closed with an event when autolock or a change of role revokes a key', async () => {
     const { api, web, hub, manager, order, refusals } = await openCluster()
     const ofManager = await holdAll(await openLines(hub, api, { onlyNodes: true }))
     await manager.autolock.on({ unlockKey: createUnlockKey() })
@@ -145,7 +145,7 @@ describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
     expect(await bystander.answers()).toEqual(['ok', 'ok', 'ok', 'ok'])
   })
 
-  it("are closed with an event by the peers of an evicted node, which also closes its anonymous connections", async () => {
+  it('are closed with an event by the peers of an evicted node, which also closes its anonymous connections', async () => {
     const { api, web, manager, refusals } = await openCluster()
     const lines = [...(await openLines(web, api)), ...(await openLines(api, web, { onlyNodes: true }))]
     const held = await holdAll(lines)

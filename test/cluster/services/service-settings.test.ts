@@ -114,7 +114,7 @@ describe('tls.agent behaves as an agent of Node', () => {
     expect(await sideBySide(async (agent) => await ask({ port, agent }), { minVersion: 'TLSv1.3' })).toBe('EPROTO')
   })
 
-  it("but no option can replace the identity or skip the verification of the server", async () => {
+  it('but no option can replace the identity or skip the verification of the server', async () => {
     const { port } = await serve()
     const careless = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
     expect(await ask({ ...careless, port, agent: web.tls.agent({ zone: 'billing' }) })).toBe('PEER_WRONG_ZONE')
@@ -182,7 +182,7 @@ describe.each<[string, (options?: DispatcherOptions) => undici.Agent]>([
   })
 })
 
-describe("a server passed to tls.serve keeps its settings like a plain Node server", () => {
+describe('a server passed to tls.serve keeps its settings like a plain Node server', () => {
   async function shake(port: number, options: ConnectionOptions): Promise<string> {
     const socket = connect({ host, port, rejectUnauthorized: false, ...options })
     const said = (): string => `${socket.getProtocol()} ${socket.getCipher().name} ${String(socket.alpnProtocol)}`
@@ -231,15 +231,15 @@ describe.each<[string, () => unknown]>([
   ['throws null', throwing(null)],
   ['throws a string', throwing('')],
   ['returns a rejected promise', async () => await Promise.reject(new Error('no'))],
-])("an admit callback that %s", (_, admit) => {
-  it("refuses the caller of a service, and reports the cause", async () => {
+])('an admit callback that %s', (_, admit) => {
+  it('refuses the caller of a service, and reports the cause', async () => {
     const refusals: Refusal[] = []
     const { port } = await serve({}, { admit: admit as never, onRefused: (refusal) => refusals.push(refusal) })
     expect(await ask({ port, agent: web.tls.agent(callee) })).toBe('PEER_HUNG_UP')
     expect(refusals).toMatchObject([{ code: 'PEER_NOT_ADMITTED', peer: { nodeId: web.id } }])
   })
 
-  it("refuses the peer in hotTls servers and clients, and when it checks a manager", async () => {
+  it('refuses the peer in hotTls servers and clients, and when it checks a manager', async () => {
     const identity = identityOf(await (await testCluster()).issue({ role: 'manager' }))
     const [open, strict] = [hotTls(identity), hotTls(identity, { admit })]
     const portOf = async (hot: typeof open): Promise<number> => {

@@ -123,7 +123,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect(heard).toEqual(['/'])
   })
 
-  it("a server admits no caller before tls.serve, or if admit returns anything but true", async () => {
+  it('a server admits no caller before tls.serve, or if admit returns anything but true', async () => {
     const forgotten = await serve(null)
     const warned = once(process, 'warning')
     await expect(ask(web, forgotten.port)).rejects.toThrow()
@@ -135,7 +135,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     expect([...forgotten.heard, ...promising.heard, ...truthy.heard]).toEqual([])
   })
 
-  it("tls.serve accepts a server only once, and is needed again after the server was closed", async () => {
+  it('tls.serve accepts a server only once, and is needed again after the server was closed', async () => {
     const { port, server, heard } = await serve(() => true)
     expect(() => {
       api.tls.serve(server, { admit: () => true })

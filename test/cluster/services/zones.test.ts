@@ -40,7 +40,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     return node
   }
 
-  it("a task for a zone goes to its ready node with the fewest tasks, and is refused if no node is ready", async () => {
+  it('a task for a zone goes to its ready node with the fewest tasks, and is refused if no node is ready', async () => {
     const sleep = { zone: 'busy', command: ['/bin/sleep', '60'] }
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     await using _elsewhere = await joined('elsewhere', 'other')
@@ -61,7 +61,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await expect(manager.tasks.create(sleep)).rejects.toMatchObject({ code: 'NO_NODE_READY' })
   })
 
-  it("a secret for a zone is readable by a task inside the zone, and refused to a task outside", async () => {
+  it('a secret for a zone is readable by a task inside the zone, and refused to a task outside', async () => {
     await using inside = await joined('inside', 'inner')
     await using outside = await joined('outside', 'outer')
     await using without = await joined('without')
@@ -78,7 +78,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(manager.secrets.list()).toMatchObject([{ name: 'any-key' }, { name: 'inner-key', zones: ['inner'] }])
   })
 
-  it("a Docker engine in a zone gets no task, since it would reject it", async () => {
+  it('a Docker engine in a zone gets no task, since it would reject it', async () => {
     const credentials = await joinCluster({
       ...{ addresses: [manager.address], token: await tokenFor('docker') },
       ...{ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(30_000) },
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     expect(await manager.tasks.create(task)).toMatchObject({ nodeId: own.id })
   })
 
-  it("a secret that is limited to a zone and a service is refused to other tasks", async () => {
+  it('a secret that is limited to a zone and a service is refused to other tasks', async () => {
     await using node = await joined('billing', 'inner')
     await manager.secrets.create({ name: 'card-key', value: 'card', zone: ['inner', 'core'], service: 'billing' })
     const task = { nodeId: node.id, command: ['/bin/true'], secrets: { key: 'card-key' } }
@@ -163,7 +163,7 @@ describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${
     await running
   })
 
-  it("an invalid zone name is refused, and so is a task that names both a zone and a node", async () => {
+  it('an invalid zone name is refused, and so is a task that names both a zone and a node', async () => {
     const command = ['/bin/true']
     await expect(manager.tasks.create({ command, nodeId: 'x', zone: 'y' })).rejects.toMatchObject({ code: 'USAGE' })
     await expect(manager.tasks.create({ command, zone: 'Not A Zone' })).rejects.toMatchObject({

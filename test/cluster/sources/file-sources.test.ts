@@ -12,7 +12,7 @@ import { tempDir } from '../../support/temp-dir.ts'
 const { signal } = new AbortController()
 
 describe('a directory', () => {
-  it("returns a consistent set of files, even if the kubelet swaps the directory during the read", async () => {
+  it('returns a consistent set of files, even if the kubelet swaps the directory during the read', async () => {
     const { directory, write } = kubeletVolume()
     const source = directorySource(directory)
     const names = ['ca', 'cert', 'key']

@@ -89,7 +89,7 @@ secretSourceContract('a Vault', async () => {
   }
 })
 
-describe("a Vault server", () => {
+describe('a Vault server', () => {
   const open = async (given: object = {}): Promise<{ vault: MockVault; read: (path?: string) => Promise<string> }> => {
     const vault = await mockVault(server)
     vault.secrets.set('db/prod', { password: 'heron', port: 5432, nothing: null })
@@ -126,7 +126,7 @@ describe("a Vault server", () => {
     await expect(read()).rejects.toThrowCode('SOURCE_FAILED')
   })
 
-  it("cannot redirect the token to another server", async () => {
+  it('cannot redirect the token to another server', async () => {
     const { vault: other } = await open()
     const { vault, read } = await open()
     vault.instead = (_, response) => {

@@ -55,7 +55,7 @@ describe('a read of Vault', () => {
     expect([message.includes(cause), message.includes('heron')]).toEqual([true, false])
   })
 
-  it.each([403, 404])("queries the mount to learn whether status %i comes from a version 1 engine", async (status) => {
+  it.each([403, 404])('queries the mount to learn whether status %i comes from a version 1 engine', async (status) => {
     const { vault, read } = await open()
     vault.instead = (request, response) => {
       const isOfMount = request.url === '/v1/sys/internal/ui/mounts/secret'
@@ -88,13 +88,13 @@ describe('a read of Vault', () => {
     expect(await read()).toBe('heron')
   })
 
-  it("uses the read function of a source object that the application has copied and changed", async () => {
+  it('uses the read function of a source object that the application has copied and changed', async () => {
     const { vault, source } = await open()
     const copy = { ...source, read: async () => await Promise.resolve(secretOf('of the host')) }
     expect([await copy.readGroup?.(['db#user'], { signal }), vault.asked]).toMatchObject([[{ sizeBytes: 11 }], []])
   })
 
-  it("reports the same location for a field under each spelling of address, namespace and mount", async () => {
+  it('reports the same location for a field under each spelling of address, namespace and mount', async () => {
     const locate = async (options: Partial<VaultSourceOptions>) =>
       await vaultSource({ address: 'http://127.0.0.1:8200', ...options }).locate?.('db#password', { signal })
     const location = await locate({ namespace: 'team/' })

@@ -42,7 +42,7 @@ describe('a state in a log', () => {
     expect(await keptAt(100)).toEqual([1_000n, 2_000n, 3_000n, 4_000n, 5_000n])
   })
 
-  it("is saved less often when it is large: only after entries of the same total size", async () => {
+  it('is saved less often when it is large: only after entries of the same total size', async () => {
     expect(await keptAt(2_500 * ENTRY_BYTES)).toEqual([1_000n, 3_500n])
   })
 

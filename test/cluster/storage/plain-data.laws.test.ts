@@ -1,6 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodePlain, encodePlain, readList, writeList } from '../../../packages/cluster/src/storage/plain-data.ts'
+import {
+  createListWriter,
+  decodePlainData,
+  encodePlainData,
+  readList,
+} from '../../../packages/cluster/src/storage/plain-data.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
@@ -32,7 +37,7 @@ describe('a journal record', () => {
   it('decodes to the value that was encoded', () => {
     fc.assert(
       fc.property(plain, (value) => {
-        expect(decodePlain(encodePlain(value))).toEqual(value)
+        expect(decodePlainData(encodePlainData(value))).toEqual(value)
       }),
       { numRuns: 500 },
     )
@@ -41,8 +46,8 @@ describe('a journal record', () => {
   it('has only one encoding: a decoded record encodes to the same bytes', () => {
     fc.assert(
       fc.property(plain, (value) => {
-        const bytes = encodePlain(value)
-        expect(text(encodePlain(decodePlain(bytes)))).toBe(text(bytes))
+        const bytes = encodePlainData(value)
+        expect(text(encodePlainData(decodePlainData(bytes)))).toBe(text(bytes))
       }),
     )
   })
@@ -60,16 +65,16 @@ describe('a journal record', () => {
     ['half a surrogate pair', '\ud800'],
     ['a date, and an object that looks like one', [new Date(5), { $plain: '1970-01-01T00:00:00.005Z' }]],
   ])('keeps %s', (_what, value) => {
-    expect(decodePlain(encodePlain(value))).toEqual(value)
+    expect(decodePlainData(encodePlainData(value))).toEqual(value)
   })
 
   it('pollutes no prototype', () => {
-    decodePlain(utf8('{"__proto__":{"polluted":true}}'))
+    decodePlainData(utf8('{"__proto__":{"polluted":true}}'))
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined()
   })
 
   it('leaves out what is undefined, as JSON does', () => {
-    expect(decodePlain(encodePlain({ a: 1, b: undefined }))).toEqual({ a: 1 })
+    expect(decodePlainData(encodePlainData({ a: 1, b: undefined }))).toEqual({ a: 1 })
   })
 
   it.each([
@@ -81,7 +86,7 @@ describe('a journal record', () => {
     ['NaN', Number.NaN],
     ['Infinity', { deep: [Number.POSITIVE_INFINITY] }],
   ])('is refused for %s before anything is written', (_what, value) => {
-    expect(() => encodePlain(value)).toThrow(TypeError)
+    expect(() => encodePlainData(value)).toThrow(TypeError)
   })
 })
 
@@ -89,10 +94,10 @@ describe('a list in a journal', () => {
   it('has the same bytes when it is written item by item, and can be read item by item', () => {
     fc.assert(
       fc.property(fc.array(plain, { maxLength: 6 }), fc.nat(200), (items, expected) => {
-        const list = writeList(expected)
+        const list = createListWriter(expected)
         for (const item of items) list.add(item)
         const bytes = list.end()
-        expect(text(bytes)).toBe(text(encodePlain(items)))
+        expect(text(bytes)).toBe(text(encodePlainData(items)))
         expect([...readList(bytes)]).toEqual(items)
       }),
       { numRuns: 300 },
@@ -103,7 +108,7 @@ describe('a list in a journal', () => {
     const near = fc
       .tuple(fc.array(plain, { maxLength: 3 }), fc.nat(), fc.constantFrom('', ',', '"', '[', ']', '{', '}', ' ', '\\'))
       .map(([items, at, other]) => {
-        const whole = text(encodePlain(items))
+        const whole = text(encodePlainData(items))
         return `${whole.slice(0, at % whole.length)}${other}${whole.slice((at % whole.length) + 1)}`
       })
     fc.assert(
@@ -116,7 +121,7 @@ describe('a list in a journal', () => {
           }
         }
         const whole = outcome(() => {
-          const value = decodePlain(utf8(json))
+          const value = decodePlainData(utf8(json))
           return Array.isArray(value) ? (value as unknown) : 'JOURNAL_UNREADABLE'
         })
         expect(outcome(() => [...readList(utf8(json))])).toEqual(whole)
@@ -130,7 +135,7 @@ describe('a damaged journal record', () => {
   /** Returns the value, or the code of the expected error. */
   const readOrCode = (bytes: Uint8Array): unknown => {
     try {
-      return decodePlain(bytes)
+      return decodePlainData(bytes)
     } catch (error) {
       expect(error).toMatchObject({ name: 'ClusterError', code: 'JOURNAL_UNREADABLE' })
       return 'refused'
@@ -150,7 +155,7 @@ describe('a damaged journal record', () => {
   })
 
   it('is refused when it is cut at any byte', () => {
-    const whole = encodePlain([{ part: 'secrets', value: new Uint8Array(20), at: 5n, seen: new Set(['a']) }])
+    const whole = encodePlainData([{ part: 'secrets', value: new Uint8Array(20), at: 5n, seen: new Set(['a']) }])
     for (let length = 0; length < whole.length; length += 1)
       expect(readOrCode(whole.subarray(0, length)), `cut at ${length}`).toBe('refused')
   })
@@ -179,11 +184,11 @@ describe('a damaged journal record', () => {
     ' 1',
     '',
   ])('is refused for %s, which is never written', (json) => {
-    expect(() => decodePlain(utf8(json))).toThrowCode('JOURNAL_UNREADABLE')
+    expect(() => decodePlainData(utf8(json))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
   it('is refused when it is nested 200,000 levels deep', () => {
-    expect(() => decodePlain(utf8('['.repeat(200_000) + ']'.repeat(200_000)))).toThrowCode('JOURNAL_UNREADABLE')
+    expect(() => decodePlainData(utf8('['.repeat(200_000) + ']'.repeat(200_000)))).toThrowCode('JOURNAL_UNREADABLE')
   })
 
   it('is refused without its content in the error', () => {
@@ -191,7 +196,7 @@ describe('a damaged journal record', () => {
     for (const json of [`"${mark}`, `{"$bytes":["${mark}"]}`, `{"$big":"${mark}"}`]) {
       let said = ''
       try {
-        decodePlain(utf8(json))
+        decodePlainData(utf8(json))
       } catch (error) {
         said = `${String(error)}${error instanceof Error ? String(error.cause) : ''}`
       }

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
-  differencesOf,
+  diffMaps,
   emptySharedMap,
-  lookUp,
+  lookUpEntry,
+  mapValues,
   type SharedMap,
-  valuesOf,
   withEntry,
   withoutEntry,
 } from '../../../packages/cluster/src/storage/shared-map.ts'
@@ -48,15 +48,15 @@ it('a shared map equals a plain map after any sequence of changes, and is never 
       const [early, earlier] = [[] as SharedMap<number>[], [] as (readonly number[])[]]
       for (const [at, value] of steps) {
         early.push(map)
-        earlier.push([...valuesOf(map)])
+        earlier.push([...mapValues(map)])
         map = value === null ? withoutEntry(map, at) : withEntry(map, at, value)
         if (value === null) plain.delete(at)
         else plain.set(at, value)
       }
       expect(map.size).toBe(plain.size)
-      for (const [at] of steps) expect(lookUp(map, at)).toBe(plain.get(at) ?? null)
-      expect([...valuesOf(map)].sort()).toEqual([...plain.values()].sort())
-      for (const [index, one] of early.entries()) expect([...valuesOf(one)]).toEqual(earlier[index])
+      for (const [at] of steps) expect(lookUpEntry(map, at)).toBe(plain.get(at) ?? null)
+      expect([...mapValues(map)].sort()).toEqual([...plain.values()].sort())
+      for (const [index, one] of early.entries()) expect([...mapValues(one)]).toEqual(earlier[index])
     }),
   )
 })
@@ -65,7 +65,7 @@ it('a shared map holds many keys with the same hash', () => {
   const keys = collisions()
   expect(new Set(keys).size).toBeGreaterThan(16)
   const full = keys.reduce((map, each, index) => withEntry(map, each, index), emptySharedMap<number>())
-  for (const [index, each] of keys.entries()) expect(lookUp(full, each)).toBe(index)
+  for (const [index, each] of keys.entries()) expect(lookUpEntry(full, each)).toBe(index)
   expect(keys.reduce(withoutEntry, full)).toEqual(emptySharedMap())
 })
 
@@ -78,12 +78,14 @@ it('a shared map lists its differences from any earlier version', () => {
         if (number === from) earlier = map
         map = value === null ? withoutEntry(map, at) : withEntry(map, at, { at, value })
       }
-      const differing = [...differencesOf(earlier, map)]
-      const keys = [...new Set(steps.map(([at]) => at))].filter((at) => lookUp(earlier, at) !== lookUp(map, at))
+      const differing = [...diffMaps(earlier, map)]
+      const keys = [...new Set(steps.map(([at]) => at))].filter(
+        (at) => lookUpEntry(earlier, at) !== lookUpEntry(map, at),
+      )
       expect(differing.map(({ before, after }) => (before ?? after)?.at).sort()).toEqual(keys.sort())
       for (const { before, after } of differing) {
         const at = (before ?? after)?.at ?? ''
-        expect([before, after]).toEqual([lookUp(earlier, at), lookUp(map, at)])
+        expect([before, after]).toEqual([lookUpEntry(earlier, at), lookUpEntry(map, at)])
       }
     }),
   )

@@ -1,7 +1,7 @@
 import { createId, createJoinToken, hashTokenSecret } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { ClusterCommand, ClusterState } from '../../../packages/cluster/src/manager/state/cluster-state.ts'
-import type { Store } from '../../../packages/cluster/src/manager/state/store.ts'
+import type { ClusterStore } from '../../../packages/cluster/src/manager/state/store.ts'
 
 const HOUR_MS = 3_600_000
 const NOW = Date.UTC(2026, 10, 21, 12)
@@ -74,7 +74,7 @@ export const runTask = (
 ]
 
 /** A store that goes through these states; `onSeen` is called after each. */
-export const goingThrough = (states: Iterable<ClusterState>, onSeen: () => void): Pick<Store, 'follow'> => ({
+export const goingThrough = (states: Iterable<ClusterState>, onSeen: () => void): Pick<ClusterStore, 'follow'> => ({
   follow: async function* (_concerned, follower) {
     let before: ClusterState | null = null
     for (const state of states) {

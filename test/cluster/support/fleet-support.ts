@@ -1,11 +1,14 @@
 import { setImmediate } from 'node:timers/promises'
 import { nodeOf, parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
-import { forgetEnded } from '../../../packages/cluster/src/manager/nodes/eviction/forgetting.ts'
-import { forgetPresence } from '../../../packages/cluster/src/manager/nodes/forget-presence.ts'
-import { LOOK_EVERY_MS, removeAbsent } from '../../../packages/cluster/src/manager/nodes/temporary/remove-absent.ts'
+import { removeExpiredEntries } from '../../../packages/cluster/src/manager/nodes/eviction/forgetting.ts'
+import { forgetPresenceOfRemovedNodes } from '../../../packages/cluster/src/manager/nodes/forget-presence.ts'
+import {
+  CHECK_INTERVAL_MS,
+  removeAbsentNodes,
+} from '../../../packages/cluster/src/manager/nodes/temporary/remove-absent.ts'
 import type { ClusterCommand } from '../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { createPresenceBoard } from '../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createPresenceTracker } from '../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../packages/cluster/src/manager/state/store.ts'
 
 const DAY_MS = 86_400_000
@@ -37,7 +40,7 @@ export async function createFleetRig() {
   const isMember = (nodeId: string): boolean => nodeOf(store.state().membership, nodeId) !== null
   const startManager = ({ isSteady = false } = {}) => {
     const stop = new AbortController()
-    const presence = createPresenceBoard(now, isMember)
+    const presence = createPresenceTracker(now, isMember)
     const log = { isDown: false }
     const events: string[] = []
     const upToDate = async (): Promise<void> => {
@@ -49,9 +52,9 @@ export async function createFleetRig() {
     }
     const clock = { now, sleep, isSteady }
     void Promise.allSettled([
-      removeAbsent({ store: { ...store, upToDate }, presence, clock, announce }, stop.signal),
-      forgetEnded({ ...clock, store, announce }, stop.signal),
-      forgetPresence({ store, presence, signal: stop.signal }),
+      removeAbsentNodes({ store: { ...store, upToDate }, presence, clock, announce }, stop.signal),
+      removeExpiredEntries({ ...clock, store, announce }, stop.signal),
+      forgetPresenceOfRemovedNodes({ store, presence, signal: stop.signal }),
     ])
     const close = (): void => {
       stop.abort(new Error('closed'))
@@ -59,7 +62,7 @@ export async function createFleetRig() {
     return { presence, log, events, close, [Symbol.dispose]: close }
   }
   /** Lets time pass in steps. Each step ends the sleeps that are due. */
-  const run = async (ms: number, stepMs = LOOK_EVERY_MS): Promise<void> => {
+  const run = async (ms: number, stepMs = CHECK_INTERVAL_MS): Promise<void> => {
     await setImmediate()
     for (let left = ms; left > 0; left -= stepMs) {
       time.elapsed += stepMs

@@ -1,5 +1,5 @@
 import { Readable, Writable } from 'node:stream'
-import { run } from '../../../packages/cluster/src/cli/command-line.ts'
+import { runCommandLine } from '../../../packages/cluster/src/cli/command-line.ts'
 import type { CommandName } from '../../../packages/cluster/src/cli/profile.ts'
 
 export interface Outcome {
@@ -29,7 +29,7 @@ export async function operate(
 ): Promise<Outcome> {
   const [stdout, stderr] = [record(), record()]
   const stdin = Readable.from([Buffer.from(input)])
-  const code = await run(command, args, { stdin, stdout: stdout.stream, stderr: stderr.stream })
+  const code = await runCommandLine(command, args, { stdin, stdout: stdout.stream, stderr: stderr.stream })
   return { code, signal: null, stdout: stdout.text(), stderr: stderr.text() }
 }
 

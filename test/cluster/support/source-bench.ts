@@ -2,8 +2,11 @@ import type { SecretSource } from '@leastwise/cluster/sources'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog'
 import { inspectSecret, Secret, SecretsError, secretHasValue } from '@leastwise/secrets'
 import { onTestFinished } from 'vitest'
-import { createOutside, type Outside } from '../../../packages/cluster/src/manager/secrets/sources/outside.ts'
-import { openStore, type Store } from '../../../packages/cluster/src/manager/state/store.ts'
+import {
+  createExternalSources,
+  type ExternalSources,
+} from '../../../packages/cluster/src/manager/secrets/sources/outside.ts'
+import { type ClusterStore, openStore } from '../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 
 export const ROUND_MS = 30_000
@@ -29,7 +32,7 @@ export async function sourceBench() {
   /** The ids of the secrets that got a new value, for each commit that gave any. */
   const steps: string[][] = []
   const faults = { commit: null as (() => Promise<never>) | null, maxUpdates: Infinity }
-  const store: Store = {
+  const store: ClusterStore = {
     ...log,
     commit: async (plan) => {
       await faults.commit?.()
@@ -47,7 +50,11 @@ export async function sourceBench() {
   const events: unknown[] = []
   const start = (sources: Record<string, SecretSource>) => {
     const stop = new AbortController()
-    const outside = createOutside(sources, { ...clock, store, announce: (event) => events.push(event) }, stop.signal)
+    const outside = createExternalSources(
+      sources,
+      { ...clock, store, announce: (event) => events.push(event) },
+      stop.signal,
+    )
     const following = outside.follow().catch((error: unknown) => {
       if (!stop.signal.aborted) throw error
     })
@@ -59,7 +66,7 @@ export async function sourceBench() {
     return { ...outside, close }
   }
   /** Creates a secret whose id is its name. */
-  const create = async (outside: Outside, id: string, from: string): Promise<void> => {
+  const create = async (outside: ExternalSources, id: string, from: string): Promise<void> => {
     const { values, settle } = await outside.takeForSecret(from, {})
     await settle(
       store.commit(() =>

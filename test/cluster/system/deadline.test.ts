@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
-import { deadlineOf } from '../../../packages/cluster/src/system/deadline.ts'
+import { createDeadline } from '../../../packages/cluster/src/system/deadline.ts'
 import { isCollected } from '../../support/garbage.ts'
 
 const aborted = async (signal: AbortSignal): Promise<void> => {
@@ -13,7 +13,7 @@ const aborted = async (signal: AbortSignal): Promise<void> => {
 
 it('a deadline fires even after a garbage collection', async () => {
   const { signal } = new AbortController()
-  const over = aborted(deadlineOf(signal, 200).signal)
+  const over = aborted(createDeadline(signal, 200).signal)
   expect(await isCollected(new WeakRef({}))).toBe(true)
   await over
 })
@@ -21,14 +21,14 @@ it('a deadline fires even after a garbage collection', async () => {
 it('a deadline aborts with its signal, even one that has aborted already, and leaves no listener on it', () => {
   const control = new AbortController()
   const reason = new Error('stopped')
-  const first = deadlineOf(control.signal, 60_000)
-  const second = deadlineOf(control.signal, 60_000)
+  const first = createDeadline(control.signal, 60_000)
+  const second = createDeadline(control.signal, 60_000)
   second[Symbol.dispose]()
   expect(getEventListeners(control.signal, 'abort')).toHaveLength(1)
   control.abort(reason)
   expect(first.signal.reason).toBe(reason)
   expect(second.signal.aborted).toBe(false)
-  const third = deadlineOf(control.signal, 60_000)
+  const third = createDeadline(control.signal, 60_000)
   expect(third.signal.reason).toBe(reason)
   for (const one of [first, third]) one[Symbol.dispose]()
 })

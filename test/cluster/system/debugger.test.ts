@@ -35,8 +35,8 @@ async function isAlive(manager: Manager, signalled: Running, signal: 'SIGUSR1' |
   for (let turn = 0; turn < 20; turn += 1) expect((await manager.call<StatusAnswer>('status')).state).toBe('ready')
 }
 
-describe("the Node debugger", () => {
-  it("stays closed when a manager or a worker gets SIGUSR1 from a log rotation tool", async () => {
+describe('the Node debugger', () => {
+  it('stays closed when a manager or a worker gets SIGUSR1 from a log rotation tool', async () => {
     await using sandbox = new Sandbox()
     const env = { NODE_OPTIONS: `--inspect-port=${PORT}` }
     const manager = await sandbox.manager('m', PORT, { env })
@@ -55,7 +55,7 @@ describe("the Node debugger", () => {
     expect(await isOpen(manager.process.stderr())).toBe(false)
   })
 
-  it("cannot be made to write a heap snapshot by a signal and NODE_OPTIONS", async () => {
+  it('cannot be made to write a heap snapshot by a signal and NODE_OPTIONS', async () => {
     await using sandbox = new Sandbox()
     const pictures = sandbox.path('pictures')
     mkdirSync(pictures)

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { withinRuntime } from '../../../packages/cluster/src/system/runtime.ts'
+import { runWithRuntimeChecks } from '../../../packages/cluster/src/system/runtime.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 describe('a limit of the runtime', () => {
@@ -25,7 +25,7 @@ describe('a limit of the runtime', () => {
   it('names the permission model when it has caused an error, and leaves other errors unchanged', async () => {
     const failing = (code: string) => {
       const error = new Error('disk failed', { cause: Object.assign(new Error('cause'), { code }) })
-      return withinRuntime('openJournal', {}, () => Promise.reject(error))
+      return runWithRuntimeChecks('openJournal', {}, () => Promise.reject(error))
     }
     await expect(failing('ERR_ACCESS_DENIED')).rejects.toThrow('permission model')
     await expect(failing('EIO')).rejects.toThrow('disk failed')

@@ -5,9 +5,9 @@ import { type Manager, openJournal, openManager, openNode } from '@leastwise/clu
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { prepareDataDirectory } from '../../../packages/cluster/src/system/data-directory.ts'
-import { holdSocket } from '../../../packages/cluster/src/system/listen-alone.ts'
-import { readOwnFile } from '../../../packages/cluster/src/system/own-file.ts'
-import { secretBytesAt } from '../../../packages/cluster/src/system/read-file.ts'
+import { acquireSocketLock } from '../../../packages/cluster/src/system/listen-alone.ts'
+import { readPrivateFile } from '../../../packages/cluster/src/system/own-file.ts'
+import { readSecretFile } from '../../../packages/cluster/src/system/read-file.ts'
 import { setStrictFileRules } from '../../../packages/cluster/src/system/volumes/file-rules.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { isRoot, NOBODY } from '../support/cluster-processes.ts'
@@ -44,7 +44,7 @@ async function joinOptions(manager: Manager, directory: string) {
 const counter = { initial: 0, evolve: (sum: number, add: number) => sum + add }
 
 describe('a data directory', () => {
-  it.each([0o755, 0o777, 0o2770])("gets mode 0700 if it is empty and has mode %o", (mode) => {
+  it.each([0o755, 0o777, 0o2770])('gets mode 0700 if it is empty and has mode %o', (mode) => {
     const path = directoryWith(mode, 'lost+found')
     prepareDataDirectory(path)
     expect(modeOf(path)).toBe(0o700)
@@ -81,7 +81,7 @@ describe('a data directory', () => {
     expect(() => prepareDataDirectory(path, 'node')).toThrowCode('DATA_DIRECTORY_FOREIGN')
   })
 
-  it("is neither restricted nor created with its parents under strict rules", () => {
+  it('is neither restricted nor created with its parents under strict rules', () => {
     onTestFinished(setStrictFileRules(true))
     expect(() => prepareDataDirectory(directoryWith(0o755))).toThrowCode('DATA_DIRECTORY_OPEN')
     expect(() => prepareDataDirectory(join(tempDir(), 'a', 'b'))).toThrowCode('DATA_DIRECTORY_MISSING')
@@ -110,7 +110,7 @@ describe('a data directory', () => {
 })
 
 describe('a key file', () => {
-  const readKey = (path: string): string => String(readOwnFile(path, 100, (why) => new ClusterError('USAGE', why)))
+  const readKey = (path: string): string => String(readPrivateFile(path, 100, (why) => new ClusterError('USAGE', why)))
 
   /** The layout in which Kubernetes mounts a secret. */
   function mountedKey(mode: number): string {
@@ -127,18 +127,18 @@ describe('a key file', () => {
   it.each([0o440, 0o644])('is read with a warning from a mount with mode %o', (mode) => {
     const warnings = watchWarnings()
     const path = mountedKey(mode)
-    expect([readKey(path), String(secretBytesAt(path, 'the key')), modeOf(path)]).toEqual(['heron', 'heron', mode])
+    expect([readKey(path), String(readSecretFile(path, 'the key')), modeOf(path)]).toEqual(['heron', 'heron', mode])
     expect(warnings()[0]).toContain('defaultMode')
   })
 
   it('is refused in a mount if all users can write it, or under strict rules', () => {
     expect(() => readKey(mountedKey(0o666))).toThrowCode('USAGE')
-    expect(() => secretBytesAt(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
+    expect(() => readSecretFile(mountedKey(0o666), 'the key')).toThrowCode('USAGE')
     onTestFinished(setStrictFileRules(true))
     expect(() => readKey(mountedKey(0o644))).toThrowCode('USAGE')
   })
 
-  it("is restricted to its owner in a volume with fsGroup, and refused with that mode elsewhere", () => {
+  it('is restricted to its owner in a volume with fsGroup, and refused with that mode elsewhere', () => {
     const [inVolume, elsewhere] = [join(directoryWith(0o700, 'key'), 'key'), join(directoryWith(0o700, 'key'), 'key')]
     applyFsGroup(join(inVolume, '..'))
     chmodSync(elsewhere, 0o660)
@@ -148,12 +148,12 @@ describe('a key file', () => {
 })
 
 describe('a directory that is in use', () => {
-  it("is acquired by exactly one of many callers after its holder has died", async () => {
+  it('is acquired by exactly one of many callers after its holder has died', async () => {
     const path = join(tempDir(), 'worker.sock')
     for (let round = 0; round < 10; round += 1) {
       // An ordinary file refuses connections, like the socket of a dead process.
       writeFileSync(path, '')
-      const holders = (await Promise.all(Array.from({ length: 8 }, async () => await holdSocket(path)))).filter(
+      const holders = (await Promise.all(Array.from({ length: 8 }, async () => await acquireSocketLock(path)))).filter(
         (release) => release !== null,
       )
       expect(holders).toHaveLength(1)

@@ -25,8 +25,8 @@ async function cluster(bed: Testbed, more: Partial<Parameters<Testbed['openManag
 
 const never = new Promise<never>(() => undefined)
 
-describe("testbed.advance ends", () => {
-  it("the wait for a ready node, but not too early", async () => {
+describe('testbed.advance ends', () => {
+  it('the wait for a ready node, but not too early', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
     const created = watch(manager.tasks.create({ spec: {} }, { readyWithinMs: HOUR_MS }))

@@ -169,7 +169,7 @@ describe('a testbed', () => {
     }
   })
 
-  it("has nodes whose services identify each other by zone", async () => {
+  it('has nodes whose services identify each other by zone', async () => {
     const { openManager, openNode } = createTestbed()
     await using manager = await openManager({ directory: 'manager', listen: LISTEN })
     const join = async (zone: string): Promise<Node> => {
@@ -286,7 +286,7 @@ describe('a testbed', () => {
     expect(existsSync('manager') || existsSync('node')).toBe(false)
   })
 
-  it("that is left open keeps the process alive only while it waits for a task", () => {
+  it('that is left open keeps the process alive only while it waits for a task', () => {
     const program = `
       import { createTestbed } from '@leastwise/cluster/testing'
       const { openManager, openNode, advance } = createTestbed()

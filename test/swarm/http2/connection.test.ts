@@ -7,7 +7,7 @@ import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decod
 import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
 import { createConnectedPeers } from '../../../packages/swarm/src/node/server/connected-peers.ts'
-import { createPeerShares } from '../../../packages/swarm/src/node/server/peer-share.ts'
+import { createPeerQuotas } from '../../../packages/swarm/src/node/server/peer-share.ts'
 import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { close, open } from './forms.ts'
 import {
@@ -99,7 +99,7 @@ it('a client that reads nothing is disconnected when more than 1,024 replies wai
   expect(socket.destroyed).toBe(true)
 })
 
-it("headers on an ended call count against the limit of 33 broken calls a second", async () => {
+it('headers on an ended call count against the limit of 33 broken calls a second', async () => {
   const { written, client, send } = await connectInMemory()
   await send(open(1), frame(RST_STREAM, 0, 1, numbers(CANCEL)), times(999, frame(HEADERS, END_HEADERS, 1)))
   client.now += 1001
@@ -117,18 +117,21 @@ it('a clock that is set back does not count as broken calls', async () => {
   expect(written).toEqual([])
 })
 
-it.each([0x7e, 0x0f, 0x1f])("an HPACK reference to a long name costs as much as one to a short name (form %i)", (form) => {
-  const reference = form === 0x7e ? Buffer.of(form, 0) : Buffer.of(form, 0x2f, 0)
-  const microsFor = (name: string): number => {
-    const list = Buffer.concat([Buffer.of(0x40), block([[name, '']]).subarray(1), times(20_000, reference)])
-    const before = process.cpuUsage()
-    expect(new HpackDecoder(4096).read(list, 16_384)).toBeNull()
-    const { user, system } = process.cpuUsage(before)
-    return user + system
-  }
-  const lowest = (name: string): number => Math.min(...Array.from({ length: 5 }, () => microsFor(name)))
-  expect(lowest('x'.repeat(4000))).toBeLessThan(3 * lowest('x') + 10_000)
-})
+it.each([0x7e, 0x0f, 0x1f])(
+  'an HPACK reference to a long name costs as much as one to a short name (form %i)',
+  (form) => {
+    const reference = form === 0x7e ? Buffer.of(form, 0) : Buffer.of(form, 0x2f, 0)
+    const microsFor = (name: string): number => {
+      const list = Buffer.concat([Buffer.of(0x40), block([[name, '']]).subarray(1), times(20_000, reference)])
+      const before = process.cpuUsage()
+      expect(new HpackDecoder(4096).read(list, 16_384)).toBeNull()
+      const { user, system } = process.cpuUsage(before)
+      return user + system
+    }
+    const lowest = (name: string): number => Math.min(...Array.from({ length: 5 }, () => microsFor(name)))
+    expect(lowest('x'.repeat(4000))).toBeLessThan(3 * lowest('x') + 10_000)
+  },
+)
 
 it('calls that are reset while they wait for their turn do not delay the calls behind them', async () => {
   const guests = createConnectedPeers(
@@ -142,7 +145,7 @@ it('calls that are reset while they wait for their turn do not delay the calls b
     address: '',
     reached: '',
     queueName: '',
-    share: createPeerShares(64).enter(null),
+    share: createPeerQuotas(64).enter(null),
   }
   guests.enter(connection, guest)
   const receive = (): ServedStream => {

@@ -62,7 +62,7 @@ async function heldBytes(): Promise<number> {
 }
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it("that sends endlessly and reads nothing uses little memory, and other callers are still served", async () => {
+  it('that sends endlessly and reads nothing uses little memory, and other callers are still served', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const part = Buffer.alloc(PIECE_BYTES)

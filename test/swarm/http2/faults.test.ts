@@ -237,25 +237,28 @@ const isFatal = (caller: Caller): boolean =>
   caller === 'a member at node:http2' && process.versions.node.startsWith('22.')
 
 describe.each(CALLERS)('over HTTP/2, %s', (caller) => {
-  it.skipIf(isFatal(caller))("that sends invalid frames gets an error, and other callers are not affected", async () => {
-    const manager = await openManager(caller)
-    const witness = await manager.witness()
-    for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
-      const peer = await greetedPeer(manager.port, manager.options)
-      expect.soft(expected, fault).toContain(await whatComesOf(peer, frames))
-      expect(await witness(), fault).toBe('END_STREAM')
-      peer.leave()
-    }
-    for (const [beginning, bytes] of Object.entries(BEGINNINGS)) {
-      const peer = await rawPeer(manager.port, manager.options)
-      peer.send(bytes)
-      await peer.until(() => false)
-      expect(peer.replyOn(1).headers, beginning).toEqual([])
-      expect(await witness(), beginning).toBe('END_STREAM')
-    }
-  })
+  it.skipIf(isFatal(caller))(
+    'that sends invalid frames gets an error, and other callers are not affected',
+    async () => {
+      const manager = await openManager(caller)
+      const witness = await manager.witness()
+      for (const [fault, [frames, ...expected]] of Object.entries(FAULTS)) {
+        const peer = await greetedPeer(manager.port, manager.options)
+        expect.soft(expected, fault).toContain(await whatComesOf(peer, frames))
+        expect(await witness(), fault).toBe('END_STREAM')
+        peer.leave()
+      }
+      for (const [beginning, bytes] of Object.entries(BEGINNINGS)) {
+        const peer = await rawPeer(manager.port, manager.options)
+        peer.send(bytes)
+        await peer.until(() => false)
+        expect(peer.replyOn(1).headers, beginning).toEqual([])
+        expect(await witness(), beginning).toBe('END_STREAM')
+      }
+    },
+  )
 
-  it("that sends corrupt bytes does not affect other callers", async () => {
+  it('that sends corrupt bytes does not affect other callers', async () => {
     const manager = await openManager(caller)
     const witness = await manager.witness()
     const forms = Object.values(FORMS)

@@ -125,7 +125,7 @@ async function portOf(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-describe("HPACK against node:http2", () => {
+describe('HPACK against node:http2', () => {
   const server = http2.createServer({ settings: { maxHeaderListSize: 65_535 } })
   const received: http2.IncomingHttpHeaders[] = []
   let port = 0
@@ -141,7 +141,7 @@ describe("HPACK against node:http2", () => {
     server.close()
   })
 
-  it("decodes the headers of its client to the same objects as its server does", async () => {
+  it('decodes the headers of its client to the same objects as its server does', async () => {
     const name = fc.constantFrom('accept', 'cookie', 'set-cookie', 'x-a', 'x-b', 'via', '__proto__', '1', 'constructor')
     const single = fc.constantFrom('authorization', 'content-type', 'user-agent', 'grpc-timeout', 'date')
     const value = fc
@@ -196,7 +196,7 @@ describe("HPACK against node:http2", () => {
     [...RIGHT, 'te: gzip'],
   ]
 
-  it("refuses the same requests as its server", async () => {
+  it('refuses the same requests as its server', async () => {
     const near = connect(port, '127.0.0.1').resume()
     received.length = 0
     const frames = WRONG.map((fields, at) => frame(1, 5, 2 * at + 1, blockOf(fields)))
@@ -210,7 +210,7 @@ describe("HPACK against node:http2", () => {
     expect(reader.read(blockOf(RIGHT))).toStrictEqual(received[0])
   })
 
-  it("encodes headers that its client decodes, also with a table size of zero", async () => {
+  it('encodes headers that its client decodes, also with a table size of zero', async () => {
     const manager = createServer()
     const arrived = once(manager, 'connection')
     const head = { 'X-Long': 'a'.repeat(5000), ':status': 200, 'set-cookie': ['a', 'b'], 'x-n': 7, etag: undefined }

@@ -4,19 +4,19 @@ import { clearWrapper, RaftLogError, type RaftLogErrorCode, type SealedLog, type
 import { createLog, fileKeyStore, type LogOptions, openLog } from '@leastwise/raftlog/node'
 import { parseUnlockKey } from '@leastwise/tokens'
 import { ClusterError } from '../errors.ts'
-import { applyEntry, encodeEntry, encodeSnapshot, inSnapshot } from '../storage/journal-records.ts'
-import { lockWith } from '../storage/lock-wrapper.ts'
+import { applyEntry, decodeSnapshot, encodeEntry, encodeSnapshot } from '../storage/journal-records.ts'
+import { createLockWrapper } from '../storage/lock-wrapper.ts'
 import { type LogStore, openLogStore } from '../storage/log-store.ts'
-import { History, type OwnRecord, versionField } from '../storage/own-state/history.ts'
-import { MAX_STATE_BYTES, OwnState } from '../storage/own-state/own-state.ts'
-import { type Rules, rulesOf, type Versioned } from '../storage/own-state/rules.ts'
+import { type HostStateRecord, StateHistory, versionField } from '../storage/own-state/history.ts'
+import { HostState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
+import { type DeciderVersions, parseDeciderVersions, type Versioned } from '../storage/own-state/rules.ts'
 import { decodeState } from '../storage/own-state/state-text.ts'
-import { checkPlain } from '../storage/plain-data.ts'
+import { checkPlainData } from '../storage/plain-data.ts'
 import { prepareDataDirectory } from '../system/data-directory.ts'
-import { knownOptions } from '../system/options.ts'
+import { validateOptions } from '../system/options.ts'
 import { syncDirectory } from '../system/own-file.ts'
-import { typedCredential } from '../system/typed-text.ts'
-import { dataDirectoryIn } from '../system/volumes/adopt-directory.ts'
+import { extractCredential } from '../system/typed-text.ts'
+import { resolveDataDirectory } from '../system/volumes/adopt-directory.ts'
 import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 
 /** Options of {@link openJournal}. */
@@ -60,7 +60,7 @@ export interface Journal<State, Event> extends AsyncDisposable {
   readonly close: () => Promise<void>
 }
 
-const OPTIONS = {
+const JOURNAL_OPTION_TYPES = {
   directory: 'the path of a directory',
   evolve: 'a function',
   initial: 'anything',
@@ -71,21 +71,22 @@ const OPTIONS = {
   version: 'a whole number from 1 up?',
   waitForDirectoryMs: 'a whole number?',
 } as const
-const OWNER = 'journal'
+const JOURNAL_LOG_ID = 'journal'
 
 /** Returns the wrapper for an unlock key, and wipes the parsed key. */
-function wrapperFor(unlockKey: string) {
-  using key = parseUnlockKey(typedCredential('unlock key', unlockKey))
-  return lockWith(key)
+function createUnlockKeyWrapper(unlockKey: string) {
+  using key = parseUnlockKey(extractCredential('unlock key', unlockKey))
+  return createLockWrapper(key)
 }
 
-const codeIs = (error: unknown, code: RaftLogErrorCode): boolean => error instanceof RaftLogError && error.code === code
+const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
+  error instanceof RaftLogError && error.code === code
 
 /**
  * Throws `NOT_LOCKED` if an unlock key was given for a journal that is not locked. The log itself would report a wrong
  * key.
  */
-async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
+async function refuseKeyForUnlockedLog(options: LogOptions): Promise<void> {
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
   if (log === null) return
   await log.close()
@@ -93,18 +94,24 @@ async function refuseKeyForOpenLog(options: LogOptions): Promise<void> {
 }
 
 /** A marker file that exists while a journal is being created. */
-const CREATING = 'creating'
+const CREATING_MARKER_FILE = 'creating'
 
 /**
  * Opens the log. A log is created only if no journal existed here, so a journal that has lost files does not open
  * empty.
  */
-async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
-  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATING)]
-  const options = { directory: folder, clusterId: OWNER, logId: OWNER, keys: fileKeyStore(keys), wrapper }
+async function openOrCreateLog(directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
+  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATING_MARKER_FILE)]
+  const options = {
+    directory: folder,
+    clusterId: JOURNAL_LOG_ID,
+    logId: JOURNAL_LOG_ID,
+    keys: fileKeyStore(keys),
+    wrapper,
+  }
   const log = await openLog(options).catch(async (error: unknown) => {
-    if (codeIs(error, 'KEYS_WRONG')) await refuseKeyForOpenLog(options)
-    if (!codeIs(error, 'LOG_MISSING')) throw error
+    if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseKeyForUnlockedLog(options)
+    if (!hasLogErrorCode(error, 'LOG_MISSING')) throw error
     if (!existsSync(mark) && (existsSync(keys) || (existsSync(folder) && readdirSync(folder).length > 0)))
       throw new RaftLogError(
         'LOG_MISSING',
@@ -131,25 +138,29 @@ async function openOrCreate(directory: string, wrapper: LogOptions['wrapper']): 
  * Opens the store of a journal. The store holds the history of events, and `own` computes the application's state from
  * that history.
  */
-async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): Promise<LogStore<History, OwnRecord>> {
+async function openHistoryStore(
+  log: SealedLog,
+  own: HostState,
+  { current }: DeciderVersions,
+): Promise<LogStore<StateHistory, HostStateRecord>> {
   const first = {
     type: 'host-kept',
     state: decodeState(current.initial.text),
     ...versionField(current.version),
   } as const
-  return await openLogStore<History, OwnRecord, OwnRecord>(log, {
-    initial: History.EMPTY,
+  return await openLogStore<StateHistory, HostStateRecord, HostStateRecord>(log, {
+    initial: StateHistory.EMPTY,
     decide: (_history, records) => records,
     evolve: (history, record) => history.after(record),
     encode: encodeEntry,
     replay: applyEntry,
-    restore: inSnapshot,
+    restore: decodeSnapshot,
     snapshotOf: async (history, index, term): Promise<Snapshot> => {
       own.fold(history)
       return await Promise.resolve({
         index,
         term,
-        data: encodeSnapshot(history === History.EMPTY ? history.after(first) : history),
+        data: encodeSnapshot(history === StateHistory.EMPTY ? history.after(first) : history),
       })
     },
     // The size is not tracked here: the size of the last snapshot decides when the next snapshot is due.
@@ -159,27 +170,32 @@ async function openHistory(log: SealedLog, own: OwnState, { current }: Rules): P
 
 /** See `openJournal` in `opening.ts`. */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
-  const { directory: path, initial, unlockKey, waitForDirectoryMs } = knownOptions('openJournal', options, OPTIONS)
-  checkPlain('openJournal', initial)
-  const rules = rulesOf('openJournal', options)
-  const given = unlockKey === undefined ? null : wrapperFor(unlockKey)
-  const directory = dataDirectoryIn(path)
+  const {
+    directory: path,
+    initial,
+    unlockKey,
+    waitForDirectoryMs,
+  } = validateOptions('openJournal', options, JOURNAL_OPTION_TYPES)
+  checkPlainData('openJournal', initial)
+  const rules = parseDeciderVersions('openJournal', options)
+  const given = unlockKey === undefined ? null : createUnlockKeyWrapper(unlockKey)
+  const directory = resolveDataDirectory(path)
   prepareDataDirectory(directory, 'journal')
   const log = await waitForDirectory(
     { waitForDirectoryMs },
-    async () => await openOrCreate(directory, given ?? clearWrapper),
+    async () => await openOrCreateLog(directory, given ?? clearWrapper),
   )
   try {
     if (given !== null) {
       await log.rewrap(given)
       given.forget()
     }
-    const own = new OwnState({ rules, name: 'the state of the journal' })
-    const store = await openHistory(log, own, rules)
+    const own = new HostState({ rules, name: 'the state of the journal' })
+    const store = await openHistoryStore(log, own, rules)
     own.follow(store.state())
     const forReaders = own.lend('journal.state')
     const append = async (event: Event): Promise<void> => {
-      if (event === undefined) checkPlain('journal.append', event)
+      if (event === undefined) checkPlainData('journal.append', event)
       await store.commit((history) => own.accept('journal.append', history, [event], MAX_STATE_BYTES).records)
     }
     const close = async (): Promise<void> => {
@@ -195,7 +211,9 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
         return append(event)
       },
       lock: async (next) => {
-        const wrapper = wrapperFor(knownOptions('journal.lock', next, { unlockKey: 'a string or bytes' }).unlockKey)
+        const wrapper = createUnlockKeyWrapper(
+          validateOptions('journal.lock', next, { unlockKey: 'a string or bytes' }).unlockKey,
+        )
         wrapper.forget()
         await log.lock(wrapper, { snapshot: store.snapshot })
       },

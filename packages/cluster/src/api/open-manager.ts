@@ -1,19 +1,19 @@
 import { trustBundleOf } from '@leastwise/identity'
 import { RaftLogError } from '@leastwise/raftlog'
 import type { ManagerAnnouncement } from '../contract/events.ts'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 import type { EventStream } from '../events/event-stream.ts'
 import type { ManagerHttp } from '../manager/server/manager-http.ts'
 import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
 import { resolveManagerOptions } from '../manager/startup/manager-settings.ts'
-import type { Serving } from '../manager/startup/serving.ts'
+import type { ServingManager } from '../manager/startup/serving.ts'
 import { type RunningManager, startManager } from '../manager/startup/start-manager.ts'
-import { foundedCluster } from '../manager/state/founded-cluster.ts'
-import { type ManagerCalls, managerCalls } from '../operator/manager-calls.ts'
+import { requireFoundedAuthority } from '../manager/state/founded-cluster.ts'
+import { createManagerCalls, type ManagerCalls } from '../operator/manager-calls.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
-import { type Deciders, decidersOf, stateCalls } from './state-calls.ts'
+import { createStateCalls, type DecidersByName, validateDeciders } from './state-calls.ts'
 
 type StateOf<Decider extends AnyDecider> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends AnyDecider> = Parameters<Decider['decide']>[1]
@@ -64,8 +64,8 @@ export interface Manager<States extends Readonly<Record<string, AnyDecider>> = R
  * Converts a wrong-key error of the key file to `KEYS_WRONG`, so that managers and journals report a wrong unlock key
  * in the same way.
  */
-export function asKeysError(error: unknown): unknown {
-  return codeOf(error) === 'KEY_FILE_WRONG_KEY'
+export function toWrongKeyError(error: unknown): unknown {
+  return errorCodeOf(error) === 'KEY_FILE_WRONG_KEY'
     ? new RaftLogError('KEYS_WRONG', 'this is not the unlock key of the manager; give the one that was set last', {
         cause: error,
       })
@@ -77,39 +77,39 @@ export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
   const settings = resolveManagerOptions(validateManagerOptions(options))
-  const deciders = decidersOf(options.state)
+  const deciders = validateDeciders(options.state)
   const running = await startManager(settings).catch((error: unknown) => {
-    throw asKeysError(error)
+    throw toWrongKeyError(error)
   })
   const serving = running.serving()
   if (serving === null)
     throw (await running.ended) ?? new ClusterError('INTERNAL', 'the manager was closed while it opened')
-  return managerOf(serving, { ...running, deciders })
+  return toPublicManager(serving, { ...running, deciders })
 }
 
 /** Builds the public `Manager` object for a running manager. Aborting the signal rejects pending and new calls. */
-export function managerOf<const States extends Readonly<Record<string, AnyDecider>>>(
-  { store, operations, clock, services, http, events, address, clusterId, nodeId }: Serving,
-  { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: Deciders },
+export function toPublicManager<const States extends Readonly<Record<string, AnyDecider>>>(
+  { store, operations, clock, services, http, events, address, clusterId, nodeId }: ServingManager,
+  { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
 ): Manager<States> {
   const closed = createSharedAbort()
   signal.addEventListener('abort', () => {
     closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
   })
-  const own = stateCalls(deciders, { store, events, closed: closed.signal })
+  const own = createStateCalls(deciders, { store, events, closed: closed.signal })
   const end = ended.then((failure) => {
     if (failure !== null) throw failure
   })
   // Prevents an unhandled rejection if the program never awaits this promise.
   end.catch(() => undefined)
   return {
-    ...managerCalls(operations.caller(closed.signal), { clock, closed: closed.signal }),
+    ...createManagerCalls(operations.caller(closed.signal), { clock, closed: closed.signal }),
     closed: end,
     id: nodeId,
     clusterId,
     address,
     get trustBundle() {
-      return trustBundleOf(foundedCluster(store.state()))
+      return trustBundleOf(requireFoundedAuthority(store.state()))
     },
     tls: services,
     http,

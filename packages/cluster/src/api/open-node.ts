@@ -5,9 +5,9 @@ import { asError, ClusterError } from '../errors.ts'
 import { createEventStream, type EventStream } from '../events/event-stream.ts'
 import type { NodeHttp } from '../services/proofs/proof-types.ts'
 import type { ServiceTls } from '../services/service-types.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
-import { createNetworkKeyBoard, type NetworkKeys } from '../worker/network-keys.ts'
+import { createNetworkKeyStore, type NetworkKeys } from '../worker/network-keys.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
 import { evictedError, runNode } from '../worker/run-node.ts'
@@ -74,14 +74,14 @@ export interface Node extends AsyncDisposable {
  * How long a new node waits for its first list of evicted nodes. Without that list, the node's services refuse every
  * peer.
  */
-const FIRST_LIST_MS = 10_000
+const FIRST_EVICTION_LIST_TIMEOUT_MS = 10_000
 
 /** Resolves when the node has a list of evictions, from a manager or from its disk. */
-async function firstList(evictions: HeldEvictions): Promise<void> {
+async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void> {
   if (evictions.view.validUntil > 0) return
   await new Promise<void>((resolve) => {
     // The timer must not keep the process alive if the node is closed during the wait.
-    const timer = setTimeout(resolve, FIRST_LIST_MS).unref()
+    const timer = setTimeout(resolve, FIRST_EVICTION_LIST_TIMEOUT_MS).unref()
     const leave = evictions.follow({
       recheck: () => {
         clearTimeout(timer)
@@ -94,11 +94,11 @@ async function firstList(evictions: HeldEvictions): Promise<void> {
 
 /** See `openNode` in `opening.ts`. */
 export async function openNode(options: NodeOptions): Promise<Node> {
-  return await openNodeWith(options, {})
+  return await openNodeWithPorts(options, {})
 }
 
 /** Like {@link openNode}, with injected connections, clock and storage. */
-export async function openNodeWith(
+export async function openNodeWithPorts(
   options: NodeOptions,
   ports: Pick<NodeSettings, 'clock' | 'kill' | 'openHome' | 'openLink'>,
 ): Promise<Node> {
@@ -121,7 +121,7 @@ export async function openNodeWith(
     joined = given
   })
   const events = createEventStream<NodeAnnouncement>('node', onEvent, ports.clock?.now)
-  const networkKeys = createNetworkKeyBoard()
+  const networkKeys = createNetworkKeyStore()
   let leaves = false
   const ended = run({
     ...resolveNodeOptions(options),
@@ -158,7 +158,7 @@ export async function openNodeWith(
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
   const { credentials, evictions, http, secrets, tls } = await Promise.race([joining, tooEarly])
-  await Promise.race([firstList(evictions), tooEarly])
+  await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
   const { nodeId, clusterId } = credentials
   let hasHandler = false
   const end = async (): Promise<void> => {
@@ -178,7 +178,7 @@ export async function openNodeWith(
       takeHandler(given as TaskHandler)
     },
     networkKeys: (given = {}) => {
-      const { signal: until } = knownOptions('node.networkKeys', given, { signal: 'an AbortSignal?' })
+      const { signal: until } = validateOptions('node.networkKeys', given, { signal: 'an AbortSignal?' })
       return networkKeys.read(until === undefined ? stop.signal : AbortSignal.any([stop.signal, until]))
     },
     events: events.read,

@@ -2,8 +2,8 @@ import type { ReceiptsCheck } from '../contract/receipt.ts'
 import type { ManagerOptions } from '../manager/startup/manager-options.ts'
 import type { Restored, RestoreOptions } from '../manager/startup/restore.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
-import { checkArgument, knownOptions, noneUndefined } from '../system/options.ts'
-import { withinRuntime } from '../system/runtime.ts'
+import { checkArgument, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
+import { runWithRuntimeChecks } from '../system/runtime.ts'
 import type { NodeOptions } from '../worker/node-options.ts'
 import type { Journal, JournalOptions } from './journal.ts'
 import type { Manager } from './open-manager.ts'
@@ -35,7 +35,7 @@ export async function openManager<
   const States extends Readonly<Record<string, AnyDecider>> = Readonly<Record<string, AnyDecider>>,
 >(options: ManagerOptions<States>): Promise<Manager<States>> {
   const managers = await import('./open-manager.ts')
-  return await withinRuntime('openManager', options, async () => await managers.openManager(options))
+  return await runWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
 }
 
 /**
@@ -58,7 +58,7 @@ export async function openManager<
  */
 export async function openNode(options: NodeOptions): Promise<Node> {
   const nodes = await import('./open-node.ts')
-  return await withinRuntime('openNode', options, async () => await nodes.openNode(options))
+  return await runWithRuntimeChecks('openNode', options, async () => await nodes.openNode(options))
 }
 
 /**
@@ -93,7 +93,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  */
 export async function openJournal<State, Event>(options: JournalOptions<State, Event>): Promise<Journal<State, Event>> {
   const journals = await import('./journal.ts')
-  return await withinRuntime('openJournal', options, async () => await journals.openJournal(options))
+  return await runWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
 }
 
 /**
@@ -117,7 +117,7 @@ export async function openJournal<State, Event>(options: JournalOptions<State, E
  */
 export async function restoreManager(options: RestoreOptions): Promise<Restored> {
   const restoring = await import('../manager/startup/restore.ts')
-  return await withinRuntime('restoreManager', options, async () => await restoring.restoreManager(options))
+  return await runWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
 }
 
 /**
@@ -132,11 +132,11 @@ export async function verifyReceipts(
   options: { readonly trustBundle: string; readonly after?: string },
 ): Promise<ReceiptsCheck> {
   checkArgument('verifyReceipts', 'receipts', receipts, 'a string')
-  const { trustBundle, after } = knownOptions('verifyReceipts', options, {
+  const { trustBundle, after } = validateOptions('verifyReceipts', options, {
     after: 'a string?',
     trustBundle: 'a string',
   })
-  noneUndefined('verifyReceipts', options)
+  refuseUndefinedOptions('verifyReceipts', options)
   const { checkReceipts } = await import('../manager/secrets/receipts-file.ts')
   return await checkReceipts(receipts, trustBundle, after)
 }

@@ -8,9 +8,9 @@ import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { DEFAULT_STOP_GRACE_MS, stopGracefully } from '../contract/stop-grace.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
 import { canVerifyTmpfs, dangerouslyWriteSecretsToDisk, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
-import { clearLeftovers } from '../worker/secrets/leftovers.ts'
+import { wipeFilesOfDeadWorkers } from '../worker/secrets/leftovers.ts'
 import type { ProgramEnd } from '../worker/tasks/task-handler.ts'
 
 /** Options of {@link runWithSecrets}. */
@@ -30,13 +30,13 @@ export interface RunWithSecretsOptions {
   readonly [dangerouslyWriteSecretsToDisk]?: true
 }
 
-const OPTIONS = {
+const RUN_OPTION_TYPES = {
   cwd: 'the path of a directory?',
   env: 'an object?',
   signal: 'an AbortSignal?',
   stopGraceMs: 'a whole number?',
 } as const
-const RUN = 'run'
+const RUN_DIRECTORY_NAME = 'run'
 
 /** The error with which Node's own `spawn` reports an abort. */
 const abortError = ({ reason }: AbortSignal): Error =>
@@ -71,7 +71,7 @@ export async function runWithSecrets(
     cwd,
     stopGraceMs = DEFAULT_STOP_GRACE_MS,
     signal = new AbortController().signal,
-  } = knownOptions('runWithSecrets', options, OPTIONS)
+  } = validateOptions('runWithSecrets', options, RUN_OPTION_TYPES)
   // A JavaScript caller may pass the command as one string by mistake, as for a shell.
   const isWord = (word: unknown): boolean => typeof word === 'string' && !word.includes('\0')
   if (!Array.isArray(command) || command.length === 0 || !command.every(isWord) || command[0] === '')
@@ -88,7 +88,7 @@ export async function runWithSecrets(
     gid: null,
     mode: 0o400,
   }))
-  const planned = planDelivery(RUN, references, null)
+  const planned = planDelivery(RUN_DIRECTORY_NAME, references, null)
   signal.throwIfAborted()
   const isAborted = (): boolean => signal.aborted
   const name = createId(systemRandom)
@@ -97,7 +97,7 @@ export async function runWithSecrets(
     : openTaskDirectories(join(tmpdir(), `run-${name}`), {
         mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
       })
-  const releaseSocket = await clearLeftovers(mount.root, () => undefined)
+  const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, () => undefined)
   try {
     const read = async (name: string): Promise<Secret> =>
       await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))

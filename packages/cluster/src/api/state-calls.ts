@@ -1,30 +1,30 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { createSerialQueue } from '@leastwise/base'
-import { codeOf } from '../errors.ts'
-import type { Serving } from '../manager/startup/serving.ts'
-import { type HostStates, historyIn } from '../manager/state/parts/host-state.ts'
-import { createTopCopier } from '../storage/own-state/copy-top.ts'
-import type { History, OwnRecord } from '../storage/own-state/history.ts'
-import { MAX_STATE_BYTES, OwnState } from '../storage/own-state/own-state.ts'
-import { isPromise, type Rules, rulesOf } from '../storage/own-state/rules.ts'
-import { decodeState, textOrNull } from '../storage/own-state/state-text.ts'
+import { errorCodeOf } from '../errors.ts'
+import type { ServingManager } from '../manager/startup/serving.ts'
+import { type HostStates, historyOfState } from '../manager/state/parts/host-state.ts'
+import { createShallowCopier } from '../storage/own-state/copy-top.ts'
+import type { HostStateRecord, StateHistory } from '../storage/own-state/history.ts'
+import { HostState, MAX_STATE_BYTES } from '../storage/own-state/own-state.ts'
+import { type DeciderVersions, isPromise, parseDeciderVersions } from '../storage/own-state/rules.ts'
+import { decodeState, tryEncodeState } from '../storage/own-state/state-text.ts'
 import { checkArgument } from '../system/options.ts'
 
 /** A decider (state machine) of the application, after validation. */
-interface Decider {
-  readonly rules: Rules
+interface ValidatedDecider {
+  readonly rules: DeciderVersions
   readonly decide: (state: unknown, command: unknown) => unknown
 }
 
 /** Deciders by the names of their states. */
-export type Deciders = ReadonlyMap<string, Decider>
+export type DecidersByName = ReadonlyMap<string, ValidatedDecider>
 
 /** @throws TypeError for a decider that lacks a function, or whose initial state cannot be copied. */
-export function decidersOf(given: Readonly<Record<string, unknown>> = {}): Deciders {
-  const deciderOf = (name: string, decider: unknown): Decider => {
+export function validateDeciders(given: Readonly<Record<string, unknown>> = {}): DecidersByName {
+  const deciderOf = (name: string, decider: unknown): ValidatedDecider => {
     const call = `state ${JSON.stringify(name)} of openManager`
-    const rules = rulesOf(call, decider)
-    const { decide } = decider as Pick<Decider, 'decide'>
+    const rules = parseDeciderVersions(call, decider)
+    const { decide } = decider as Pick<ValidatedDecider, 'decide'>
     checkArgument(call, 'decide', decide, 'a function')
     return { rules, decide: decide.bind(decider) }
   }
@@ -37,25 +37,31 @@ export interface StateCalls {
   readonly commit: (name: string, command: unknown) => Promise<unknown>
 }
 
-interface StateParts extends Pick<Serving, 'events' | 'store'> {
+interface StateDependencies extends Pick<ServingManager, 'events' | 'store'> {
   readonly closed: AbortSignal
 }
 
-type Outcome = { readonly records: readonly OwnRecord[]; readonly after: History } | { readonly refusal: unknown }
+type DecisionOutcome =
+  | { readonly records: readonly HostStateRecord[]; readonly after: StateHistory }
+  | { readonly refusal: unknown }
 
 /** Copies the command now, because the caller may change the object before the command is decided. */
 function captureCommand(command: unknown): () => unknown {
-  const text = typeof command === 'object' ? textOrNull(command) : null
-  return () => (text === null || textOrNull(command) === text ? command : decodeState(text))
+  const text = typeof command === 'object' ? tryEncodeState(command) : null
+  return () => (text === null || tryEncodeState(command) === text ? command : decodeState(text))
 }
 
 /** Returns how many bytes this state may use: the total limit minus the size of the other states. */
-const roomFor = (name: string, states: HostStates): number =>
+const bytesAvailableForState = (name: string, states: HostStates): number =>
   [...states].reduce((room, [other, { bytes }]) => (other === name ? room : room - bytes), MAX_STATE_BYTES)
 
-function openState(name: string, { rules, decide }: Decider, { store, events, closed }: StateParts) {
+function openHostState(
+  name: string,
+  { rules, decide }: ValidatedDecider,
+  { store, events, closed }: StateDependencies,
+) {
   let hasWarned = false
-  const own = new OwnState({
+  const own = new HostState({
     rules,
     name: `the state ${name}`,
     onNotKept: () => {
@@ -69,28 +75,28 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
   })
   const [forDecide, forCommit, forReaders] = [own.lend('commit'), own.lend('commit'), own.lend('state')]
 
-  const decideOn = (states: HostStates, command: unknown): Outcome => {
-    const before = historyIn(states, name)
+  const decideOn = (states: HostStates, command: unknown): DecisionOutcome => {
+    const before = historyOfState(states, name)
     try {
       const made = decide(forDecide(before).value, command)
       if (isPromise(made) || !Array.isArray(made))
         throw new TypeError(
           `commit: decide of ${name} has to return a list of events, or an empty list; it cannot be async`,
         )
-      return own.accept('commit', before, made, roomFor(name, states))
+      return own.accept('commit', before, made, bytesAvailableForState(name, states))
     } catch (refusal) {
       return { refusal }
     }
   }
 
   const inTurn = createSerialQueue()
-  const copyTop = createTopCopier()
+  const copyTop = createShallowCopier()
   let isInUse = false
   /**
    * A large state is not copied for each commit. So each caller reads it before the events of the next commit are
    * applied.
    */
-  const resultAt = async (after: History): Promise<unknown> =>
+  const resultAt = async (after: StateHistory): Promise<unknown> =>
     await inTurn(async () => {
       if (isInUse) await turn()
       const { value, isShared } = forCommit(after)
@@ -108,23 +114,26 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
    */
   const follow = async (): Promise<void> => {
     for await (const { host } of store.watch({ signal: closed })) {
-      const history = historyIn(host, name)
+      const history = historyOfState(host, name)
       if (history.version === rules.current.version) own.follow(history)
     }
   }
   follow().catch((error: unknown) => {
-    if (!closed.aborted) events.announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+    if (!closed.aborted) events.announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
   })
 
   return {
     own,
-    state: (): unknown => forReaders(historyIn(store.state().host, name)).value,
+    state: (): unknown => forReaders(historyOfState(store.state().host, name)).value,
     /** @param deciding - Runs `decide`. */
-    commit: async (command: () => unknown, deciding: (work: () => Outcome) => Outcome): Promise<unknown> => {
-      let last = null as { readonly before: History; readonly outcome: Outcome } | null
-      let after = historyIn(store.state().host, name)
+    commit: async (
+      command: () => unknown,
+      deciding: (work: () => DecisionOutcome) => DecisionOutcome,
+    ): Promise<unknown> => {
+      let last = null as { readonly before: StateHistory; readonly outcome: DecisionOutcome } | null
+      let after = historyOfState(store.state().host, name)
       await store.commit(({ host }) => {
-        const before = historyIn(host, name)
+        const before = historyOfState(host, name)
         // A shared log calls this function again whenever another manager has written an entry.
         if (last?.before !== before) last = { before, outcome: deciding(() => decideOn(host, command())) }
         const { outcome } = last
@@ -137,15 +146,15 @@ function openState(name: string, { rules, decide }: Decider, { store, events, cl
   }
 }
 
-export function stateCalls(deciders: Deciders, parts: StateParts): StateCalls {
-  const states = new Map([...deciders].map(([name, decider]) => [name, openState(name, decider, parts)]))
-  const stateOf = (name: string): ReturnType<typeof openState> => {
+export function createStateCalls(deciders: DecidersByName, parts: StateDependencies): StateCalls {
+  const states = new Map([...deciders].map(([name, decider]) => [name, openHostState(name, decider, parts)]))
+  const stateOf = (name: string): ReturnType<typeof openHostState> => {
     const state = states.get(name)
     if (state === undefined) throw new TypeError(`the manager was opened without a state ${JSON.stringify(name)}`)
     return state
   }
   let isDeciding = false
-  const deciding = (work: () => Outcome): Outcome => {
+  const deciding = (work: () => DecisionOutcome): DecisionOutcome => {
     isDeciding = true
     const outcome = work()
     isDeciding = false

@@ -4,7 +4,7 @@ import type { Role } from '@leastwise/tokens'
 export type CommandName = 'leastwise' | 'leastwise-orchestrator'
 
 /** The defaults and the output that differ between the command's names. */
-export interface Profile {
+export interface CommandProfile {
   /** The command name that messages use in their instructions. */
   readonly command: CommandName
   /**
@@ -34,7 +34,7 @@ export interface Profile {
 }
 
 /** The profile of each name. `leastwise-orchestrator` behaves as it did in the first release. */
-export const PROFILES: Readonly<Record<CommandName, Profile>> = {
+export const COMMAND_PROFILES: Readonly<Record<CommandName, CommandProfile>> = {
   leastwise: {
     command: 'leastwise',
     hasPresets: true,

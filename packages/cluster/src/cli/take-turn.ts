@@ -2,10 +2,10 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { systemFiles } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
-import { holdSocket } from '../system/listen-alone.ts'
+import { acquireSocketLock } from '../system/listen-alone.ts'
 
-const PATIENCE_MS = 30_000
-const LOOK_MS = 50
+const LOCK_TIMEOUT_MS = 30_000
+const LOCK_POLL_MS = 50
 
 /**
  * Waits until no other command changes an operator's directory. If two commands published at once, one change would be
@@ -14,22 +14,22 @@ const LOOK_MS = 50
  * @returns a function that releases the directory.
  * @throws ClusterError `ALREADY_RUNNING` if the other command does not end.
  */
-export async function takeTurn(directory: string): Promise<() => void> {
+export async function lockOperatorDirectory(directory: string): Promise<() => void> {
   const keys = join(directory, 'keys')
   // `held.path` is a short path to the open directory. So it fits the length limit of a socket, however long the real
   // path is.
   const held = await systemFiles.hold?.(keys)
   const path = join(held?.path ?? keys, 'turn.sock')
-  for (let waited = 0; waited < PATIENCE_MS; waited += LOOK_MS) {
+  for (let waited = 0; waited < LOCK_TIMEOUT_MS; waited += LOCK_POLL_MS) {
     // The command continues without the lock: a missing directory is refused later, and some file systems have no
     // sockets.
-    const leave = await holdSocket(path).catch(() => () => undefined)
+    const leave = await acquireSocketLock(path).catch(() => () => undefined)
     if (leave !== null)
       return () => {
         // This reference keeps `held` alive, since the path is valid only as long as `held` is.
         if (held !== undefined) leave()
       }
-    await pause(LOOK_MS)
+    await pause(LOCK_POLL_MS)
   }
   throw new ClusterError('ALREADY_RUNNING', 'another command still changes this directory; try again when it has ended')
 }

@@ -4,20 +4,20 @@ import { join } from 'node:path'
 import { ClusterError } from '../errors.ts'
 import { resolveManagerOptions } from '../manager/startup/manager-settings.ts'
 import { startManager } from '../manager/startup/start-manager.ts'
-import type { Given } from './flags/command.ts'
-import { postgresOptions } from './flags/postgres-flags.ts'
+import type { ParsedArguments } from './flags/command.ts'
+import { readPostgresFlags } from './flags/postgres-flags.ts'
 
 /** A replica that runs for one command. */
-export interface Visitor extends AsyncDisposable {
+export interface TemporaryReplica extends AsyncDisposable {
   /** A temporary directory that holds only the operator's socket. */
   readonly directory: string
 }
 
 /** Starts a replica that does not listen for nodes and never becomes the leader. */
-export async function visitDatabase(given: Given): Promise<Visitor> {
+export async function startTemporaryReplica(given: ParsedArguments): Promise<TemporaryReplica> {
   if (given.options['data'] !== undefined)
     throw new ClusterError('USAGE', 'a manager is named by --data or by --postgres, not by both')
-  const settings = resolveManagerOptions(postgresOptions(given))
+  const settings = resolveManagerOptions(readPostgresFlags(given))
   const directory = mkdtempSync(join(tmpdir(), 'leastwise-'))
   const remove = (): void => {
     rmSync(directory, { recursive: true, force: true })

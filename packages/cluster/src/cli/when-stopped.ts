@@ -1,15 +1,15 @@
-const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
+const STOP_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const
 
 /** Calls `say` before a signal ends this process. The process still ends by that signal. */
-export function whenStopped(say: () => void): Disposable {
+export function onStopSignal(say: () => void): Disposable {
   const release = (): void => {
-    for (const signal of SIGNALS) process.off(signal, stop)
+    for (const signal of STOP_SIGNALS) process.off(signal, stop)
   }
   const stop = (signal: NodeJS.Signals): void => {
     release()
     say()
     process.kill(process.pid, signal)
   }
-  for (const signal of SIGNALS) process.on(signal, stop)
+  for (const signal of STOP_SIGNALS) process.on(signal, stop)
   return { [Symbol.dispose]: release }
 }

@@ -33,7 +33,7 @@ export interface ManagerStatus extends StatusAnswer {
 }
 
 /** The id of the item that was removed. */
-export interface Removed {
+export interface RemovalAnswer {
   readonly id: string
 }
 
@@ -229,13 +229,13 @@ export interface TaskAnswer {
 }
 
 /** A task, with the state of its node. */
-export interface AwaitedTask extends TaskAnswer {
+export interface TaskWithNodeState extends TaskAnswer {
   /** The state of the node for which the task waits. Absent while the node is ready, and after the task has ended. */
   readonly nodeState?: Exclude<NodeAnswer['state'], 'ready'>
 }
 
 /** A task in a list. */
-export interface ListedTask extends AwaitedTask {
+export interface ListedTask extends TaskWithNodeState {
   /**
    * The host name that the task's node reports. Absent if the manager does not know it, for example after the node was
    * removed.
@@ -248,7 +248,7 @@ export interface ListedTask extends AwaitedTask {
  * line.
  */
 export interface TaskProgress {
-  readonly task: AwaitedTask
+  readonly task: TaskWithNodeState
   readonly hasEnded: boolean
   /** True if the task's node was disconnected and has reconnected. */
   readonly isBack?: boolean

@@ -46,7 +46,7 @@ export const CONDITION_KINDS: readonly Condition['kind'][] = [
  * Returns the fields that identify a condition. Two conditions with equal fields are the same condition, even if their
  * causes differ.
  */
-export function subjectOf({
+export function conditionSubject({
   kind,
   secretId,
   secret,

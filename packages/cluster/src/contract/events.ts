@@ -287,7 +287,7 @@ export type NodeAnnouncement =
 /** An announcement with its time, in epoch milliseconds. */
 type At<Announcement> = Announcement & { readonly at: number }
 
-export type PeerRefused = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
+export type PeerRefusedEvent = Extract<SharedAnnouncement, { readonly event: 'peer-refused' }>
 
 /** Replaces the events that a slow reader has missed. */
 export type Missed = At<Extract<SharedAnnouncement, { readonly event: 'missed' }>>

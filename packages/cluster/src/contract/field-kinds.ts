@@ -1,4 +1,4 @@
-import type { Wanted } from '../system/options.ts'
+import type { ExpectedType } from '../system/options.ts'
 
 /** A template in a request. Without `format`, the file name decides the format. */
 export type TemplateSource = string | { readonly text: string; readonly format?: string }
@@ -39,8 +39,8 @@ export type FieldKind = keyof FieldTypes
 /**
  * The rules for the values of one kind of field. Each function except `decode` gets a value that has the type `wanted`.
  */
-export interface KindRules<Value> {
-  readonly wanted: Wanted
+export interface FieldKindRules<Value> {
+  readonly wanted: ExpectedType
   /**
    * True if null is refused for this kind. For most kinds null is accepted, because commands of earlier releases send
    * it for a missing value.
@@ -54,7 +54,7 @@ export interface KindRules<Value> {
   readonly decode?: (sent: unknown, isInQuery: boolean) => unknown
 }
 
-function decodeJson(sent: unknown): unknown {
+function parseJsonOrKeep(sent: unknown): unknown {
   try {
     return JSON.parse(String(sent))
   } catch {
@@ -62,26 +62,26 @@ function decodeJson(sent: unknown): unknown {
   }
 }
 
-const WHOLE_NUMBER: KindRules<number> = {
+const WHOLE_NUMBER_RULES: FieldKindRules<number> = {
   wanted: 'a whole number',
   decode: (sent, isInQuery) => (isInQuery && /^\d{1,15}$/.test(String(sent)) ? Number(sent) : sent),
 }
 
-export const KINDS: { readonly [Kind in FieldKind]: KindRules<FieldTypes[Kind]> } = {
+export const KINDS: { readonly [Kind in FieldKind]: FieldKindRules<FieldTypes[Kind]> } = {
   boolean: {
     wanted: 'true or false',
     // A false value is not sent, because a manager of an earlier release may not know the field.
     encode: (value) => (value ? true : undefined),
-    decode: (sent, isInQuery) => (isInQuery ? decodeJson(sent) : sent),
+    decode: (sent, isInQuery) => (isInQuery ? parseJsonOrKeep(sent) : sent),
   },
   bytes: {
     wanted: 'a string or bytes',
     copy: (value) => (typeof value === 'string' ? new TextEncoder().encode(value) : Uint8Array.from(value)),
   },
-  count: WHOLE_NUMBER,
-  duration: WHOLE_NUMBER,
+  count: WHOLE_NUMBER_RULES,
+  duration: WHOLE_NUMBER_RULES,
   id: { wanted: 'an id', refusesNull: true },
-  integer: WHOLE_NUMBER,
+  integer: WHOLE_NUMBER_RULES,
   json: { wanted: 'JSON', refusesNull: true },
   key: {
     wanted: 'bytes',
@@ -93,7 +93,7 @@ export const KINDS: { readonly [Kind in FieldKind]: KindRules<FieldTypes[Kind]> 
     refusesNull: true,
     copy: (value) => ({ ...value }),
     encode: (value) => JSON.stringify(value),
-    decode: decodeJson,
+    decode: parseJsonOrKeep,
   },
   name: { wanted: 'a name or id', refusesNull: true },
   names: { wanted: 'a string or a list of strings', copy: (value) => [value].flat().join(','), encode: String },

@@ -7,7 +7,7 @@ export type Grantee =
  * The prefix of a reader id, which identifies one run of a node that reads secrets. No id of a task or a secret has
  * this prefix.
  */
-export const READER_PREFIX = 'leastwise-reader-'
+export const READER_ID_PREFIX = 'leastwise-reader-'
 
 /** The label of a node's description that holds its reader id. */
 export const READER_LABEL = 'leastwise.reader'
@@ -16,7 +16,7 @@ export const READER_LABEL = 'leastwise.reader'
  * Returns the id under which a value is sent to a node that reads it without a task. The node's reports use this id in
  * place of a task id.
  */
-export const idForReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
+export const valueIdForReader = (readerId: string, secretId: string): string => `${readerId}.${secretId}`
 
 /**
  * The most secrets that one node may read without a task. It limits the size of the log entry that ends all these

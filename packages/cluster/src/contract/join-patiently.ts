@@ -1,11 +1,11 @@
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey, type JoinOptions, joinCluster } from '@leastwise/swarm/node'
-import { codeOf } from '../errors.ts'
+import { errorCodeOf } from '../errors.ts'
 
-const PAUSE_MS = 2000
+const JOIN_RETRY_PAUSE_MS = 2000
 
 /** The options with which a first join waits for a manager that is not running yet. */
-export interface JoinWait {
+export interface JoinWaitOptions {
   readonly waitForManagerMs?: number | undefined
   /** Returns the current addresses of managers. It is called before each further round of attempts. */
   readonly findManagers?: (() => readonly string[]) | undefined
@@ -15,9 +15,9 @@ export interface JoinWait {
  * Joins as `joinCluster` does, and starts further rounds of attempts while no manager can be reached and time is left.
  * All rounds use one key, so a lost answer does not use up the token twice.
  */
-export async function joinPatiently(
+export async function joinWithRetries(
   options: JoinOptions,
-  { waitForManagerMs = 0, findManagers }: JoinWait,
+  { waitForManagerMs = 0, findManagers }: JoinWaitOptions,
 ): Promise<NodeCredentials> {
   if (waitForManagerMs === 0) return await joinCluster(options)
   const { clock, signal, pendingKey = await createPendingKey() } = options
@@ -26,10 +26,10 @@ export async function joinPatiently(
     try {
       return await joinCluster({ ...options, addresses, pendingKey })
     } catch (error) {
-      if (codeOf(error) !== 'MANAGER_UNREACHABLE' || clock.now() >= until) throw error
+      if (errorCodeOf(error) !== 'MANAGER_UNREACHABLE' || clock.now() >= until) throw error
     }
-    options.onFailed?.({ code: 'MANAGER_UNREACHABLE', address: addresses.join(), retryInMs: PAUSE_MS })
-    await clock.sleep(PAUSE_MS, { signal })
+    options.onFailed?.({ code: 'MANAGER_UNREACHABLE', address: addresses.join(), retryInMs: JOIN_RETRY_PAUSE_MS })
+    await clock.sleep(JOIN_RETRY_PAUSE_MS, { signal })
     const [first, ...others] = findManagers?.() ?? []
     if (first !== undefined) addresses = [first, ...others]
   }

@@ -5,7 +5,7 @@ export const VERSION_LABEL = 'leastwise.version'
  * The label that lists the zones and services to which the task's secrets are restricted. It is a JSON list with one
  * entry for each restricted secret.
  */
-export const REACH_LABEL = 'leastwise.reach'
+export const RESTRICTIONS_LABEL = 'leastwise.reach'
 
 /** The label that holds a task's `spec`. Docker engines ignore it. */
 export const SPEC_LABEL = 'leastwise.spec'
@@ -23,4 +23,4 @@ export const SIGNAL_LABEL = 'leastwise.signal'
  * A special secret id for a `wiped` report. It means every version of every secret. Managers before release 0.3 ignore
  * it.
  */
-export const ALL_SECRETS = 'all'
+export const ALL_SECRETS_ID = 'all'

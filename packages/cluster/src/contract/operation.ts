@@ -1,7 +1,7 @@
 import type { FieldKind, FieldTypes } from './field-kinds.ts'
 
 /** One field of an operation, with its names in a request and on the command line. */
-export interface Field {
+export interface OperationField {
   readonly kind: FieldKind
   readonly optional?: true
   /**
@@ -28,14 +28,14 @@ export interface Field {
   readonly zero?: RegExp
 }
 
-type KindOf<Value> = {
+type FieldKindOfType<Value> = {
   [Kind in FieldKind]: [FieldTypes[Kind], Value] extends [Value, FieldTypes[Kind]] ? Kind : never
 }[FieldKind]
 
 /** The compiler checks that each property of the input has a field of a matching kind. */
-export type Fields<Input> = {
-  readonly [Name in keyof Input]-?: Field & {
-    readonly kind: KindOf<Exclude<Input[Name], undefined>>
+export type OperationFields<Input> = {
+  readonly [Name in keyof Input]-?: OperationField & {
+    readonly kind: FieldKindOfType<Exclude<Input[Name], undefined>>
   } & (object extends Pick<Input, Name> ? { readonly optional: true } : { readonly optional?: never })
 }
 
@@ -69,23 +69,23 @@ export interface AnyOperation {
 /**
  * The definition of an operation. The validation, the wire form, the flags and the reference page are derived from it.
  */
-export interface Operation<Input, Answer> extends AnyOperation {
-  readonly fields: Fields<Input>
+export interface OperationDefinition<Input, Answer> extends AnyOperation {
+  readonly fields: OperationFields<Input>
   /** Checks the fields of a method against each other. It throws a `TypeError`. */
   readonly validate?: (input: Input) => void
   /** This field is never set. It only declares the type of the answer, or of each part of a streamed answer. */
   readonly answer?: Answer
 }
 
-export interface Call<Input, Answer> extends Operation<Input, Answer> {
+export interface CallOperation<Input, Answer> extends OperationDefinition<Input, Answer> {
   readonly form: 'call'
 }
 
-export interface Read<Input, Answer> extends Operation<Input, Answer> {
+export interface ReadOperation<Input, Answer> extends OperationDefinition<Input, Answer> {
   readonly form: 'read'
 }
 
-export interface Stream<Input, Part> extends Operation<Input, Part> {
+export interface StreamOperation<Input, Part> extends OperationDefinition<Input, Part> {
   readonly form: 'stream'
 }
 
@@ -97,18 +97,18 @@ export interface ListInput {
   readonly after?: string
 }
 
-export interface List<Filter, Item> extends Operation<ListInput, readonly Item[]> {
+export interface ListOperation<Filter, Item> extends OperationDefinition<ListInput, readonly Item[]> {
   readonly form: 'list'
   readonly filters: readonly (keyof Filter & string)[]
 }
 
 /** The input of an operation without fields, and the filter of a list without filters. */
-export type None = object
+export type NoFields = object
 
 /**
  * The input in the form that a handler receives. A secret's value is a copy in bytes, which the handler's caller wipes.
  */
-export type Received<Input> = {
+export type HandlerInput<Input> = {
   readonly [Name in keyof Input]: unknown extends Input[Name]
     ? unknown
     : Uint8Array extends Input[Name]
@@ -117,9 +117,9 @@ export type Received<Input> = {
 }
 
 /** Defines an operation that returns a list. Commands of earlier releases send `after` and `filters` for every list. */
-export const list = <Filter, Item>(
-  definition: Pick<List<Filter, Item>, 'filters' | 'method' | 'path'>,
-): List<Filter, Item> => ({
+export const defineListOperation = <Filter, Item>(
+  definition: Pick<ListOperation<Filter, Item>, 'filters' | 'method' | 'path'>,
+): ListOperation<Filter, Item> => ({
   ...definition,
   form: 'list',
   fields: {
@@ -137,5 +137,7 @@ export const list = <Filter, Item>(
   },
 })
 
-export const fieldsOf = ({ fields }: AnyOperation): readonly (readonly [name: string, field: Field])[] =>
-  Object.entries(fields as Readonly<Record<string, Field>>)
+export const listOperationFields = ({
+  fields,
+}: AnyOperation): readonly (readonly [name: string, field: OperationField])[] =>
+  Object.entries(fields as Readonly<Record<string, OperationField>>)

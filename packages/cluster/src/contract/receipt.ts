@@ -34,17 +34,17 @@ export interface Receipt {
 }
 
 /** The value of the hash chain before the first receipt. */
-export const NO_CHAIN: string = '0'.repeat(64)
+export const INITIAL_CHAIN_HASH: string = '0'.repeat(64)
 
 /**
  * Returns the next value of the hash chain, in hexadecimal. It is computed from the previous value and the receipt's
  * JSON line.
  */
-export const chainedHash = (before: string, line: string): string =>
+export const nextChainHash = (before: string, line: string): string =>
   Buffer.from(systemDigest.sha256(Buffer.from(`${before}\n${line}`))).toString('hex')
 
 /** The first line of a file of receipts. */
-export interface ReceiptsHead {
+export interface ReceiptsFileHeader {
   readonly clusterId: string
   /** The number of the first receipt. */
   readonly first: number
@@ -53,7 +53,7 @@ export interface ReceiptsHead {
 }
 
 /** The last line of a file of receipts. */
-export interface ReceiptsSeal {
+export interface ReceiptsFileSignature {
   readonly signedAt: number
   /** The number of the last receipt. */
   readonly last: number
@@ -66,7 +66,7 @@ export interface ReceiptsSeal {
 }
 
 /** The verified facts of a valid file of receipts. */
-export interface ReceiptsCheck extends ReceiptsHead, Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'> {
+export interface ReceiptsCheck extends ReceiptsFileHeader, Pick<ReceiptsFileSignature, 'hash' | 'last' | 'signedAt'> {
   /** The manager that signed the file. */
   readonly managerId: string
 }

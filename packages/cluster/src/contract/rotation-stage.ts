@@ -14,22 +14,22 @@ export interface RotationStage {
 /**
  * Follows rollbacks back to the version that first had this value. Returns `version` itself if there was no rollback.
  */
-export function originOf(versions: readonly SecretVersion[], version: number): number {
+export function findOriginalVersion(versions: readonly SecretVersion[], version: number): number {
   const from = versions.find(({ valueVersion }) => valueVersion === version)?.from
-  return from === undefined ? version : originOf(versions, from)
+  return from === undefined ? version : findOriginalVersion(versions, from)
 }
 
 /**
  * Returns the stage of a rotation; null if the secret is not being rotated. The direction is derived from the stored
  * versions: a rotation is being undone if its version was copied from an older version.
  */
-export function stageOf(versions: readonly SecretVersion[]): RotationStage | null {
+export function findRotationStage(versions: readonly SecretVersion[]): RotationStage | null {
   const numberOf = (wanted: SecretVersion['state']): number | null =>
     versions.find(({ state }) => state === wanted)?.valueVersion ?? null
   const [next, current, previous] = [numberOf('next'), numberOf('current') ?? 0, numberOf('previous')]
   if (next !== null) return { step: 'offered', version: next, former: current, isBack: false }
   if (previous === null) return null
-  const isBack = originOf(versions, current) < originOf(versions, previous)
+  const isBack = findOriginalVersion(versions, current) < findOriginalVersion(versions, previous)
   return { step: 'switched', version: current, former: previous, isBack }
 }
 
@@ -37,14 +37,14 @@ export function stageOf(versions: readonly SecretVersion[]): RotationStage | nul
  * Returns the erased version if the last change of a secret was undone; otherwise null. @param versions - Sorted with
  * the newest first.
  */
-export function undoneVersion([newest, before]: readonly SecretVersion[]): number | null {
+export function findUndoneVersion([newest, before]: readonly SecretVersion[]): number | null {
   if (newest?.state === 'retired') return newest.valueVersion
   const isUndone = newest?.from !== undefined && before?.state === 'retired' && newest.from !== before.valueVersion
   return isUndone ? before.valueVersion : null
 }
 
 /** A task or a node that a step of a rotation waits for. */
-export interface AwaitedReader {
+export interface TaskAwaitedByRotation {
   readonly taskId: string
   readonly nodeId: string
   /** Present if a node reads the secret without a task. `taskId` is then the id of the node. */
@@ -59,7 +59,7 @@ export interface AwaitedReader {
 
 /** A rotation in progress. The secret has two valid values until the rotation ends. */
 export interface SecretRotation extends RotationStage {
-  readonly waitsFor: readonly AwaitedReader[]
+  readonly waitsFor: readonly TaskAwaitedByRotation[]
 }
 
 /** How a rotation has ended. */

@@ -2,7 +2,7 @@ import { constants } from 'node:os'
 import { ClusterError } from '../errors.ts'
 
 /** The signals that no program can catch. */
-const DEAF: ReadonlySet<string> = new Set(['SIGKILL', 'SIGSTOP'])
+const UNCATCHABLE_SIGNALS: ReadonlySet<string> = new Set(['SIGKILL', 'SIGSTOP'])
 
 /**
  * Parses the name of a signal, with or without the prefix `SIG`.
@@ -11,7 +11,7 @@ const DEAF: ReadonlySet<string> = new Set(['SIGKILL', 'SIGSTOP'])
  */
 export function parseSignal(text: string): NodeJS.Signals {
   const name = text.startsWith('SIG') ? text : `SIG${text}`
-  if (Object.hasOwn(constants.signals, name) && !DEAF.has(name)) return name as NodeJS.Signals
+  if (Object.hasOwn(constants.signals, name) && !UNCATCHABLE_SIGNALS.has(name)) return name as NodeJS.Signals
   throw new ClusterError(
     'TASK_INVALID',
     'a program cannot handle the signal that was given for new secrets; use HUP, USR1 or another one that the program knows',

@@ -1,12 +1,12 @@
 /** The status message of a task whose worker is stopping. That worker accepts no new tasks. */
-export const WORKER_STOPS = 'the worker stops'
+export const WORKER_STOPPING_MESSAGE = 'the worker stops'
 
 /** Part of the error of a task that failed because its worker was stopped. */
-export const WHEN_STOPPED = 'when its worker was stopped'
+export const WORKER_STOPPED_ERROR_TEXT = 'when its worker was stopped'
 
 /** Workers and managers keep at most this many characters of a task's message. */
 export const MAX_MESSAGE_CHARS = 512
 
 /** Truncates a task's message to the limit, without splitting a character. */
-export const cutMessage = (message: string): string =>
+export const truncateTaskMessage = (message: string): string =>
   message.slice(0, MAX_MESSAGE_CHARS).replace(/[\uD800-\uDBFF]$/, '')

@@ -16,4 +16,4 @@ export const MAX_REMOVE_AFTER_MS: number = 366 * DAY_MS
  * expires, so a short lifetime keeps the list of evictions short.
  */
 // Limit (Certificates): lifetime of a temporary node's certificate | $, or the cluster's lifetime if that is shorter | the node renews it
-export const TEMPORARY_LIFETIME_MS: number = DAY_MS
+export const TEMPORARY_CERTIFICATE_LIFETIME_MS: number = DAY_MS

@@ -8,10 +8,10 @@ import {
   openManagerLink,
 } from '@leastwise/swarm/node'
 import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 
 /** Options for checking the join token of a node or manager that already has an identity. */
-export interface UnusedToken extends LinkOptions {
+export interface UnusedTokenOptions extends LinkOptions {
   /** Throws if there is no token. */
   readonly token: () => string
   /** The addresses that were given with the token. */
@@ -29,10 +29,10 @@ export interface UnusedToken extends LinkOptions {
 const START_WAIT_MS = 2000
 /** The pause between attempts while no manager answers. It doubles from this value up to the next constant. */
 const FIRST_PAUSE_MS = 1000
-const LAST_PAUSE_MS = 60_000
+const MAX_PAUSE_MS = 60_000
 
 /** Returns null for a missing or invalid token. That is not an error, because the node needs no token. */
-function readToken({ token }: UnusedToken): ParsedJoinToken | null {
+function tryReadToken({ token }: UnusedTokenOptions): ParsedJoinToken | null {
   try {
     return parseJoinToken(token())
   } catch {
@@ -40,20 +40,24 @@ function readToken({ token }: UnusedToken): ParsedJoinToken | null {
   }
 }
 
-function namesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedToken): boolean {
+function tokenNamesKnownRoot({ trustDigest }: ParsedJoinToken, { trustBundle }: UnusedTokenOptions): boolean {
   const bundles = [trustBundle, ...parseTrustBundle(trustBundle).roots.map(({ pem }) => Buffer.from(pem))]
   return bundles.some((bundle) => Buffer.compare(trustDigest, trustDigestOf(bundle, systemDigest)) === 0)
 }
 
 /** Whether the server at an address authenticates as a manager under `trust`; null if the server does not answer. */
-async function isProven(address: string, trust: LinkTrust, given: UnusedToken): Promise<boolean | null> {
+async function isVerifiedManager(
+  address: string,
+  trust: LinkTrust,
+  given: UnusedTokenOptions,
+): Promise<boolean | null> {
   const done = new AbortController()
   try {
     using link = (given.openLink ?? openManagerLink)(address, trust)
     const late = given.clock.sleep(CALL_TIMEOUT_MS, { signal: AbortSignal.any([given.signal, done.signal]) })
     return await Promise.race([Promise.resolve(link.open?.()).then(() => true), late.then(() => null)])
   } catch (error) {
-    return codeOf(error) === 'MANAGER_UNTRUSTED' ? false : null
+    return errorCodeOf(error) === 'MANAGER_UNTRUSTED' ? false : null
   } finally {
     done.abort()
   }
@@ -63,23 +67,32 @@ async function isProven(address: string, trust: LinkTrust, given: UnusedToken): 
  * Finds out whether the manager at an address belongs to this node's cluster or to the token's cluster. Returns null if
  * neither can be verified.
  */
-async function clusterAt(address: string, token: string, given: UnusedToken): Promise<'own' | 'token' | null> {
+async function identifyClusterAt(
+  address: string,
+  token: string,
+  given: UnusedTokenOptions,
+): Promise<'own' | 'token' | null> {
   const { clusterId, trustBundle, clock, signal, openLink = openManagerLink } = given
   const isOwn = async (): Promise<boolean | null> =>
-    await isProven(address, { kind: 'bundle', trustBundle, clusterId }, given)
+    await isVerifiedManager(address, { kind: 'bundle', trustBundle, clusterId }, given)
   const before = await isOwn()
   if (before !== false) return before === null ? null : 'own'
   const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink }).catch(() => null)
   // Any server can send the trust bundle. Only a manager of the token's cluster has a certificate that chains to it.
-  if (bundle === null || (await isProven(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true)
+  if (
+    bundle === null ||
+    (await isVerifiedManager(address, { kind: 'bundle', trustBundle: bundle.pem }, given)) !== true
+  )
     return null
   // A manager of this cluster may have replaced an expired certificate meanwhile.
   return (await isOwn()) === false ? 'token' : null
 }
 
 /** Asks the managers which cluster they belong to. Returns false if no manager has given a verified answer. */
-async function askManagers(token: string, given: UnusedToken): Promise<boolean> {
-  const found = await Promise.all(given.addresses.map(async (address) => await clusterAt(address, token, given)))
+async function checkTokenWithManagers(token: string, given: UnusedTokenOptions): Promise<boolean> {
+  const found = await Promise.all(
+    given.addresses.map(async (address) => await identifyClusterAt(address, token, given)),
+  )
   if (found.includes('own') || given.signal.aborted) return true
   if (!found.includes('token')) return false
   given.refuse(
@@ -98,23 +111,23 @@ async function askManagers(token: string, given: UnusedToken): Promise<boolean> 
  * @returns A function that reports the token if it was not reported yet. That is needed because two clusters on one CA
  * have the same root.
  */
-export async function checkUnusedToken(given: UnusedToken): Promise<() => void> {
+export async function checkUnusedToken(given: UnusedTokenOptions): Promise<() => void> {
   const { clusterId, announce, clock, signal } = given
-  const parsed = readToken(given)
+  const parsed = tryReadToken(given)
   let isDue = parsed !== null
   const report = (): void => {
     if (isDue) announce({ event: 'token-unused', clusterId })
     isDue = false
   }
-  if (parsed === null || namesKnownRoot(parsed, given)) return report
+  if (parsed === null || tokenNamesKnownRoot(parsed, given)) return report
   report()
   const { token } = parsed
-  const first = askManagers(token, given)
+  const first = checkTokenWithManagers(token, given)
   const keepAsking = async (): Promise<void> => {
     let pauseMs = FIRST_PAUSE_MS
-    for (let isKnown = await first; !isKnown; isKnown = await askManagers(token, given)) {
+    for (let isKnown = await first; !isKnown; isKnown = await checkTokenWithManagers(token, given)) {
       await clock.sleep(pauseMs, { signal })
-      pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)
+      pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
     }
   }
   // This promise rejects only when the signal aborts.

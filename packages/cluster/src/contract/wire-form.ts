@@ -1,7 +1,7 @@
 import { ClusterError } from '../errors.ts'
-import { isWanted } from '../system/options.ts'
-import { KINDS, type KindRules } from './field-kinds.ts'
-import { type AnyOperation, fieldsOf, type Operation, type Received } from './operation.ts'
+import { hasExpectedType } from '../system/options.ts'
+import { type FieldKindRules, KINDS } from './field-kinds.ts'
+import { type AnyOperation, type HandlerInput, listOperationFields, type OperationDefinition } from './operation.ts'
 
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 export const MAX_BODY_BYTES: number = 1024 * 1024
@@ -23,43 +23,47 @@ export interface OperatorRequest {
   readonly isLocal: boolean
 }
 
-/** Answers a request, with plain data or with {@link Parts}. */
-export type Responder = (request: OperatorRequest) => unknown
+/** Answers a request, with plain data or with {@link StreamedAnswer}. */
+export type RequestResponder = (request: OperatorRequest) => unknown
 
 /**
  * An answer that is streamed part by part, until it ends or the signal aborts. No other kind of answer is a function.
  */
-export type Parts<Part = unknown> = (signal: AbortSignal) => AsyncIterable<Part> | Iterable<Part>
+export type StreamedAnswer<Part = unknown> = (signal: AbortSignal) => AsyncIterable<Part> | Iterable<Part>
 
-export const isInParts = (answer: unknown): answer is Parts => typeof answer === 'function'
+export const isStreamedAnswer = (answer: unknown): answer is StreamedAnswer => typeof answer === 'function'
 
-const takesBytes = (operation: AnyOperation): boolean => fieldsOf(operation).some(([, { kind }]) => kind === 'bytes')
+const hasBytesField = (operation: AnyOperation): boolean =>
+  listOperationFields(operation).some(([, { kind }]) => kind === 'bytes')
 
 /** Converts the input of an operation to its request. */
-export function encodeRequest<Input>(operation: Operation<Input, unknown>, input: Received<Input>): OperatorCall {
+export function encodeRequest<Input>(
+  operation: OperationDefinition<Input, unknown>,
+  input: HandlerInput<Input>,
+): OperatorCall {
   const { path } = operation
   const sent: Record<string, unknown> = {}
   let bytes: unknown = new Uint8Array(0)
-  for (const [name, { kind, wire = name }] of fieldsOf(operation)) {
+  for (const [name, { kind, wire = name }] of listOperationFields(operation)) {
     const value: unknown = Reflect.get(input, name)
     if (value === undefined) continue
-    const { encode } = KINDS[kind] as KindRules<unknown>
+    const { encode } = KINDS[kind] as FieldKindRules<unknown>
     if (kind === 'bytes') bytes = value
     else sent[wire] = encode === undefined ? value : encode(value)
   }
-  if (operation.inQuery !== true && !takesBytes(operation)) return { path, body: sent }
+  if (operation.inQuery !== true && !hasBytesField(operation)) return { path, body: sent }
   const given = Object.entries(sent as Record<string, boolean | number | string | undefined>)
   const query = Object.fromEntries(
     given.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])),
   )
-  return takesBytes(operation) ? { path, query, body: bytes as Uint8Array } : { path, query }
+  return hasBytesField(operation) ? { path, query, body: bytes as Uint8Array } : { path, query }
 }
 
 function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
   if (bytes.length === 0) return new Map()
   try {
     const value: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
-    if (isWanted(value, 'an object')) return new Map(Object.entries(value as object))
+    if (hasExpectedType(value, 'an object')) return new Map(Object.entries(value as object))
   } catch {
     // The error below covers this case. It does not repeat the request's content.
   }
@@ -67,16 +71,16 @@ function parseBody(bytes: Uint8Array): ReadonlyMap<string, unknown> {
 }
 
 /** Matches field names that are safe to repeat in an error message. Any other string may be a misplaced secret. */
-const FIELD_NAME = /^[A-Za-z]{1,24}$/
+const FIELD_NAME_PATTERN = /^[A-Za-z]{1,24}$/
 
 /**
  * Refuses a field that the operation does not know. Such a field often sets a limit, which would otherwise be silently
  * ignored.
  */
-function refuseUnknown(place: string, given: Iterable<string>, known: readonly string[]): void {
+function refuseUnknownFields(place: string, given: Iterable<string>, known: readonly string[]): void {
   for (const name of given) {
     if (known.includes(name)) continue
-    const field = FIELD_NAME.test(name) ? `no field ${name}` : 'no such field'
+    const field = FIELD_NAME_PATTERN.test(name) ? `no field ${name}` : 'no such field'
     const remedy = known.length === 0 ? 'leave it out' : `its fields are ${known.join(', ')}`
     throw new ClusterError('USAGE', `the ${place} has ${field}; ${remedy}`)
   }
@@ -88,21 +92,21 @@ function refuseUnknown(place: string, given: Iterable<string>, known: readonly s
  * @throws ClusterError `USAGE`, `OPERATOR_REFUSED`
  */
 export function decodeRequest<Input>(
-  operation: Operation<Input, unknown>,
+  operation: OperationDefinition<Input, unknown>,
   { query, bytes, isLocal }: OperatorRequest,
-): Received<Input> {
+): HandlerInput<Input> {
   const { path } = operation
   if (operation.isLocalOnly === true && !isLocal)
     throw new ClusterError('OPERATOR_REFUSED', "this writes a file of the manager's machine; run the command there")
-  const fields = fieldsOf(operation)
+  const fields = listOperationFields(operation)
   const known = fields.flatMap(([name, { kind, wire = name }]) => (kind === 'bytes' ? [] : [wire]))
-  const isInQuery = operation.inQuery === true || takesBytes(operation)
+  const isInQuery = operation.inQuery === true || hasBytesField(operation)
   const inQuery = new Map(query)
-  refuseUnknown(`query of ${path}`, inQuery.keys(), isInQuery ? known : [])
+  refuseUnknownFields(`query of ${path}`, inQuery.keys(), isInQuery ? known : [])
   if (inQuery.size < query.size)
     throw new ClusterError('USAGE', `the query of ${path} has a field twice; give each field once`)
-  const inBody = takesBytes(operation) ? new Map<string, unknown>() : parseBody(bytes)
-  refuseUnknown(`body of ${path}`, inBody.keys(), isInQuery ? [] : known)
+  const inBody = hasBytesField(operation) ? new Map<string, unknown>() : parseBody(bytes)
+  refuseUnknownFields(`body of ${path}`, inBody.keys(), isInQuery ? [] : known)
 
   const input: Record<string, unknown> = {}
   for (const [name, { kind, optional, wire = name }] of fields) {
@@ -113,8 +117,8 @@ export function decodeRequest<Input>(
       continue
     }
     input[name] = decode === undefined ? sent : decode(sent, isInQuery)
-    if (!isWanted(input[name], wanted))
+    if (!hasExpectedType(input[name], wanted))
       throw new ClusterError('USAGE', `the field ${wire} of ${path} has to be ${wanted}`)
   }
-  return input as Received<Input>
+  return input as HandlerInput<Input>
 }

@@ -12,9 +12,9 @@ export interface EventCount {
  * At most this many combinations of event kind and code are counted separately. An application may refuse peers with
  * its own codes, so peers can influence the number of codes.
  */
-const MAX_PAIRS = 1000
-const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
-const ANY_OTHER = 'OTHER'
+const MAX_EVENT_COUNTERS = 1000
+const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
+const OVERFLOW_CODE = 'OTHER'
 
 /** Counts events by kind and code. */
 export function createEventCounts(): {
@@ -25,7 +25,7 @@ export function createEventCounts(): {
   const codeIn = ({ event, code }: Announcement): string | null => {
     if (typeof code !== 'string') return null
     const isKnown = counts.has(`${event} ${code}`)
-    return CODE.test(code) && (isKnown || counts.size < MAX_PAIRS) ? code : ANY_OTHER
+    return ERROR_CODE_PATTERN.test(code) && (isKnown || counts.size < MAX_EVENT_COUNTERS) ? code : OVERFLOW_CODE
   }
   return {
     add: (told) => {

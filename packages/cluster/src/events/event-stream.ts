@@ -1,14 +1,14 @@
 import { channel } from 'node:diagnostics_channel'
 import type { Announcement, Missed } from '../contract/events.ts'
-import { knownOptions } from '../system/options.ts'
+import { validateOptions } from '../system/options.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { createEventCounts, type EventCount } from './event-counts.ts'
-import { tell } from './listener.ts'
+import { callListener } from './listener.ts'
 
 /** How many events are kept for readers that start late or are slow. */
-export const KEPT_EVENTS = 1000
+export const MAX_BUFFERED_EVENTS = 1000
 /** The limit on the total size of the buffered events, in characters. */
-export const KEPT_CHARS: number = 1024 * 1024
+export const MAX_BUFFERED_CHARS: number = 1024 * 1024
 
 /** The events of one manager or node. All readers share the kept events, so a slow reader needs no extra memory. */
 export interface EventStream<Told extends Announcement> {
@@ -89,13 +89,13 @@ export function createEventStream<Told extends Announcement>(
       tally(event.event, 1)
       total += 1
       chars += size
-      while (kept.length > KEPT_EVENTS || chars > KEPT_CHARS) makeRoom(event.event)
+      while (kept.length > MAX_BUFFERED_EVENTS || chars > MAX_BUFFERED_CHARS) makeRoom(event.event)
       wakeAll()
       subscribed.publish(event)
-      tell(onEvent, event)
+      callListener(onEvent, event)
     },
     read: (options = {}) =>
-      read(knownOptions('events', options, { signal: 'an AbortSignal?' }).signal ?? new AbortController().signal),
+      read(validateOptions('events', options, { signal: 'an AbortSignal?' }).signal ?? new AbortController().signal),
     recent: () => kept.map(({ event }) => event),
     counts: counts.all,
     close: () => {

@@ -4,10 +4,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { socketAddress } from '@leastwise/base/node'
 import type { ListPage } from '../contract/answers.ts'
 import { MAX_BODY_BYTES, type OperatorCall } from '../contract/wire-form.ts'
-import { asError, ClusterError, codeOf } from '../errors.ts'
+import { asError, ClusterError, errorCodeOf } from '../errors.ts'
 import { isUrl, parseAddress } from '../system/address.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
-import { operatorSocket } from '../system/socket-paths.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
+import { operatorSocketPath } from '../system/socket-paths.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
 /** An error that the manager sent back, with its code. */
@@ -22,7 +22,7 @@ export class RefusedError extends Error {
 }
 
 /** A call whose answer comes part by part. */
-export interface PartsCall extends OperatorCall {
+export interface StreamingCall extends OperatorCall {
   readonly inParts: true
 }
 
@@ -38,14 +38,14 @@ export interface ListCall {
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
 /** The connection fails if a remote peer has not authenticated as a manager within this time. */
-const CONNECT_MS = 10_000
+const CONNECT_TIMEOUT_MS = 10_000
 
 class ConnectTimeoutError extends Error {
   readonly code = 'ETIMEDOUT'
 }
 
-function notRunning(error: unknown, dataDirectory: string): unknown {
-  const code = codeOf(error)
+function toNotRunningError(error: unknown, dataDirectory: string): unknown {
+  const code = errorCodeOf(error)
   if (code === 'ECONNRESET' || code === 'EPIPE')
     return new ClusterError(
       'ANSWER_LOST',
@@ -64,19 +64,19 @@ function notRunning(error: unknown, dataDirectory: string): unknown {
       )
 }
 
-interface Route {
+interface ManagerRoute {
   readonly send: typeof request
   readonly where: RequestOptions
   /** Turns a connection error into the error for the caller. */
   readonly failure: (error: unknown) => unknown
 }
 
-async function routeTo(target: string | RemoteManager): Promise<Route> {
+async function resolveManagerRoute(target: string | RemoteManager): Promise<ManagerRoute> {
   if (typeof target === 'string')
     return {
       send: request,
-      where: { socketPath: socketAddress(operatorSocket(target)) },
-      failure: (error) => notRunning(error, target),
+      where: { socketPath: socketAddress(operatorSocketPath(target)) },
+      failure: (error) => toNotRunningError(error, target),
     }
   checkArgument('callManager', 'target', target, 'an object')
   // Without an address Node would connect to the web server on this machine.
@@ -86,29 +86,30 @@ async function routeTo(target: string | RemoteManager): Promise<Route> {
   checkArgument('callManager', 'address', address, 'an address { host, port }')
   checkArgument('callManager', 'identity', target.identity, 'an object')
   // These modules load lazily, since most commands are local and do not need them.
-  const [{ request: send }, { remoteFailure, remoteOptions, tunnelOptions }] = await Promise.all([
+  const [{ request: send }, { toRemoteError, remoteRequestOptions, tunnelRequestOptions }] = await Promise.all([
     import('node:https'),
     import('./remote-manager.ts'),
   ])
   const remote = { ...target, address }
-  const where = address.url === undefined ? remoteOptions(remote) : await tunnelOptions(remote, address.url)
-  return { send, where, failure: (error) => remoteFailure(error, remote) }
+  const where =
+    address.url === undefined ? remoteRequestOptions(remote) : await tunnelRequestOptions(remote, address.url)
+  return { send, where, failure: (error) => toRemoteError(error, remote) }
 }
 
-interface Answered {
+interface ResponseBody {
   readonly answer?: unknown
   readonly error?: { readonly code: string; readonly message: string }
 }
 
 /** Node's HTTP server sends this status itself, without a body. */
-const HEADER_TOO_LARGE = 431
+const HTTP_HEADER_TOO_LARGE = 431
 
 function readAnswer({ status, text }: { readonly status: number; readonly text: string }): unknown {
-  if (status === HEADER_TOO_LARGE)
+  if (status === HTTP_HEADER_TOO_LARGE)
     throw new ClusterError('INPUT_TOO_LARGE', 'the labels are larger than this manager takes; shorten them')
-  let answered: Answered
+  let answered: ResponseBody
   try {
-    answered = JSON.parse(text) as Answered
+    answered = JSON.parse(text) as ResponseBody
   } catch (error) {
     throw new ClusterError(
       'ANSWER_LOST',
@@ -120,30 +121,38 @@ function readAnswer({ status, text }: { readonly status: number; readonly text: 
   return answered.answer
 }
 
-interface Answering {
+interface PendingResponse {
   readonly response: IncomingMessage
-  readonly failure: Route['failure']
+  readonly failure: ManagerRoute['failure']
 }
 
 /** The request reports an error of its socket. After the response, a write that was still under way can fail, too. */
 const ignoreError = (): void => undefined
 
 /** Sends `call`, and resolves when the response begins. It waits while the manager's socket takes no more connections. */
-async function begin(target: string | RemoteManager, call: OperatorCall, signal?: AbortSignal): Promise<Answering> {
-  const until = Date.now() + CONNECT_MS
+async function sendRequest(
+  target: string | RemoteManager,
+  call: OperatorCall,
+  signal?: AbortSignal,
+): Promise<PendingResponse> {
+  const until = Date.now() + CONNECT_TIMEOUT_MS
   for (;;) {
     try {
       return await sendOnce(target, call, signal)
     } catch (error) {
-      if (codeOf(error) !== 'EAGAIN' || typeof target !== 'string') throw error
+      if (errorCodeOf(error) !== 'EAGAIN' || typeof target !== 'string') throw error
       if (Date.now() > until)
         throw new ClusterError('MANAGER_NOT_RUNNING', `the manager in ${target} takes no connections; it may be frozen`)
     }
-    await pause(AGAIN_MS)
+    await pause(RETRY_PAUSE_MS)
   }
 }
 
-async function sendOnce(target: string | RemoteManager, call: OperatorCall, signal?: AbortSignal): Promise<Answering> {
+async function sendOnce(
+  target: string | RemoteManager,
+  call: OperatorCall,
+  signal?: AbortSignal,
+): Promise<PendingResponse> {
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
   const body = raw ? Buffer.from(call.body) : Buffer.from(JSON.stringify(call.body ?? {}))
@@ -151,7 +160,7 @@ async function sendOnce(target: string | RemoteManager, call: OperatorCall, sign
     body.fill(0)
     throw new RefusedError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`)
   }
-  const { send, where, failure } = await routeTo(target)
+  const { send, where, failure } = await resolveManagerRoute(target)
   return await new Promise((resolve, reject) => {
     const sent = send(
       {
@@ -178,7 +187,7 @@ async function sendOnce(target: string | RemoteManager, call: OperatorCall, sign
     else
       sent.on('socket', (socket) => {
         // This timeout covers only the authentication of the manager, not the duration of the command.
-        const limit = setTimeout(() => socket.destroy(new ConnectTimeoutError()), CONNECT_MS)
+        const limit = setTimeout(() => socket.destroy(new ConnectTimeoutError()), CONNECT_TIMEOUT_MS)
         socket.once('close', () => {
           clearTimeout(limit)
         })
@@ -204,7 +213,7 @@ export async function sendCall<Answer>(
   call: OperatorCall,
   signal?: AbortSignal,
 ): Promise<Answer> {
-  const { response, failure } = await begin(target, call, signal)
+  const { response, failure } = await sendRequest(target, call, signal)
   const chunks: Buffer[] = []
   let size = 0
   try {
@@ -221,12 +230,12 @@ export async function sendCall<Answer>(
 }
 
 /** Sends `call`, and yields each part of the answer as it arrives, until the manager ends it. */
-export async function* followManager<Part>(
+export async function* streamFromManager<Part>(
   target: string | RemoteManager,
   call: OperatorCall,
   signal?: AbortSignal,
 ): AsyncGenerator<Part, void, void> {
-  const { response } = await begin(target, call, signal)
+  const { response } = await sendRequest(target, call, signal)
   const status = response.statusCode ?? 0
   let rest = ''
   try {
@@ -237,7 +246,7 @@ export async function* followManager<Part>(
     }
   } catch (error) {
     signal?.throwIfAborted()
-    throw codeOf(error) === 'ECONNRESET' ? new ClusterError('MANAGER_NOT_RUNNING', 'the manager has ended') : error
+    throw errorCodeOf(error) === 'ECONNRESET' ? new ClusterError('MANAGER_NOT_RUNNING', 'the manager has ended') : error
   }
   // A refusal does not end with a line break.
   if (rest !== '') yield readAnswer({ status, text: rest }) as Part
@@ -247,7 +256,7 @@ export async function* followManager<Part>(
 export async function listFromManager<Item>(target: string | RemoteManager, call: ListCall): Promise<readonly Item[]> {
   return await readPages(
     target,
-    knownOptions('listFromManager', call, { filters: 'a list of strings', list: 'a string' }),
+    validateOptions('listFromManager', call, { filters: 'a list of strings', list: 'a string' }),
   )
 }
 
@@ -275,18 +284,18 @@ export async function readPages<Item>(
 }
 
 /** The longest wait for a manager to start. Meanwhile it answers `STARTING` and does nothing. */
-const START_MS = 10_000
-const AGAIN_MS = 100
+const MANAGER_START_TIMEOUT_MS = 10_000
+const RETRY_PAUSE_MS = 100
 
 /** Asks again while the manager is starting. */
-export async function onceStarted<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
-  const until = Date.now() + START_MS
+export async function retryWhileStarting<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
+  const until = Date.now() + MANAGER_START_TIMEOUT_MS
   for (;;) {
     try {
       return await ask()
     } catch (error) {
-      if (codeOf(error) !== 'STARTING' || Date.now() > until) throw error
+      if (errorCodeOf(error) !== 'STARTING' || Date.now() > until) throw error
     }
-    await pause(AGAIN_MS)
+    await pause(RETRY_PAUSE_MS)
   }
 }

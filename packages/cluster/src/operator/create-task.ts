@@ -1,16 +1,16 @@
 import type { Clock } from '@leastwise/identity'
-import type { Caller, Place } from '../contract/caller.ts'
+import type { OperationCaller, Place } from '../contract/caller.ts'
 import type { NewTask, SecretFile } from '../contract/new-task.ts'
 import { runTask, type TaskMethods, type TaskRequest } from '../contract/operations/tasks.ts'
-import { codeOf } from '../errors.ts'
-import { deadlineOf } from '../system/deadline.ts'
-import { checkArgument, isWanted, knownOptions } from '../system/options.ts'
+import { errorCodeOf } from '../errors.ts'
+import { createDeadline } from '../system/deadline.ts'
+import { checkArgument, hasExpectedType, validateOptions } from '../system/options.ts'
 
 /** The pause before the next attempt while no worker is ready. */
-const RETRY_MS = 250
+const RETRY_PAUSE_MS = 250
 
 /** Formats a secret of a task as the flag `--secret` takes it. */
-function formatReference([target, given]: readonly [string, SecretFile | string]): string {
+function formatSecretReference([target, given]: readonly [string, SecretFile | string]): string {
   const { name, mode, ...numbers }: SecretFile = typeof given === 'string' ? { name: given } : given
   // A comma would begin another part, such as the owner of the file.
   if (`${target}${name}`.includes(','))
@@ -27,34 +27,34 @@ function formatReference([target, given]: readonly [string, SecretFile | string]
 }
 
 /** Converts the secrets of a task. The caller validates all other fields. */
-function requestOf(task: NewTask): TaskRequest {
-  if (!isWanted(task, 'an object') || task.secrets === undefined) return task as Omit<NewTask, 'secrets'>
+function toTaskRequest(task: NewTask): TaskRequest {
+  if (!hasExpectedType(task, 'an object') || task.secrets === undefined) return task as Omit<NewTask, 'secrets'>
   checkArgument('tasks.create', 'secrets', task.secrets, "names by files, such as { password: 'db-password' }")
-  return { ...task, secrets: Object.entries(task.secrets).map(formatReference) }
+  return { ...task, secrets: Object.entries(task.secrets).map(formatSecretReference) }
 }
 
 /** Returns the method `tasks.create`, which can wait for a ready worker. */
-export const createTask =
+export const createTaskMethod =
   (
-    { call }: Pick<Caller<Place>, 'call'>,
+    { call }: Pick<OperationCaller<Place>, 'call'>,
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
   ): TaskMethods['create'] =>
   async (task, options = {}) => {
-    const { readyWithinMs = 0, signal } = knownOptions('tasks.create', options, {
+    const { readyWithinMs = 0, signal } = validateOptions('tasks.create', options, {
       readyWithinMs: 'a number?',
       signal: 'an AbortSignal?',
     })
     const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
-    const request = requestOf(task)
-    using deadline = deadlineOf(until, readyWithinMs, clock)
+    const request = toTaskRequest(task)
+    using deadline = createDeadline(until, readyWithinMs, clock)
     for (;;) {
       until.throwIfAborted()
       const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
       try {
         return await call(runTask, {}, request)
       } catch (error) {
-        if (codeOf(error) !== 'NO_NODE_READY' || isLastTry) throw error
-        await clock.sleep(RETRY_MS, { signal: deadline.signal }).catch(() => undefined)
+        if (errorCodeOf(error) !== 'NO_NODE_READY' || isLastTry) throw error
+        await clock.sleep(RETRY_PAUSE_MS, { signal: deadline.signal }).catch(() => undefined)
       }
     }
   }

@@ -8,15 +8,15 @@ import {
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, type ManagerTrust, type TlsIdentity } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
-import { readOwnFile, writeOwnFile } from '../system/own-file.ts'
-import { formatPrivateKey, privateKeyIn } from '../system/private-key.ts'
+import { readPrivateFile, writePrivateFile } from '../system/own-file.ts'
+import { formatPrivateKey, parsePrivateKeyFile } from '../system/private-key.ts'
 import { decodeText } from '../system/typed-text.ts'
 import { readEvictions } from './known-evictions.ts'
 
 /** Key, certificate and two roots have less than 8 KiB; each eviction takes 16 bytes more. */
 const MAX_FILE_BYTES = 32 * 1024 * 1024
 
-const unfit = (problem: string, options?: ErrorOptions): ClusterError =>
+const invalidIdentityError = (problem: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('OPERATOR_IDENTITY_UNFIT', `the identity file ${problem}`, options)
 
 /** An operator's TLS identity, and the rules for which managers it trusts. */
@@ -31,18 +31,24 @@ export interface OperatorTlsIdentity extends TlsIdentity {
  */
 export async function createIdentityFile(path: string): Promise<string> {
   const key = createNodeKey()
-  writeOwnFile(path, formatPrivateKey(exportPrivateKey(key)), (isThere, options) =>
-    unfit(isThere ? 'exists already; name a new one' : 'cannot be made there; name another place', options),
+  writePrivateFile(path, formatPrivateKey(exportPrivateKey(key)), (isThere, options) =>
+    invalidIdentityError(
+      isThere ? 'exists already; name a new one' : 'cannot be made there; name another place',
+      options,
+    ),
   )
   return (await createCsr(key)).pem
 }
 
-function certificatesIn(text: string): readonly Certificate[] {
+function parseIdentityCertificates(text: string): readonly Certificate[] {
   try {
     return parseTrustBundle(pemInFile('certificate', text)).roots
   } catch (cause) {
     if (!(cause instanceof IdentityError)) throw cause
-    throw unfit('lacks its certificates, or has damaged ones; append what operator issue printed for it', { cause })
+    throw invalidIdentityError(
+      'lacks its certificates, or has damaged ones; append what operator issue printed for it',
+      { cause },
+    )
   }
 }
 
@@ -53,13 +59,13 @@ function certificatesIn(text: string): readonly Certificate[] {
  */
 export function readIdentityFile(path: string, now: number): OperatorTlsIdentity {
   const unreadable = 'cannot be read; name the one that operator request made'
-  const text = decodeText(readOwnFile(path, MAX_FILE_BYTES, unfit, unreadable))
-  const privateKey = privateKeyIn(text, 'the identity file', 'OPERATOR_IDENTITY_UNFIT')
-  const [leaf, ...roots] = certificatesIn(text)
+  const text = decodeText(readPrivateFile(path, MAX_FILE_BYTES, invalidIdentityError, unreadable))
+  const privateKey = parsePrivateKeyFile(text, 'the identity file', 'OPERATOR_IDENTITY_UNFIT')
+  const [leaf, ...roots] = parseIdentityCertificates(text)
   if (leaf === undefined || leaf.isCa || roots.length === 0 || !roots.every(({ isCa }) => isCa))
-    throw unfit('lacks the certificates; append what operator issue printed for it')
+    throw invalidIdentityError('lacks the certificates; append what operator issue printed for it')
   if (leaf.notAfter < now)
-    throw unfit('has a certificate that has ended; ask for a new one with a new operator request')
+    throw invalidIdentityError('has a certificate that has ended; ask for a new one with a new operator request')
   const trustBundle = roots.map(({ pem }) => pem).join('')
   const identity = { privateKey, certificateChain: formatCertificateChain([leaf]), trustBundle }
   const evictions = readEvictions(text, leaf)

@@ -11,8 +11,8 @@ import {
 import { systemDigest } from '@leastwise/identity/node'
 import { ClusterError } from '../errors.ts'
 
-const BLOCK = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----END LEASTWISE EVICTIONS-----/
-const ORGANIZATION = '2.5.4.10'
+const EVICTIONS_BLOCK_PATTERN = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----END LEASTWISE EVICTIONS-----/
+const ORGANIZATION_OID = '2.5.4.10'
 
 /** Formats the evictions of a cluster as a block for an operator's identity file. */
 export function formatEvictions(book: EvictionBook, clusterId: ClusterId): string {
@@ -32,11 +32,11 @@ export function formatEvictions(book: EvictionBook, clusterId: ClusterId): strin
  * @throws ClusterError `OPERATOR_IDENTITY_UNFIT` if they are damaged.
  */
 export function readEvictions(text: string, { subject }: Certificate): EvictionView | null {
-  const [, block] = BLOCK.exec(text) ?? []
+  const [, block] = EVICTIONS_BLOCK_PATTERN.exec(text) ?? []
   // A truncated block must not pass as a file of an earlier release. The managers in it would be trusted again.
   if (block === undefined && !text.includes('LEASTWISE EVICTIONS')) return null
   try {
-    const cluster = subject.attributes.find(({ type }) => type === ORGANIZATION)?.value ?? ''
+    const cluster = subject.attributes.find(({ type }) => type === ORGANIZATION_OID)?.value ?? ''
     return decodeEvictionView(Buffer.from(block ?? '', 'base64'), parseClusterId(cluster), systemDigest)
   } catch (cause) {
     throw new ClusterError(

@@ -1,17 +1,17 @@
 import type { Clock } from '@leastwise/identity'
-import type { Caller, Place } from '../contract/caller.ts'
-import { type CaMethods, caCalls } from '../contract/operations/ca.ts'
-import { type HealthMethods, healthCalls } from '../contract/operations/health.ts'
-import { type KeyMethods, keyCalls } from '../contract/operations/keys.ts'
-import { type NodeMethods, nodeCalls } from '../contract/operations/nodes.ts'
-import { type OperatorMethods, operatorCalls } from '../contract/operations/operators.ts'
-import { type RootMethods, rootCalls } from '../contract/operations/root.ts'
-import { type SecretMethods, secretCalls } from '../contract/operations/secrets.ts'
-import { type SettingsMethods, settingsCalls } from '../contract/operations/settings.ts'
-import { type TaskMethods, taskCalls } from '../contract/operations/tasks.ts'
-import { type TokenMethods, tokenCalls } from '../contract/operations/tokens.ts'
-import { createTask } from './create-task.ts'
-import { rotateMethod } from './rotate-method.ts'
+import type { OperationCaller, Place } from '../contract/caller.ts'
+import { type CaMethods, createCaCalls } from '../contract/operations/ca.ts'
+import { createHealthCalls, type HealthMethods } from '../contract/operations/health.ts'
+import { createKeyCalls, type KeyMethods } from '../contract/operations/keys.ts'
+import { createNodeCalls, type NodeMethods } from '../contract/operations/nodes.ts'
+import { createOperatorCalls, type OperatorMethods } from '../contract/operations/operators.ts'
+import { createRootCalls, type RootMethods } from '../contract/operations/root.ts'
+import { createSecretCalls, type SecretMethods } from '../contract/operations/secrets.ts'
+import { createSettingsCalls, type SettingsMethods } from '../contract/operations/settings.ts'
+import { createTaskCalls, type TaskMethods } from '../contract/operations/tasks.ts'
+import { createTokenCalls, type TokenMethods } from '../contract/operations/tokens.ts'
+import { createTaskMethod } from './create-task.ts'
+import { createRotateMethod } from './rotate-method.ts'
 
 /**
  * The calls of a program to a manager. A call that only reads gives its result at once if the manager runs in this
@@ -35,18 +35,18 @@ export type ManagerCalls = ManagerMethods
 export type SecretCalls = SecretMethods
 
 /** @param waiting - The clock for calls of several steps, and the signal that ends them. */
-export const managerCalls = <Where extends Place>(
-  caller: Caller<Where>,
+export const createManagerCalls = <Where extends Place>(
+  caller: OperationCaller<Where>,
   waiting: { readonly clock: Clock; readonly closed: AbortSignal },
 ): ManagerMethods<Where> => ({
-  ...healthCalls(caller),
-  ...keyCalls(caller),
-  secrets: { ...secretCalls(caller), rotate: rotateMethod(caller, waiting) },
-  tasks: { ...taskCalls(caller), create: createTask(caller, waiting) },
-  tokens: tokenCalls(caller),
-  nodes: nodeCalls(caller),
-  operators: operatorCalls(caller),
-  ca: caCalls(caller),
-  root: rootCalls(caller),
-  settings: settingsCalls(caller),
+  ...createHealthCalls(caller),
+  ...createKeyCalls(caller),
+  secrets: { ...createSecretCalls(caller), rotate: createRotateMethod(caller, waiting) },
+  tasks: { ...createTaskCalls(caller), create: createTaskMethod(caller, waiting) },
+  tokens: createTokenCalls(caller),
+  nodes: createNodeCalls(caller),
+  operators: createOperatorCalls(caller),
+  ca: createCaCalls(caller),
+  root: createRootCalls(caller),
+  settings: createSettingsCalls(caller),
 })

@@ -4,15 +4,15 @@ import type { StatusAnswer } from '../contract/answers.ts'
 import type { Abortable } from '../contract/caller.ts'
 import type { ManagerEvent } from '../contract/events.ts'
 import { followEvents, readStatus } from '../contract/operations/health.ts'
-import { unlockKeyIn, unlockManager } from '../contract/operations/keys.ts'
+import { readUnlockKeyOption, unlockManager } from '../contract/operations/keys.ts'
 import { ClusterError } from '../errors.ts'
 import { type Address, parseAddress } from '../system/address.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
 import type { NodeTrust } from '../trust/node-trust.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
-import { type ManagerMethods, managerCalls } from './manager-calls.ts'
-import { remoteCaller } from './remote-caller.ts'
+import { createManagerCalls, type ManagerMethods } from './manager-calls.ts'
+import { createRemoteCaller } from './remote-caller.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
 /** Options of {@link connectManager}: `directory`, or `address` and `identity`. */
@@ -51,7 +51,7 @@ export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable
   readonly close: () => Promise<void>
 }
 
-async function targetOf(
+async function resolveTargetManager(
   { directory, address, identity, trust }: ConnectOptions,
   signal: AbortSignal,
 ): Promise<string | RemoteManager> {
@@ -65,18 +65,18 @@ async function targetOf(
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
     return { address: where, identity }
   }
-  const [{ openIdentity }, { isTrust }] = await Promise.all([
+  const [{ openIdentity }, { isNodeTrust }] = await Promise.all([
     import('./signed-identity.ts'),
     import('../trust/node-trust.ts'),
   ])
-  if (trust !== undefined && (!isTrust(trust) || trust.source === undefined))
+  if (trust !== undefined && (!isNodeTrust(trust) || trust.source === undefined))
     throw new TypeError('connectManager: trust has to be { root, ...systemTrust({ file, source }) }')
   return { address: where, identity: await openIdentity(identity, trust === undefined ? null : () => trust, signal) }
 }
 
 /** Loaded and called by the function of the same name in `connect.ts`, which says more. */
 export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
-  const { signal, timeoutMs = 120_000 } = knownOptions('connectManager', options, {
+  const { signal, timeoutMs = 120_000 } = validateOptions('connectManager', options, {
     address: 'anything?',
     directory: 'the path of a directory?',
     identity: 'anything?',
@@ -100,12 +100,12 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     await Promise.resolve()
   }
   try {
-    const caller = remoteCaller(await targetOf(options, closed.signal), closed.signal, timeoutMs)
+    const caller = createRemoteCaller(await resolveTargetManager(options, closed.signal), closed.signal, timeoutMs)
     await caller.call(readStatus, {})
     return {
-      ...managerCalls(caller, { clock: systemClock, closed: closed.signal }),
+      ...createManagerCalls(caller, { clock: systemClock, closed: closed.signal }),
       events: (given) => caller.follow(followEvents, { follow: true }, given),
-      unlock: async (given) => await caller.call(unlockManager, { unlockKey: unlockKeyIn('unlock', given) }),
+      unlock: async (given) => await caller.call(unlockManager, { unlockKey: readUnlockKeyOption('unlock', given) }),
       close,
       [Symbol.asyncDispose]: close,
     }

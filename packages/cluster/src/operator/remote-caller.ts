@@ -1,19 +1,19 @@
-import { type Caller, filtersOf, inputOf, wipe } from '../contract/caller.ts'
-import type { Operation, Received } from '../contract/operation.ts'
+import { type OperationCaller, validateListFilter, validateMethodInput, wipeSecretFields } from '../contract/caller.ts'
+import type { HandlerInput, OperationDefinition } from '../contract/operation.ts'
 import { encodeRequest } from '../contract/wire-form.ts'
 import { ClusterError } from '../errors.ts'
-import { deadlineOf } from '../system/deadline.ts'
-import { followManager, onceStarted, readPages, sendCall } from './client.ts'
+import { createDeadline } from '../system/deadline.ts'
+import { readPages, retryWhileStarting, sendCall, streamFromManager } from './client.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
 // A manager closes the oldest connection of an operator who has more than 64. These two limits stay below that.
 // Limit (Connections to a manager): calls that a client sends at once | $ | the others wait for their turn
-const MAX_CALLS = 12
+const MAX_CONCURRENT_CALLS = 12
 // Limit (Connections to a manager): waits and streams of a client that connects by address | $ | `TOO_MANY_WAITS`
-const MAX_WAITS = 48
+const MAX_CONCURRENT_WAITS = 48
 
 /** Returns a function that runs at most `limit` jobs at once, in the order of their arrival. */
-function limitJobs(limit: number): <Result>(job: () => Promise<Result>) => Promise<Result> {
+function createConcurrencyLimit(limit: number): <Result>(job: () => Promise<Result>) => Promise<Result> {
   const waiting = new Set<() => void>()
   let running = 0
   return async (job) => {
@@ -39,19 +39,19 @@ function limitJobs(limit: number): <Result>(job: () => Promise<Result>) => Promi
  * @param closed - Aborting it rejects pending and new calls.
  * @param timeoutMs - The longest wait for the answer to a call, from when it is sent. Streams have no limit.
  */
-export function remoteCaller(
+export function createRemoteCaller(
   target: string | RemoteManager,
   closed: AbortSignal,
   timeoutMs = Infinity,
-): Caller<'remote'> {
-  const inTurn = limitJobs(MAX_CALLS)
+): OperationCaller<'remote'> {
+  const inTurn = createConcurrencyLimit(MAX_CONCURRENT_CALLS)
   let waits = 0
   const send = async <Answer>(request: (signal: AbortSignal) => Promise<Answer>): Promise<Answer> =>
     await inTurn(async () => {
       closed.throwIfAborted()
-      using deadline = timeoutMs === Infinity ? null : deadlineOf(closed, timeoutMs)
+      using deadline = timeoutMs === Infinity ? null : createDeadline(closed, timeoutMs)
       const signal = deadline?.signal ?? closed
-      return await onceStarted(async () => await request(signal)).catch((error: unknown) => {
+      return await retryWhileStarting(async () => await request(signal)).catch((error: unknown) => {
         if (closed.aborted || !signal.aborted) throw error
         throw new ClusterError(
           'ANSWER_LOST',
@@ -59,34 +59,40 @@ export function remoteCaller(
         )
       })
     })
-  const ask = async <Input, Answer>(operation: Operation<Input, Answer>, input: Received<Input>): Promise<Answer> => {
+  const ask = async <Input, Answer>(
+    operation: OperationDefinition<Input, Answer>,
+    input: HandlerInput<Input>,
+  ): Promise<Answer> => {
     try {
       const request = encodeRequest(operation, input)
       return await send(async (signal) => await sendCall<Answer>(target, request, signal))
     } finally {
-      wipe(operation, input)
+      wipeSecretFields(operation, input)
     }
   }
   return {
-    call: async (operation, ...given) => await ask(operation, inputOf(operation, given)),
+    call: async (operation, ...given) => await ask(operation, validateMethodInput(operation, given)),
     read: async (operation, input, pick = (answer) => answer as never) =>
-      pick(await ask(operation, inputOf(operation, [input as object]))),
+      pick(await ask(operation, validateMethodInput(operation, [input as object]))),
     list: async (operation, filter = {} as never) => {
-      const call = { list: operation.path, ...filtersOf(operation, filter as object) }
+      const call = { list: operation.path, ...validateListFilter(operation, filter as object) }
       return await send(async (signal) => await readPages(target, call, signal))
     },
     follow: async function* (operation, args, options = {} as never) {
-      const request = encodeRequest(operation, inputOf(operation, [args, options], { signal: 'an AbortSignal?' }))
+      const request = encodeRequest(
+        operation,
+        validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' }),
+      )
       const until = options.signal === undefined ? closed : AbortSignal.any([closed, options.signal])
       until.throwIfAborted()
-      if (typeof target !== 'string' && waits >= MAX_WAITS)
+      if (typeof target !== 'string' && waits >= MAX_CONCURRENT_WAITS)
         throw new ClusterError(
           'TOO_MANY_WAITS',
-          `this client has ${MAX_WAITS} waits and streams open; to wait for more tasks, read task-ended from events()`,
+          `this client has ${MAX_CONCURRENT_WAITS} waits and streams open; to wait for more tasks, read task-ended from events()`,
         )
       waits += 1
       try {
-        yield* followManager(target, request, until)
+        yield* streamFromManager(target, request, until)
       } finally {
         waits -= 1
       }

@@ -1,7 +1,7 @@
 import type { RequestOptions } from 'node:https'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { clientContextOptions } from '@leastwise/identity/node'
-import { asError, ClusterError, codeOf } from '../errors.ts'
+import { asError, ClusterError, errorCodeOf } from '../errors.ts'
 import { type Address, formatAddress } from '../system/address.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 
@@ -16,7 +16,10 @@ export interface RemoteManager {
  * The request options for a remote manager. They accept only a manager of the operator's cluster that was not evicted
  * when the identity was issued.
  */
-export const remoteOptions = ({ address, identity }: RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
+export const remoteRequestOptions = ({
+  address,
+  identity,
+}: RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
   ...clientContextOptions(identity, 'swarm-manager', identity.managers),
   ALPNProtocols: ['http/1.1'],
   host: address.host,
@@ -25,9 +28,9 @@ export const remoteOptions = ({ address, identity }: RemoteManager): RequestOpti
 })
 
 /** The same options for a manager at a URL. The TLS connection runs inside a WebSocket. */
-export async function tunnelOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
+export async function tunnelRequestOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
   const { openTunnel } = await import('@leastwise/swarm/node')
-  const options = remoteOptions(manager)
+  const options = remoteRequestOptions(manager)
   return {
     ...options,
     agent: undefined,
@@ -35,17 +38,23 @@ export async function tunnelOptions(manager: RemoteManager, url: string): Promis
   }
 }
 
-const GONE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ENOTFOUND', 'ETIMEDOUT'])
+const UNREACHABLE_ERROR_CODES: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'ETIMEDOUT',
+])
 
 /** Turns a connection error into the error for the caller. */
-export function remoteFailure(error: unknown, { address }: RemoteManager): unknown {
-  const code = codeOf(error)
+export function toRemoteError(error: unknown, { address }: RemoteManager): unknown {
+  const code = errorCodeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error
   // The errors of a tunnel name their cause.
   if (code.startsWith('UPGRADE_') || code === 'ADDRESS_MALFORMED') return error
   if (code === 'MANAGER_UNREACHABLE') return new ClusterError('MANAGER_NOT_RUNNING', asError(error).message)
   const where = formatAddress(address)
-  if (GONE.has(code))
+  if (UNREACHABLE_ERROR_CODES.has(code))
     return new ClusterError('MANAGER_NOT_RUNNING', `no manager answers operators at ${where}; check the address`)
   if (code === 'ECONNRESET' || code === 'EPIPE' || code.includes('ALERT'))
     return new ClusterError(

@@ -1,16 +1,16 @@
 import type { Clock } from '@leastwise/identity'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { Caller, Place } from '../contract/caller.ts'
+import type { OperationCaller, Place } from '../contract/caller.ts'
 import { inspectSecret, type SecretMethods } from '../contract/operations/secrets.ts'
 import type { RotateSecret } from '../contract/rotation-stage.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
-import { rotateSecret, rotationCalls } from './rotate-secret.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
+import { createRotationCalls, rotateSecret } from './rotate-secret.ts'
 
 /** Returns the method `secrets.rotate`. */
-export const rotateMethod =
+export const createRotateMethod =
   (
-    caller: Pick<Caller<Place>, 'call' | 'follow'>,
+    caller: Pick<OperationCaller<Place>, 'call' | 'follow'>,
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
   ): SecretMethods['rotate'] =>
   async <Value extends string | Uint8Array>(secret: string, options: RotateSecret<Value>) => {
@@ -20,7 +20,7 @@ export const rotateMethod =
       value = createId(systemRandom) as string as Value,
       unfinished = null,
       signal = closed,
-    } = knownOptions('secrets.rotate', options, {
+    } = validateOptions('secrets.rotate', options, {
       change: 'a function?',
       signal: 'an AbortSignal?',
       unfinished: "'continue' or 'back'?",
@@ -28,7 +28,7 @@ export const rotateMethod =
     })
     if (unfinished === null) checkArgument('secrets.rotate', 'change', change, 'a function')
     const until = AbortSignal.any([closed, signal])
-    const steps = rotateSecret(rotationCalls(secret, caller), {
+    const steps = rotateSecret(createRotationCalls(secret, caller), {
       unfinished,
       clock,
       signal: until,

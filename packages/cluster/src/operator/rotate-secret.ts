@@ -1,15 +1,15 @@
 import type { Clock } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
-import type { Caller, Place } from '../contract/caller.ts'
+import type { OperationCaller, Place } from '../contract/caller.ts'
 import { followRotation, offerValue, switchValue } from '../contract/operations/secret-rotation.ts'
 import { readVersions, retireVersion, rollBackSecret } from '../contract/operations/secrets.ts'
 import {
-  type AwaitedReader,
+  findRotationStage,
+  findUndoneVersion,
   type RotationEnd,
   type RotationStage,
   type SecretRotation,
-  stageOf,
-  undoneVersion,
+  type TaskAwaitedByRotation,
 } from '../contract/rotation-stage.ts'
 import { ClusterError } from '../errors.ts'
 
@@ -40,9 +40,9 @@ export interface RotationCalls {
 }
 
 /** Implements `RotationCalls` with the operations of a manager. */
-export const rotationCalls = (
+export const createRotationCalls = (
   secret: string,
-  { call, follow }: Pick<Caller<Place>, 'call' | 'follow'>,
+  { call, follow }: Pick<OperationCaller<Place>, 'call' | 'follow'>,
 ): RotationCalls => ({
   versions: async () => await call(readVersions, { secret }),
   follow: (signal) => follow(followRotation, { secret }, { signal }),
@@ -70,11 +70,11 @@ export interface RotateOptions {
 }
 
 /** A step fails when no task makes progress for this long. */
-const PATIENCE_MS = 60_000
-const SOME = 3
+const STEP_TIMEOUT_MS = 60_000
+const MAX_LISTED_TASKS = 3
 
-function troubleOf(
-  { hasIt, inVariable, refused, isNode }: AwaitedReader,
+function describeBlockingTask(
+  { hasIt, inVariable, refused, isNode }: TaskAwaitedByRotation,
   isBack: boolean,
 ): readonly [what: string, remedy: string] {
   const [wanted, other] = isBack ? ['former', 'new'] : ['new', 'former']
@@ -89,19 +89,19 @@ function troubleOf(
   return [`do not get the ${wanted} value`, 'See to their nodes, or remove the tasks']
 }
 
-function stopped({ waitsFor, isBack }: SecretRotation): ClusterError {
+function rotationStoppedError({ waitsFor, isBack }: SecretRotation): ClusterError {
   const groups = new Map<string, { readonly remedy: string; readonly names: string[] }>()
   for (const task of waitsFor) {
-    const [trouble, remedy] = troubleOf(task, isBack)
+    const [trouble, remedy] = describeBlockingTask(task, isBack)
     const what = `${task.isNode === true ? 'nodes' : 'tasks'} ${trouble}`
     const group = groups.get(what) ?? { remedy, names: [] }
     groups.set(what, group)
     group.names.push(task.isNode === true ? task.nodeId : `${task.taskId} on node ${task.nodeId}`)
   }
-  const shown = [...groups].slice(0, SOME)
+  const shown = [...groups].slice(0, MAX_LISTED_TASKS)
   const facts = shown.map(([what, { names }]) => {
-    const more = names.length > SOME ? ` and ${names.length - SOME} more` : ''
-    return `these ${what}: ${names.slice(0, SOME).join(', ')}${more}`
+    const more = names.length > MAX_LISTED_TASKS ? ` and ${names.length - MAX_LISTED_TASKS} more` : ''
+    return `these ${what}: ${names.slice(0, MAX_LISTED_TASKS).join(', ')}${more}`
   })
   const remedies = new Set(shown.map(([, { remedy }]) => remedy))
   const next = isBack ? 'continue the rotation, which goes back' : 'rotate it again, to continue or to go back'
@@ -111,15 +111,15 @@ function stopped({ waitsFor, isBack }: SecretRotation): ClusterError {
   )
 }
 
-interface UntilAllOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
+interface WaitForAllTasksOptions extends Pick<RotateOptions, 'clock' | 'signal'>, Omit<RotationStage, 'former'> {
   /** Counts a task that has the value as one that uses it. */
   readonly trusting?: boolean
 }
 
 /** Waits until a step has reached all tasks, and yields its progress. The result lists the tasks that were trusted. */
-async function* untilAll(
+async function* waitForAllTasks(
   calls: RotationCalls,
-  { step, version, isBack, clock, signal, trusting = false }: UntilAllOptions,
+  { step, version, isBack, clock, signal, trusting = false }: WaitForAllTasksOptions,
 ): AsyncGenerator<SecretRotation, SecretRotation, void> {
   const over = new AbortController()
   const giveUp = (): void => {
@@ -140,7 +140,7 @@ async function* untilAll(
       if (last === null || now.waitsFor.length < last.waitsFor.length) {
         timer.abort()
         timer = new AbortController()
-        clock.sleep(PATIENCE_MS, { signal: timer.signal }).then(giveUp, () => undefined)
+        clock.sleep(STEP_TIMEOUT_MS, { signal: timer.signal }).then(giveUp, () => undefined)
         yield now
       }
       last = now
@@ -155,18 +155,18 @@ async function* untilAll(
   signal.throwIfAborted()
   throw last === null
     ? new ClusterError('ROTATION_STOPPED', 'the manager has ended; continue when it is back')
-    : stopped(last)
+    : rotationStoppedError(last)
 }
 
 /** Offers a new value, makes it valid at its source and switches to it. The result is its version. */
-async function* switchForward(
+async function* offerAndSwitchValue(
   calls: RotationCalls,
   { prepare, clock, signal }: RotateOptions,
   replaced: number | null,
 ): AsyncGenerator<SecretRotation, number, void> {
   const { value, change } = await prepare()
   const version = await calls.offer(value, replaced)
-  yield* untilAll(calls, { step: 'offered', version, isBack: false, clock, signal })
+  yield* waitForAllTasks(calls, { step: 'offered', version, isBack: false, clock, signal })
   await change()
   await calls.switchTo(version)
   return version
@@ -186,10 +186,10 @@ export async function* rotateSecret(
   const { unfinished, clock, signal } = options
   signal.throwIfAborted()
   const versions = await calls.versions()
-  const before = stageOf(versions)
+  const before = findRotationStage(versions)
   if (unfinished === 'back' && before?.step !== 'switched') {
     // No task uses the new value. An earlier call may have withdrawn it already.
-    const offered = before?.version ?? undoneVersion(versions)
+    const offered = before?.version ?? findUndoneVersion(versions)
     if (offered !== null) {
       await calls.withdraw(offered)
       return { value: 'former', unconfirmed: [] }
@@ -204,11 +204,18 @@ export async function* rotateSecret(
     )
   const isBack = unfinished === 'back' || before?.isBack === true
   let version: number
-  if (before?.step !== 'switched') version = yield* switchForward(calls, options, before?.version ?? null)
+  if (before?.step !== 'switched') version = yield* offerAndSwitchValue(calls, options, before?.version ?? null)
   else version = isBack === before.isBack ? before.version : await calls.backTo(before.former)
   // Some programs never report. An operator who continues was told which ones, and has checked them.
   const trusting = unfinished === 'continue' && before?.step === 'switched'
-  const { former, waitsFor } = yield* untilAll(calls, { step: 'switched', version, isBack, clock, signal, trusting })
+  const { former, waitsFor } = yield* waitForAllTasks(calls, {
+    step: 'switched',
+    version,
+    isBack,
+    clock,
+    signal,
+    trusting,
+  })
   await calls.withdraw(former)
   return { value: isBack ? 'former' : 'new', unconfirmed: waitsFor.map(({ taskId }) => taskId) }
 }

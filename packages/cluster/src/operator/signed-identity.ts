@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
-import { beginTrust, type NodeTrust } from '../trust/node-trust.ts'
-import { signedManagers } from '../trust/signed-managers.ts'
-import { trustMarkIn } from '../trust/trust-mark.ts'
+import { type NodeTrust, openTrustPolicy } from '../trust/node-trust.ts'
+import { createSignedManagerCheck } from '../trust/signed-managers.ts'
+import { openTrustMark } from '../trust/trust-mark.ts'
 import { type OperatorTlsIdentity, readIdentityFile } from './identity-file.ts'
 
 /**
@@ -20,8 +20,8 @@ export async function openIdentity(
   const home = `${file}.trust`
   if (trust === null && !existsSync(home)) return identity
   mkdirSync(home, { recursive: true, mode: 0o700 })
-  const policy = await beginTrust(trust?.(home), trustMarkIn(home), signal)
+  const policy = await openTrustPolicy(trust?.(home), openTrustMark(home), signal)
   return policy === null
     ? identity
-    : { ...identity, managers: { ...identity.managers, authorize: signedManagers(policy) } }
+    : { ...identity, managers: { ...identity.managers, authorize: createSignedManagerCheck(policy) } }
 }

@@ -15,12 +15,12 @@ import {
 } from '@leastwise/identity/node'
 import { LRUCache } from 'lru-cache'
 import { ClusterError } from '../errors.ts'
-import { checkArgument, checkMember, knownOptions } from '../system/options.ts'
+import { checkArgument, checkHasMember, validateOptions } from '../system/options.ts'
 import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 
 /** The objects that all clients of one target (a zone or a role) share. */
-interface Caller {
+interface SharedClientParts {
   readonly hot: HotTls
   readonly servername: `swarm-${Role | 'node'}`
   readonly agent: Agent
@@ -38,7 +38,7 @@ interface AnyCallee {
   readonly role?: Role
 }
 
-type Target = Omit<HotGrpcOptions, 'servername'>
+type GrpcTarget = Omit<HotGrpcOptions, 'servername'>
 
 /** A method of Node's agents that their types do not declare. */
 interface AgentInternals {
@@ -89,7 +89,7 @@ function markWrongRole(hot: HotTls, role: Role): void {
 }
 
 /** Returns a check that requires this node id, and also the zone and the role if they are given. */
-const requireNode =
+const createNodeIdCheck =
   ({ nodeId, zone, role }: AnyCallee): PeerCheck =>
   (peer) => {
     if (peer?.nodeId !== nodeId)
@@ -102,12 +102,12 @@ const requireNode =
  * Returns a function that gives a TLS for each check. All of them are views of one TLS, which holds no reference to
  * them. So a node that is no longer called takes no memory.
  */
-function shareTls(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
+function createSharedTlsViews(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) => HotTls {
   const checks = new WeakMap<object, PeerCheck>()
   let shared: HotTls | null = null
   return (check) => {
     const hot = (shared ??= guardedBy((peer, socket) => {
-      ;(checks.get(socket) ?? requireNode({ nodeId: '' }))(peer, socket)
+      ;(checks.get(socket) ?? createNodeIdCheck({ nodeId: '' }))(peer, socket)
     }))
     const dial: HotTls['dial'] = (where) => {
       const socket = hot.dial(where)
@@ -122,14 +122,23 @@ function shareTls(guardedBy: (check: PeerCheck) => HotTls): (check: PeerCheck) =
  * The shared agents of at most this many individual nodes are cached. An agent that is dropped from the cache still
  * works.
  */
-const MAX_CALLED_NODES = 4096
+const MAX_CACHED_NODE_AGENTS = 4096
 
 /** The TLS options that define identity and trust. They come from the node's identity, so callers cannot set them. */
-const IDENTITY_OPTIONS = ['ca', 'cert', 'key', 'pfx', 'rejectUnauthorized', 'secureContext', 'servername', 'session']
+const IDENTITY_OPTION_NAMES = [
+  'ca',
+  'cert',
+  'key',
+  'pfx',
+  'rejectUnauthorized',
+  'secureContext',
+  'servername',
+  'session',
+]
 
-function checkSettings(call: string, name: string, settings: unknown): void {
+function checkClientSettings(call: string, name: string, settings: unknown): void {
   checkArgument(call, name, settings, 'an object')
-  const taken = IDENTITY_OPTIONS.find((option) => Reflect.get(settings as object, option) !== undefined)
+  const taken = IDENTITY_OPTION_NAMES.find((option) => Reflect.get(settings as object, option) !== undefined)
   if (taken !== undefined) throw new TypeError(`${call}: ${taken} comes from the identity of the node; leave it out`)
 }
 
@@ -144,9 +153,9 @@ export function createServiceClients(
   ended: () => Error | null,
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
   /** One entry for each target (a zone or a role). */
-  const callers = new Map<string, Caller>()
-  let nodeCallers: LRUCache<string, Caller> | null = null
-  const tlsFor = shareTls(guardedBy)
+  const callers = new Map<string, SharedClientParts>()
+  let nodeCallers: LRUCache<string, SharedClientParts> | null = null
+  const tlsFor = createSharedTlsViews(guardedBy)
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
     const { agent } = hotAgent(hot, options)
@@ -164,10 +173,10 @@ export function createServiceClients(
 
   const createDispatcher = <Dispatcher extends ClosableDispatcher>(
     undici: UndiciModule<Dispatcher>,
-    { hot, servername }: Caller,
+    { hot, servername }: SharedClientParts,
     { connect: settings = {}, ...options }: DispatcherOptions,
   ): Dispatcher => {
-    checkSettings('tls.dispatcher', 'connect', settings)
+    checkClientSettings('tls.dispatcher', 'connect', settings)
     const open = (connect: Connector) =>
       new undici.Agent({
         ...options,
@@ -187,21 +196,21 @@ export function createServiceClients(
     }).dispatcher
   }
 
-  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): Caller => {
+  const nodeCallerOf = (call: string, { nodeId = '', zone, role }: AnyCallee): SharedClientParts => {
     // An id that is `undefined` must not turn the call into one for any node of the zone.
     if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
     const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
-    nodeCallers ??= new LRUCache({ max: MAX_CALLED_NODES })
+    nodeCallers ??= new LRUCache({ max: MAX_CACHED_NODE_AGENTS })
     const known = nodeCallers.get(name)
     if (known !== undefined) return known
-    const hot = tlsFor(requireNode({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
+    const hot = tlsFor(createNodeIdCheck({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
     const servername = 'swarm-node' as const
     const caller = { hot, servername, agent: createAgent(hot, { servername }), dispatchers: new WeakMap() }
     nodeCallers.set(name, caller)
     return caller
   }
 
-  const callerOf = (call: string, callee: AnyCallee): Caller => {
+  const callerOf = (call: string, callee: AnyCallee): SharedClientParts => {
     if ('nodeId' in callee) return nodeCallerOf(call, callee)
     const { zone: given, role: named } = callee
     if (given === undefined && named === undefined)
@@ -225,16 +234,22 @@ export function createServiceClients(
 
   return {
     agent: (callee, options) => {
-      const { hot, servername, agent } = callerOf('tls.agent', knownOptions<AnyCallee>('tls.agent', callee, NAMES))
+      const { hot, servername, agent } = callerOf(
+        'tls.agent',
+        validateOptions<AnyCallee>('tls.agent', callee, CALLEE_OPTION_TYPES),
+      )
       if (options === undefined) return agent
-      checkSettings('tls.agent', 'options', options)
+      checkClientSettings('tls.agent', 'options', options)
       return createAgent(hot, { ...options, servername })
     },
     dispatcher: (undici, callee, options) => {
-      checkMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
-      const caller = callerOf('tls.dispatcher', knownOptions<AnyCallee>('tls.dispatcher', callee, NAMES))
+      checkHasMember('tls.dispatcher', 'the module undici itself', undici, 'Agent')
+      const caller = callerOf(
+        'tls.dispatcher',
+        validateOptions<AnyCallee>('tls.dispatcher', callee, CALLEE_OPTION_TYPES),
+      )
       if (options !== undefined) {
-        checkSettings('tls.dispatcher', 'options', options)
+        checkClientSettings('tls.dispatcher', 'options', options)
         return createDispatcher(undici, caller, options)
       }
       const known = caller.dispatchers.get(undici)
@@ -244,13 +259,17 @@ export function createServiceClients(
       return shared as InstanceType<typeof undici.Agent>
     },
     grpcChannel: (grpc, options) => {
-      checkMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
-      const names = { target: 'a string', channel: 'an object?', ...NAMES } as const
-      const { target, channel = {}, ...callee } = knownOptions<Target & AnyCallee>('tls.grpcChannel', options, names)
+      checkHasMember('tls.grpcChannel', 'the module @grpc/grpc-js itself', grpc, 'credentials')
+      const names = { target: 'a string', channel: 'an object?', ...CALLEE_OPTION_TYPES } as const
+      const {
+        target,
+        channel = {},
+        ...callee
+      } = validateOptions<GrpcTarget & AnyCallee>('tls.grpcChannel', options, names)
       const { hot, servername } = callerOf('tls.grpcChannel', callee)
       return hotGrpcChannel(hot, grpc, { target, channel, servername })
     },
   }
 }
 
-const NAMES = { role: "'worker' or 'manager'?", zone: 'a string?', nodeId: 'a string?' } as const
+const CALLEE_OPTION_TYPES = { role: "'worker' or 'manager'?", zone: 'a string?', nodeId: 'a string?' } as const

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import type { PeerIdentity, Role } from '@leastwise/identity'
 import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
-import { asError, codeOf } from '../errors.ts'
+import { asError, errorCodeOf } from '../errors.ts'
 
 // Table (ends of connections):
 // - either side renews its certificate | drain
@@ -23,7 +23,7 @@ export interface Peer {
   readonly zone?: string
 }
 
-export function viewOf(peer: PeerIdentity | null): Peer | null {
+export function toPublicPeer(peer: PeerIdentity | null): Peer | null {
   if (peer === null) return null
   const { nodeId, role, zone } = peer
   return zone === undefined ? { nodeId, role } : { nodeId, role, zone }
@@ -33,27 +33,27 @@ export function viewOf(peer: PeerIdentity | null): Peer | null {
  * The result of checking an open connection. `drain` lets it finish its requests and then closes it: the connection was
  * valid at its start, and only a renewal or a planned rotation has made it outdated.
  */
-export type Verdict = 'drain' | 'stay'
+export type ConnectionVerdict = 'drain' | 'stay'
 
 /** Verifies one connection. If a method throws, the connection is closed. */
-export interface Judge {
+export interface ConnectionVerifier {
   /** Authenticates the peer. Returns null for a peer without a certificate. */
   readonly identify: (socket: TLSSocket) => PeerIdentity | null
   /** Checks the peer after the handshake, and again when the trusted roots, the members or the evictions change. */
-  readonly judge: (socket: TLSSocket, peer: PeerIdentity) => Verdict
+  readonly judge: (socket: TLSSocket, peer: PeerIdentity) => ConnectionVerdict
 }
 
 /** Creates the verifier for a connection. It is called when the connection begins, before the handshake. */
-export type Door = () => Judge
+export type CreateConnectionVerifier = () => ConnectionVerifier
 
 /** Throws to refuse the peer of a new connection. */
 export type PeerCheck = (peer: PeerIdentity | null, socket: TLSSocket) => void
 
 /** Reports a connection that was refused or cut. */
-export type Refuse = (error: unknown, address: string, found: PeerIdentity | null) => void
+export type ReportRefusal = (error: unknown, address: string, found: PeerIdentity | null) => void
 
 /** The TLS of one server, or of the clients of one target. */
-export interface Guarded {
+export interface VerifiedTls {
   readonly hot: HotTls
   /** Like {@link HotTls.serve}. The returned function also unregisters this TLS. */
   readonly serve: (server: Server) => () => void
@@ -65,7 +65,7 @@ export interface ServiceConnections {
    * Creates a separate TLS for each `check`, so that a connection is checked only by its own rule. `check` throws to
    * refuse a peer.
    */
-  readonly guardedBy: (check: PeerCheck, refused: Refuse) => Guarded
+  readonly guardedBy: (check: PeerCheck, refused: ReportRefusal) => VerifiedTls
   /** Accepts a socket, or the proxy that HTTP/2 puts in its place. */
   readonly peerOn: (socket: object | undefined) => Peer | null
   /** Switches to a new identity. Connections with the former certificate finish their requests and are then closed. */
@@ -82,9 +82,9 @@ export interface ServiceConnections {
  * How long an evicted node waits before it cuts its connections. Its peers learn of the eviction at about the same time
  * and should cut first, since they announce no event for a connection that is already closed.
  */
-const PEERS_FIRST_MS = 2000
+const EVICTION_CLOSE_DELAY_MS = 2000
 
-export function createServiceConnections(first: TlsIdentity, door: Door): ServiceConnections {
+export function createServiceConnections(first: TlsIdentity, door: CreateConnectionVerifier): ServiceConnections {
   let identity = first
   let ended: Error | null = null
   const all = new Set<OwnedHotTls>()
@@ -99,8 +99,8 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
   const place = Symbol('peer')
 
   const guardedBy: ServiceConnections['guardedBy'] = (check, refused) => {
-    const begun = new WeakMap<object, Judge>()
-    const watch = (socket: TLSSocket, peer: PeerIdentity, { judge }: Judge): void => {
+    const begun = new WeakMap<object, ConnectionVerifier>()
+    const watch = (socket: TLSSocket, peer: PeerIdentity, { judge }: ConnectionVerifier): void => {
       const address = socket.remoteAddress ?? ''
       socket.once('close', () => open.delete(socket))
       open.set(socket, () => {
@@ -130,7 +130,7 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
         refused(error, address, peer)
         throw error
       }
-      Object.defineProperty(socket, place, { value: viewOf(peer) })
+      Object.defineProperty(socket, place, { value: toPublicPeer(peer) })
       if (socket.destroyed) return
       if (peer === null) anonymous.add(socket.once('close', () => anonymous.delete(socket)))
       else watch(socket, peer, rules)
@@ -170,7 +170,7 @@ export function createServiceConnections(first: TlsIdentity, door: Door): Servic
         for (const hot of all) hot.cut(reason)
       }
       for (const socket of anonymous) socket.destroy()
-      if (codeOf(reason) === 'NODE_EVICTED') setTimeout(cutAll, PEERS_FIRST_MS).unref()
+      if (errorCodeOf(reason) === 'NODE_EVICTED') setTimeout(cutAll, EVICTION_CLOSE_DELAY_MS).unref()
       else cutAll()
     },
     ended: () => ended,
@@ -189,9 +189,11 @@ export interface ChangingTrust<Trust> {
  * Verifies one connection against the current trust. If that fails after a planned root rotation, the connection is
  * verified against the last trust that it passed or started with. The verdict is then `drain`.
  */
-export function trustOfConnection<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
+export function createConnectionTrustCheck<Trust>({ present, formerRootsDrain }: ChangingTrust<Trust>) {
   let known = present()
-  return <Result>(verify: (trust: Trust) => Result): { readonly result: Result; readonly verdict: Verdict } => {
+  return <Result>(
+    verify: (trust: Trust) => Result,
+  ): { readonly result: Result; readonly verdict: ConnectionVerdict } => {
     const trust = present()
     try {
       const result = verify(trust)

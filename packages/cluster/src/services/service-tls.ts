@@ -1,18 +1,18 @@
 import { type SecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
 import { isError } from '@leastwise/base'
 import { type AlpnProtocol, contextSettingsOf, type HotTls, type TlsIdentity } from '@leastwise/identity/node'
-import type { PeerRefused } from '../contract/events.ts'
-import { asError, ClusterError, codeOf } from '../errors.ts'
-import { tell } from '../events/listener.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
+import type { PeerRefusedEvent } from '../contract/events.ts'
+import { asError, ClusterError, errorCodeOf } from '../errors.ts'
+import { callListener } from '../events/listener.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
 import { createServiceClients } from './service-clients.ts'
 import {
+  type CreateConnectionVerifier,
   createServiceConnections,
-  type Door,
   type Peer,
-  type Refuse,
+  type ReportRefusal,
   type ServiceConnections,
-  viewOf,
+  toPublicPeer,
 } from './service-connections.ts'
 import { createGrpcService } from './service-grpc.ts'
 import type { Admission, Connection, Refusal, ServiceTls } from './service-types.ts'
@@ -22,21 +22,21 @@ export interface OwnedServiceTls extends Pick<ServiceConnections, 'end' | 'reche
   readonly tls: ServiceTls
 }
 
-const OVER_HTTPS: readonly AlpnProtocol[] = ['http/1.1']
+const DEFAULT_ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['http/1.1']
 
 /** The servers for which {@link ServiceTls.serve} was called, by any node or manager of this process. */
 const openServers = new WeakSet<Server>()
 const warnedServers = new WeakSet<Server>()
 
 /** Node stores the contexts from `server.addContext` in this private field. */
-type WithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
+type ServerWithContexts = Server & { readonly _contexts?: readonly (readonly [RegExp, SecureContext])[] }
 
 /**
  * Selects the certificate of a handshake as Node's own callback does, and warns about a server for which `serve` was
  * never called.
  */
-function selectContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
-  const { server } = this as { readonly server?: WithContexts }
+function selectSecureContext(this: unknown, name: string, done: (error: null, context?: SecureContext) => void): void {
+  const { server } = this as { readonly server?: ServerWithContexts }
   if (server !== undefined && !openServers.has(server) && !warnedServers.has(server)) {
     warnedServers.add(server)
     process.emitWarning(
@@ -49,8 +49,8 @@ function selectContext(this: unknown, name: string, done: (error: null, context?
 }
 
 /** Uses OpenSSL's readable `reason`, because its full messages contain memory addresses and source lines. */
-const handshakeFailure = (error: Error & { readonly reason?: string }): Error =>
-  Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: codeOf(error) })
+const toHandshakeError = (error: Error & { readonly reason?: string }): Error =>
+  Object.assign(new Error(`the TLS handshake failed: ${error.reason ?? error.message}`), { code: errorCodeOf(error) })
 
 /** Throws unless the application's `admit` returns `true`. */
 function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
@@ -67,42 +67,48 @@ function requireAdmission(admit: Admission['admit'], peer: Peer | null): void {
 
 export function createServiceTls(
   first: TlsIdentity,
-  { door, announce }: { readonly door: Door; readonly announce: (refused: PeerRefused) => void },
+  {
+    door,
+    announce,
+  }: { readonly door: CreateConnectionVerifier; readonly announce: (refused: PeerRefusedEvent) => void },
 ): OwnedServiceTls {
   const connections = createServiceConnections(first, door)
   const refusing =
-    (onRefused: (refusal: Refusal) => void = () => undefined): Refuse =>
+    (onRefused: (refusal: Refusal) => void = () => undefined): ReportRefusal =>
     (error, address, found) => {
-      const [peer, code] = [viewOf(found), codeOf(error) ?? 'INTERNAL']
+      const [peer, code] = [toPublicPeer(found), errorCodeOf(error) ?? 'INTERNAL']
       announce({ event: 'peer-refused', code, from: address, ...peer })
-      tell(onRefused, { peer, address, code, reason: asError(error).message })
+      callListener(onRefused, { peer, address, code, reason: asError(error).message })
     }
 
   const own = {
     // The certificate is added by `serve`, so a server without that call accepts no caller.
-    serverOptions: (protocols: readonly AlpnProtocol[] = OVER_HTTPS): TlsOptions => {
+    serverOptions: (protocols: readonly AlpnProtocol[] = DEFAULT_ALPN_PROTOCOLS): TlsOptions => {
       checkArgument('tls.serverOptions', 'protocols', protocols, 'a list of strings')
       return {
         requestCert: true,
         rejectUnauthorized: false,
         ALPNProtocols: [...protocols],
-        SNICallback: selectContext,
+        SNICallback: selectSecureContext,
       }
     },
     serve: (server: Server, options: Admission): HotTls => {
-      const { admit, onRefused } = knownOptions('tls.serve', options, { admit: 'a function', onRefused: 'a function?' })
+      const { admit, onRefused } = validateOptions('tls.serve', options, {
+        admit: 'a function',
+        onRefused: 'a function?',
+      })
       if (!(server instanceof Server))
         throw new TypeError('tls.serve: server has to be one of node:tls, node:https or node:http2')
       if (openServers.has(server)) throw new TypeError('tls.serve was called for this server already')
       const refused = refusing(onRefused)
       const guarded = connections.guardedBy((peer) => {
-        requireAdmission(admit, viewOf(peer))
+        requireAdmission(admit, toPublicPeer(peer))
       }, refused)
       const leave = guarded.serve(server)
       openServers.add(server)
       const failed = (error: Error, socket: TLSSocket): void => {
         // A connection reset is not reported, because port scans and health checks close connections in this way.
-        if (codeOf(error) !== 'ECONNRESET') refused(handshakeFailure(error), socket.remoteAddress ?? '', null)
+        if (errorCodeOf(error) !== 'ECONNRESET') refused(toHandshakeError(error), socket.remoteAddress ?? '', null)
       }
       server.on('tlsClientError', failed)
       server.once('close', () => {

@@ -7,9 +7,9 @@ import { type Address, formatAddress } from '../system/address.ts'
 import type { ServiceTls } from './service-types.ts'
 
 /** The connection limits of this endpoint. Each request in progress uses one connection. */
-const CONNECTIONS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }
+const CONNECTION_LIMITS = { maxConnections: 10_000, maxConnectionsPerAddress: 1024, maxConnectionsPerPeer: 256 }
 
-function answer(response: ServerResponse, status: number, body: unknown): void {
+function sendJsonResponse(response: ServerResponse, status: number, body: unknown): void {
   response.writeHead(status, { 'content-type': 'application/json' })
   response.end(`${JSON.stringify(body)}\n`)
 }
@@ -25,9 +25,9 @@ export async function serveNodes(
 ): Promise<() => void> {
   const server = createServer(tls.serverOptions(), (request, response) => {
     const peer = tls.peerOf(request)
-    if (peer !== null) answer(response, 200, { nodeId: peer.nodeId, role: peer.role })
+    if (peer !== null) sendJsonResponse(response, 200, { nodeId: peer.nodeId, role: peer.role })
   })
-  shareConnections(server, { ...CONNECTIONS, nameOf: (socket) => tls.peerOf(socket)?.nodeId ?? '' })
+  shareConnections(server, { ...CONNECTION_LIMITS, nameOf: (socket) => tls.peerOf(socket)?.nodeId ?? '' })
   tls.serve(server, { admit: (peer) => peer !== null })
   const { port } = await guardedListen(server, where)
   announce({ event: 'serving', address: formatAddress({ host: where.host, port }) })

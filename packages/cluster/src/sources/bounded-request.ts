@@ -1,11 +1,11 @@
 import { type IncomingHttpHeaders, Agent as PlainAgent, request as plainRequest } from 'node:http'
 import { Agent, request } from 'node:https'
 import { patientConnect } from '@leastwise/identity/node'
-import { codeOf } from '../errors.ts'
-import { sourceFailed } from './source-failed.ts'
+import { errorCodeOf } from '../errors.ts'
+import { sourceFailedError } from './source-failed.ts'
 
 /** The response of a server. */
-export interface Answer {
+export interface HttpResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
@@ -20,7 +20,7 @@ export type BoundedRequest = (
     readonly maxBytes: number
     readonly signal: AbortSignal
   },
-) => Promise<Answer>
+) => Promise<HttpResponse>
 
 /**
  * The limit on idle connections. Active connections have no limit here, because hanging requests would use up such a
@@ -29,7 +29,7 @@ export type BoundedRequest = (
 const MAX_IDLE_CONNECTIONS = 4
 
 /** @param serverRoots - The trusted root certificates, in PEM. The default is the roots that Node trusts. */
-export function boundedRequest(serverRoots: string | undefined): BoundedRequest {
+export function createBoundedRequest(serverRoots: string | undefined): BoundedRequest {
   const pool = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS }
   const plain = new PlainAgent(pool)
   const secure = new Agent({
@@ -41,7 +41,7 @@ export function boundedRequest(serverRoots: string | undefined): BoundedRequest 
     ...(serverRoots === undefined ? {} : { ca: serverRoots }),
   })
   const send: BoundedRequest = async (url, options) =>
-    await new Promise<Answer>((resolve, reject) => {
+    await new Promise<HttpResponse>((resolve, reject) => {
       const { maxBytes, ...given } = options
       const { signal } = given
       const asked =
@@ -52,7 +52,7 @@ export function boundedRequest(serverRoots: string | undefined): BoundedRequest 
       asked.on('error', (error) => {
         if (signal.aborted) reject(signal.reason as Error)
         // The server has just closed an idle connection. Each retry uses up one such connection, so the retries end.
-        else if (asked.reusedSocket && !isAnswered && codeOf(error) === 'ECONNRESET') resolve(send(url, options))
+        else if (asked.reusedSocket && !isAnswered && errorCodeOf(error) === 'ECONNRESET') resolve(send(url, options))
         else reject(error)
       })
       asked.on('response', (response) => {
@@ -62,7 +62,7 @@ export function boundedRequest(serverRoots: string | undefined): BoundedRequest 
         response.on('data', (part: Buffer) => {
           parts.push(part)
           size += part.length
-          if (size > maxBytes) response.destroy(sourceFailed(`the source answers with over ${maxBytes} bytes`))
+          if (size > maxBytes) response.destroy(sourceFailedError(`the source answers with over ${maxBytes} bytes`))
         })
         response.on('error', (error) => {
           reject(signal.aborted ? (signal.reason as Error) : error)

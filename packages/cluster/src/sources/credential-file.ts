@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises'
 import { ClusterError } from '../errors.ts'
-import { secretBytesAt, unreadable } from '../system/read-file.ts'
+import { describeReadError, readSecretFile } from '../system/read-file.ts'
 import { decodeText } from '../system/typed-text.ts'
 
 /** The size limit for a credential file. Tokens and identities are far smaller. */
-const MAX_BYTES = 64 * 1024
+const MAX_CREDENTIAL_FILE_BYTES = 64 * 1024
 
 /**
  * Reads a token file or an identity file. A running manager reads it repeatedly, so a pipe or a device is refused: it
@@ -14,11 +14,12 @@ const MAX_BYTES = 64 * 1024
  */
 export async function readCredentialFile(path: string, name: string): Promise<string> {
   const found = await stat(path).catch((cause: unknown) => {
-    throw new ClusterError('USAGE', `${name} ${unreadable(cause)}; restore it, or name another one`, { cause })
+    throw new ClusterError('USAGE', `${name} ${describeReadError(cause)}; restore it, or name another one`, { cause })
   })
   if (!found.isFile()) throw new ClusterError('USAGE', `${name} is not a regular file; name a regular file`)
-  if (found.size > MAX_BYTES) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
-  const bytes = secretBytesAt(path, name)
+  if (found.size > MAX_CREDENTIAL_FILE_BYTES)
+    throw new ClusterError('USAGE', `${name} is too large; name the right one`)
+  const bytes = readSecretFile(path, name)
   const text = decodeText(bytes)
   bytes.fill(0)
   return text

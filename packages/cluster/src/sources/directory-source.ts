@@ -1,7 +1,7 @@
 import { MAX_SECRET_BYTES } from '@leastwise/secrets'
 import { checkArgument } from '../system/options.ts'
-import { locateFile, readFilesAtOnce } from './files-at-once.ts'
-import { groupedSource } from './grouped-source.ts'
+import { locateFile, readFilesConsistently } from './files-at-once.ts'
+import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 
 /**
@@ -13,9 +13,9 @@ import type { ReadingSource } from './secret-source.ts'
 export function directorySource(directory: string): ReadingSource {
   checkArgument('directorySource', 'directory', directory, 'the path of a directory')
   return {
-    ...groupedSource(
+    ...createGroupedSource(
       () => '',
-      async (paths, signal) => await readFilesAtOnce(directory, paths, { maxBytes: MAX_SECRET_BYTES, signal }),
+      async (paths, signal) => await readFilesConsistently(directory, paths, { maxBytes: MAX_SECRET_BYTES, signal }),
     ),
     locate: async (path) => await locateFile(directory, path),
   }

@@ -2,33 +2,33 @@ import { readlink, stat } from 'node:fs/promises'
 import { isAbsolute, join, normalize, parse, relative, resolve, sep } from 'node:path'
 import { Secret, SecretsError } from '@leastwise/secrets'
 import { directorySource as filesIn } from '@leastwise/trust/node'
-import { codeOf } from '../errors.ts'
-import { unreadable } from '../system/read-file.ts'
+import { errorCodeOf } from '../errors.ts'
+import { describeReadError } from '../system/read-file.ts'
 import { wipeAll } from './grouped-source.ts'
-import { sourceFailed } from './source-failed.ts'
+import { sourceFailedError } from './source-failed.ts'
 
 /** The maximum length of a file name. */
 const MAX_NAME_BYTES = 255
 /** Linux follows at most this many links in one path. */
 const MAX_LINKS = 40
 /** The maximum number of files that are open at the same time. */
-const OPEN_FILES = 32
+const MAX_OPEN_FILES = 32
 /** A file that still changes after this many attempts is used as it is, so that it does not delay the others. */
-const CAREFUL_ATTEMPTS = 4
+const CONSISTENT_READ_ATTEMPTS = 4
 const MAX_ATTEMPTS = 32
 
 /** The link target of each visited path; null for a path that is not a link. */
-type Links = Map<string, Promise<string | null>>
+type LinkTargets = Map<string, Promise<string | null>>
 
-const targetOf = async (path: string): Promise<string | null> => await readlink(path).catch(() => null)
+const readLinkOrNull = async (path: string): Promise<string | null> => await readlink(path).catch(() => null)
 
 /** Follows all links in a path. A link is read once for all paths that share `links`, so they see the same target. */
-async function followLinks(path: string, links: Links): Promise<string> {
+async function followLinks(path: string, links: LinkTargets): Promise<string> {
   let at = parse(path).root
   const rest = path.slice(at.length).split(sep).reverse()
   for (let name = rest.pop(), count = 0; name !== undefined; name = rest.pop()) {
     const next = join(at, name)
-    const reading = links.get(next) ?? targetOf(next)
+    const reading = links.get(next) ?? readLinkOrNull(next)
     links.set(next, reading)
     const target = count < MAX_LINKS ? await reading : null
     if (target === null) {
@@ -42,19 +42,19 @@ async function followLinks(path: string, links: Links): Promise<string> {
   return at
 }
 
-async function hasMoved(links: Links): Promise<boolean> {
-  for (const [path, target] of links) if ((await target) !== (await targetOf(path))) return true
+async function hasAnyLinkChanged(links: LinkTargets): Promise<boolean> {
+  for (const [path, target] of links) if ((await target) !== (await readLinkOrNull(path))) return true
   return false
 }
 
 /** Returns a string that changes with each write to the file. */
-const stampOf = async (file: string): Promise<string> =>
+const readFileVersionStamp = async (file: string): Promise<string> =>
   await stat(file, { bigint: true }).then(
     ({ ino, size, ctimeNs }) => `${ino} ${size} ${ctimeNs}`,
     () => '',
   )
 
-const isInside = (path: string): boolean =>
+const isPathInsideDirectory = (path: string): boolean =>
   path !== '' &&
   !/[\0\p{Surrogate}]/u.test(path) &&
   path.split('/').every((name) => Buffer.byteLength(name) <= MAX_NAME_BYTES) &&
@@ -62,13 +62,13 @@ const isInside = (path: string): boolean =>
   !normalize(path).startsWith('..') &&
   !isAbsolute(path)
 
-async function inBatches<Item, Result>(
+async function mapInBatches<Item, Result>(
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,
 ): Promise<readonly Result[]> {
   const results: Result[] = []
-  for (let at = 0; at < items.length; at += OPEN_FILES)
-    results.push(...(await Promise.all(items.slice(at, at + OPEN_FILES).map(work))))
+  for (let at = 0; at < items.length; at += MAX_OPEN_FILES)
+    results.push(...(await Promise.all(items.slice(at, at + MAX_OPEN_FILES).map(work))))
   return results
 }
 
@@ -85,7 +85,7 @@ export async function locateFile(directory: string, path: string): Promise<strin
  * Reads files of a directory as they were at one instant. It reads again if a file has changed meanwhile, or if the
  * target of a swapped link was removed.
  */
-export async function readFilesAtOnce(
+export async function readFilesConsistently(
   directory: string,
   paths: readonly string[],
   { maxBytes, signal }: { readonly maxBytes: number; readonly signal: AbortSignal },
@@ -101,10 +101,10 @@ export async function readFilesAtOnce(
         : 'the directory of the source has no such file; check the path',
     )
 
-  const readOne = async (path: string, links: Links) => {
-    if (!isInside(path)) return { file: base, stamp: null, result: missing() }
+  const readOne = async (path: string, links: LinkTargets) => {
+    if (!isPathInsideDirectory(path)) return { file: base, stamp: null, result: missing() }
     const file = await followLinks(join(base, path), links)
-    const stamp = await stampOf(file)
+    const stamp = await readFileVersionStamp(file)
     const { root } = parse(file)
     try {
       const bytes = await filesIn(isTar ? base : root).fetch(isTar ? path : relative(root, file), maxBytes)
@@ -114,25 +114,32 @@ export async function readFilesAtOnce(
       const message = `the file of the source has over ${maxBytes} bytes; keep a key as the secret, and the data elsewhere`
       return { file, stamp, result: new SecretsError('SECRET_VALUE_SIZE', message) }
     } catch (cause) {
-      const reason = codeOf(cause) === null ? 'is not a regular file' : unreadable(cause)
-      return { file, stamp, result: sourceFailed(`the file of the source ${reason}; check its type and mode`, cause) }
+      const reason = errorCodeOf(cause) === null ? 'is not a regular file' : describeReadError(cause)
+      return {
+        file,
+        stamp,
+        result: sourceFailedError(`the file of the source ${reason}; check its type and mode`, cause),
+      }
     }
   }
 
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
     signal.throwIfAborted()
-    const links: Links = new Map()
-    const files = await inBatches(paths, async (path) => await readOne(path, links))
+    const links: LinkTargets = new Map()
+    const files = await mapInBatches(paths, async (path) => await readOne(path, links))
     const results = files.map(({ result }) => result)
     const isRewritten = async (): Promise<boolean> =>
-      (await inBatches(files, async ({ file, stamp }) => stamp !== null && stamp !== (await stampOf(file)))).includes(
-        true,
-      )
+      (
+        await mapInBatches(
+          files,
+          async ({ file, stamp }) => stamp !== null && stamp !== (await readFileVersionStamp(file)),
+        )
+      ).includes(true)
     const isTorn =
-      (results.some((result) => result instanceof Error) && (await hasMoved(links))) ||
-      (attempt <= CAREFUL_ATTEMPTS && (await isRewritten()))
+      (results.some((result) => result instanceof Error) && (await hasAnyLinkChanged(links))) ||
+      (attempt <= CONSISTENT_READ_ATTEMPTS && (await isRewritten()))
     if (!isTorn) return results
     wipeAll(results)
   }
-  throw sourceFailed('the directory of the source changes faster than it can be read; change it less often')
+  throw sourceFailedError('the directory of the source changes faster than it can be read; change it less often')
 }

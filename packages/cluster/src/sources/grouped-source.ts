@@ -2,7 +2,7 @@ import { isError } from '@leastwise/base'
 import type { Secret } from '@leastwise/secrets'
 import { asError } from '../errors.ts'
 import type { ReadingSource } from './secret-source.ts'
-import { sourceFailed } from './source-failed.ts'
+import { sourceFailedError } from './source-failed.ts'
 
 /** Wipes the values among the results of a group. */
 export function wipeAll(results: Iterable<Error | Secret>): void {
@@ -13,7 +13,7 @@ export function wipeAll(results: Iterable<Error | Secret>): void {
  * Creates a source that reads groups of paths. An application may copy the source with another `read`, as in
  * `{ ...source, read }`. The copy then reads each path with that function.
  */
-export function groupedSource(
+export function createGroupedSource(
   groupOf: (path: string) => string,
   readGroup: (paths: readonly string[], signal: AbortSignal) => Promise<readonly (Error | Secret)[]>,
 ): ReadingSource {
@@ -25,7 +25,7 @@ export function groupedSource(
     return results
   }
   const read: ReadingSource['read'] = async (path, { signal }) => {
-    const [result = sourceFailed('the source gave no result')] = await readAll([path], signal)
+    const [result = sourceFailedError('the source gave no result')] = await readAll([path], signal)
     if (isError(result)) throw result
     return result
   }

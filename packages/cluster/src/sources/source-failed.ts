@@ -1,13 +1,13 @@
 import { isError } from '@leastwise/base'
 import { ClusterError } from '../errors.ts'
 
-export const sourceFailed = (message: string, cause?: unknown): ClusterError =>
+export const sourceFailedError = (message: string, cause?: unknown): ClusterError =>
   new ClusterError('SOURCE_FAILED', message, { cause })
 
 /**
  * Returns the pause that a busy source asks for in its error; 0 if it names no duration, and null for any other error.
  */
-export function retryAfterOf(error: unknown): number | null {
+export function readRetryAfterMs(error: unknown): number | null {
   const ms = isError(error) && 'retryAfterMs' in error ? error.retryAfterMs : null
   return typeof ms === 'number' && ms >= 0 ? ms : null
 }

@@ -1,21 +1,21 @@
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
-import { ClusterError, codeOf } from '../errors.ts'
-import { knownOptions } from '../system/options.ts'
-import { boundedRequest } from './bounded-request.ts'
-import { groupedSource } from './grouped-source.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
+import { validateOptions } from '../system/options.ts'
+import { createBoundedRequest } from './bounded-request.ts'
+import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
-import { sourceFailed } from './source-failed.ts'
+import { sourceFailedError } from './source-failed.ts'
 import {
-  type AskVault,
-  engineFault,
-  fieldsIn,
-  isRefusal,
-  mayBeOfOtherEngine,
+  findMountTypeError,
+  isAccessDenied,
+  mayBeKvVersion1Answer,
+  parseVaultAnswer,
+  readSecretField,
+  readSecretFields,
+  type SendVaultRequest,
   type VaultAnswer,
-  valueIn,
-  vaultAnswer,
 } from './vault-answers.ts'
-import { vaultToken } from './vault-token.ts'
+import { createVaultToken } from './vault-token.ts'
 
 /** Options of {@link vaultSource}. */
 export interface VaultSourceOptions {
@@ -39,11 +39,11 @@ export interface VaultSourceOptions {
 const MAX_ANSWER_BYTES: number = 8 * MAX_SECRET_BYTES
 
 /** The only hosts to which a token may be sent without TLS. */
-const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
+const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 
 function parseVaultAddress(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : null
-  const isPlain = url?.protocol === 'http:' && LOOPBACK.test(url.hostname)
+  const isPlain = url?.protocol === 'http:' && LOOPBACK_HOST_PATTERN.test(url.hostname)
   if (url === null || !(isPlain || url.protocol === 'https:') || url.pathname + url.search + url.hash !== '/')
     throw new ClusterError(
       'ADDRESS_INVALID',
@@ -88,7 +88,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     token,
     tokenFile,
     ...given
-  } = knownOptions('vaultSource', options, {
+  } = validateOptions('vaultSource', options, {
     address: 'a string',
     mount: 'a string?',
     namespace: 'a string?',
@@ -100,8 +100,8 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
   const address = parseVaultAddress(given.address)
   const engine = encodePath(mount.replace(/^\/|\/$/g, ''))
   if (engine === null) throw new TypeError("vaultSource: mount has to be a path, such as 'secret'")
-  const request = boundedRequest(serverRoots)
-  const ask: AskVault = async (method, path, { token: own, signal }) => {
+  const request = createBoundedRequest(serverRoots)
+  const ask: SendVaultRequest = async (method, path, { token: own, signal }) => {
     const headers = {
       // Vault agents and proxies may require this header, so that web pages cannot send requests to them.
       'x-vault-request': 'true',
@@ -112,18 +112,18 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     const answer = await request(new URL(`/v1/${path}`, address), asked).catch((error: unknown) => {
       signal.throwIfAborted()
       if (error instanceof ClusterError) throw error
-      const code = codeOf(error) ?? 'no answer'
-      throw sourceFailed(`Vault cannot be reached (${code}); check its address and its certificate`, error)
+      const code = errorCodeOf(error) ?? 'no answer'
+      throw sourceFailedError(`Vault cannot be reached (${code}); check its address and its certificate`, error)
     })
-    return vaultAnswer(answer)
+    return parseVaultAnswer(answer)
   }
-  const access = vaultToken({ token, tokenFile }, ask)
+  const access = createVaultToken({ token, tokenFile }, ask)
 
   const get = async (path: string, signal: AbortSignal): Promise<VaultAnswer> => {
     const first = await access.current()
     const answer = await ask('GET', path, { token: first, signal })
     // A Vault Agent may have replaced the token while the request was in progress.
-    const second = isRefusal(answer) ? await access.current() : first
+    const second = isAccessDenied(answer) ? await access.current() : first
     return second === first ? answer : await ask('GET', path, { token: second, signal })
   }
 
@@ -136,7 +136,7 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     const answer = await get(`sys/internal/ui/mounts/${engine}`, signal).catch(() => null)
     signal.throwIfAborted()
     if (answer?.status !== 200) return
-    const fault = engineFault(answer)
+    const fault = findMountTypeError(answer)
     if (fault !== null) throw fault
     isVersion2 = true
   }
@@ -146,17 +146,17 @@ export function vaultSource(options: VaultSourceOptions): ReadingSource {
     if (where === null)
       throw new SecretsError('SECRET_UNKNOWN', 'a path in Vault is PATH#FIELD, such as db/prod#password; correct it')
     const answer = await get(`${engine}/data/${where}`, signal)
-    if (!isVersion2 && mayBeOfOtherEngine(answer)) await checkEngine(signal)
-    const fields = fieldsIn(answer)
+    if (!isVersion2 && mayBeKvVersion1Answer(answer)) await checkEngine(signal)
+    const fields = readSecretFields(answer)
     isVersion2 = true
-    return paths.map((path) => valueIn(fields, path.slice(path.lastIndexOf('#') + 1)))
+    return paths.map((path) => readSecretField(fields, path.slice(path.lastIndexOf('#') + 1)))
   }
 
-  const server = LOOPBACK.test(address.hostname) ? `localhost:${address.port}` : address.host
+  const server = LOOPBACK_HOST_PATTERN.test(address.hostname) ? `localhost:${address.port}` : address.host
   // Vault reads a namespace as the start of the path.
   const base = [server, ...`${namespace ?? ''}/${mount}`.split('/').filter((part) => part !== '')].join('/')
   return {
-    ...groupedSource(secretPathOf, readGroup),
+    ...createGroupedSource(secretPathOf, readGroup),
     locate: async (path) => await Promise.resolve(`vault://${base}/${path}`),
     renewAccess: access.renew,
   }

@@ -1,7 +1,7 @@
 import { readCredentialFile } from './credential-file.ts'
 import type { SourceOffers } from './secret-source.ts'
-import { sourceFailed } from './source-failed.ts'
-import { type AskVault, fieldAt, isRefusal, serverFault } from './vault-answers.ts'
+import { sourceFailedError } from './source-failed.ts'
+import { getNestedField, isAccessDenied, type SendVaultRequest, toServerError } from './vault-answers.ts'
 
 /** The token with which a source reads Vault. */
 export interface VaultToken {
@@ -11,18 +11,18 @@ export interface VaultToken {
 }
 
 /** Matches a token that is valid in an HTTP header. */
-const TOKEN = /^[\x21-\x7e]+$/
+const HEADER_SAFE_TOKEN_PATTERN = /^[\x21-\x7e]+$/
 
 /** How often a token file is read. A new token in it may have a short lifetime. */
-const POLL_MS = 1_000
+const TOKEN_FILE_POLL_MS = 1_000
 const SHORTEST_PAUSE_MS = 250
 /** The pause after Vault has refused a renewal. The renewal is retried, because a changed policy may allow it. */
-const REFUSED_PAUSE_MS = 30_000
+const RETRY_AFTER_REFUSAL_MS = 30_000
 const LONGEST_PAUSE_MS = 3_600_000
 
-function validated(token: string): string {
-  if (TOKEN.test(token)) return token
-  throw sourceFailed('the source has no valid token for Vault; give the token alone, as Vault printed it')
+function validateToken(token: string): string {
+  if (HEADER_SAFE_TOKEN_PATTERN.test(token)) return token
+  throw sourceFailedError('the source has no valid token for Vault; give the token alone, as Vault printed it')
 }
 
 /** Returns the only line of a token file that is not a comment, without surrounding quotes; null for an empty file. */
@@ -31,32 +31,32 @@ function parseTokenFile(text: string): string | null {
     .split(/[\r\n]+/)
     .map((each) => each.trim())
     .filter((each) => each !== '' && !each.startsWith('#'))
-  if (more.length > 0) throw sourceFailed('the token file of the source has several lines; leave only the token')
-  return line === undefined ? null : validated(line.replace(/^(["'])(.*)\1$/, '$2'))
+  if (more.length > 0) throw sourceFailedError('the token file of the source has several lines; leave only the token')
+  return line === undefined ? null : validateToken(line.replace(/^(["'])(.*)\1$/, '$2'))
 }
 
-export function vaultToken(
+export function createVaultToken(
   { token, tokenFile }: { readonly token: string | undefined; readonly tokenFile: string | undefined },
-  ask: AskVault,
+  ask: SendVaultRequest,
 ): VaultToken {
   let last: string | null = null
   const current = async (): Promise<string | null> => {
-    if (tokenFile === undefined) return token === undefined ? null : validated(token.trim())
+    if (tokenFile === undefined) return token === undefined ? null : validateToken(token.trim())
     // The previous token is kept if the file is empty. A file that is rewritten in place is empty for a moment.
     last = parseTokenFile(await readCredentialFile(tokenFile, 'the token file of the source')) ?? last
-    if (last === null) throw sourceFailed('the token file of the source is empty; write a token into it')
+    if (last === null) throw sourceFailedError('the token file of the source is empty; write a token into it')
     return last
   }
 
   /** Renews a token, and returns the time until its next renewal. */
   const extend = async (own: string, signal: AbortSignal): Promise<number> => {
     const answer = await ask('POST', 'auth/token/renew-self', { token: own, signal })
-    if (isRefusal(answer)) return REFUSED_PAUSE_MS
+    if (isAccessDenied(answer)) return RETRY_AFTER_REFUSAL_MS
     // The token is not renewable, for example a root token or a batch token.
     if (answer.status === 400 || answer.status === 404) return LONGEST_PAUSE_MS
-    if (answer.status !== 200) throw serverFault(answer)
-    const seconds = fieldAt(answer.json, 'auth', 'lease_duration')
-    if (typeof seconds !== 'number' || seconds <= 0) return REFUSED_PAUSE_MS
+    if (answer.status !== 200) throw toServerError(answer)
+    const seconds = getNestedField(answer.json, 'auth', 'lease_duration')
+    if (typeof seconds !== 'number' || seconds <= 0) return RETRY_AFTER_REFUSAL_MS
     // Renewing at half of the lifetime leaves the other half for an outage.
     return Math.min(Math.max((seconds * 1000) / 2, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
   }
@@ -70,7 +70,7 @@ export function vaultToken(
       // After the clock was set back, the remaining time is unknown, so the token is renewed.
       if (renewed?.token !== own || at >= renewed.dueAt || at < renewed.at)
         renewed = { token: own, at, dueAt: at + (await extend(own, signal)) }
-      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : POLL_MS)
+      return Math.min(renewed.dueAt - now(), tokenFile === undefined ? LONGEST_PAUSE_MS : TOKEN_FILE_POLL_MS)
     },
   }
 }

@@ -1,9 +1,9 @@
 /** Returns the names of the followers that a change affects; null for all. */
-export type Concerned<State> = (before: State, after: State) => Iterable<string> | null
+export type FindAffectedFollowers<State> = (before: State, after: State) => Iterable<string> | null
 
 /** A subscriber to changes of a state. There may be thousands, and each gets only the changes that affect it. */
 export interface Follower<State, Value> {
-  /** The name by which {@link Concerned} refers to this follower. */
+  /** The name by which {@link FindAffectedFollowers} refers to this follower. */
   readonly name: string
   /**
    * Returns the value to yield, or null for none. `before` is the state before the first unseen change that affects
@@ -19,37 +19,37 @@ export interface Follower<State, Value> {
  *
  * @param begin - Is awaited before the first `look`.
  */
-export type Follow<State> = <Value>(
-  concerned: Concerned<State>,
+export type FollowState<State> = <Value>(
+  concerned: FindAffectedFollowers<State>,
   follower: Follower<State, Value>,
   begin?: (() => Promise<void>) | null,
 ) => AsyncIterableIterator<Value, void, void>
 
-interface Member<State> {
+interface FollowerGroupMember<State> {
   /** Called when a change since `before` affects this member. */
   readonly notify: (before: State) => void
 }
 
-/** The followers that use the same {@link Concerned} function. */
+/** The followers that use the same {@link FindAffectedFollowers} function. */
 class FollowerGroup<State> {
   readonly state: () => State
   readonly #sleepers: Set<() => void>
-  readonly #concerned: Concerned<State>
-  readonly #members = new Map<string, readonly Member<State>[]>()
+  readonly #concerned: FindAffectedFollowers<State>
+  readonly #members = new Map<string, readonly FollowerGroupMember<State>[]>()
   /** The last state of which the members were notified; null while there are no members. */
   #seen: State | null = null
 
-  constructor(state: () => State, sleepers: Set<() => void>, concerned: Concerned<State>) {
+  constructor(state: () => State, sleepers: Set<() => void>, concerned: FindAffectedFollowers<State>) {
     this.state = state
     this.#sleepers = sleepers
     this.#concerned = concerned
   }
-  join(name: string, member: Member<State>): void {
+  join(name: string, member: FollowerGroupMember<State>): void {
     this.#seen ??= this.state()
     this.#sleepers.add(this.#wake)
     this.#members.set(name, [...(this.#members.get(name) ?? []), member])
   }
-  leave(name: string, member: Member<State>): void {
+  leave(name: string, member: FollowerGroupMember<State>): void {
     const others = (this.#members.get(name) ?? []).filter((each) => each !== member)
     if (others.length > 0) this.#members.set(name, others)
     else this.#members.delete(name)
@@ -66,13 +66,13 @@ class FollowerGroup<State> {
   }
 }
 
-const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
+const ITERATION_DONE: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 /**
  * The iterator of one follower. To save memory, a waiting iterator is one object with one promise, and references no
  * state.
  */
-class Following<State, Value> implements AsyncIterableIterator<Value, void, void> {
+class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, void, void> {
   readonly #group: FollowerGroup<State>
   /** The follower; null after the iteration has ended. */
   #follower: Follower<State, Value> | null
@@ -112,8 +112,8 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
   }
   async return(): Promise<IteratorResult<Value, void>> {
     this.#end()
-    this.#resolve?.(OVER)
-    return await Promise.resolve(OVER)
+    this.#resolve?.(ITERATION_DONE)
+    return await Promise.resolve(ITERATION_DONE)
   }
   notify(before: State): void {
     if (!this.#isDue) this.#before = before
@@ -123,7 +123,7 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
   #look(): void {
     const follower = this.#follower
     if (follower === null) {
-      this.#resolve?.(OVER)
+      this.#resolve?.(ITERATION_DONE)
       return
     }
     if (!this.#hasJoined) this.#group.join(follower.name, this)
@@ -152,12 +152,12 @@ class Following<State, Value> implements AsyncIterableIterator<Value, void, void
   }
 }
 
-/** Returns the {@link Follow} of a state whose changes wake `sleepers`. */
-export function createFollow<State>(state: () => State, sleepers: Set<() => void>): Follow<State> {
-  const groups = new Map<Concerned<State>, FollowerGroup<State>>()
+/** Returns the {@link FollowState} of a state whose changes wake `sleepers`. */
+export function createFollow<State>(state: () => State, sleepers: Set<() => void>): FollowState<State> {
+  const groups = new Map<FindAffectedFollowers<State>, FollowerGroup<State>>()
   return (concerned, follower, begin = null) => {
     const group = groups.get(concerned) ?? new FollowerGroup(state, sleepers, concerned)
     groups.set(concerned, group)
-    return new Following(group, follower, begin)
+    return new FollowerIterator(group, follower, begin)
   }
 }

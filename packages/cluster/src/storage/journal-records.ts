@@ -1,6 +1,6 @@
 import { ClusterError } from '../errors.ts'
-import { FIRST_VERSION, History, type OwnRecord } from './own-state/history.ts'
-import { decodePlain, encodePlain, readList, writeList } from './plain-data.ts'
+import { FIRST_VERSION, type HostStateRecord, StateHistory } from './own-state/history.ts'
+import { createListWriter, decodePlainData, encodePlainData, readList } from './plain-data.ts'
 
 // Table (records of a journal):
 // - manager | Each record also has the `name` of its state.
@@ -11,55 +11,56 @@ import { decodePlain, encodePlain, readList, writeList } from './plain-data.ts'
 // The prefix of the second journal format. In the first format, an entry is a list of events, and a snapshot is the
 // state. The second format is `#2` and a list of records, and is used for data that the first cannot hold. No JSON
 // begins with `#`.
-const SECOND_FORM = Buffer.from('#2')
+const JOURNAL_V2_PREFIX = Buffer.from('#2')
 
-const isSecondForm = (bytes: Uint8Array): boolean => SECOND_FORM.equals(bytes.subarray(0, SECOND_FORM.length))
+const hasV2Prefix = (bytes: Uint8Array): boolean =>
+  JOURNAL_V2_PREFIX.equals(bytes.subarray(0, JOURNAL_V2_PREFIX.length))
 
-function inSecondForm(records: Iterable<OwnRecord>): Uint8Array {
-  const list = writeList()
+function encodeV2Records(records: Iterable<HostStateRecord>): Uint8Array {
+  const list = createListWriter()
   for (const record of records) list.add(record)
-  return Buffer.concat([SECOND_FORM, list.end()])
+  return Buffer.concat([JOURNAL_V2_PREFIX, list.end()])
 }
 
-const unreadable = (): ClusterError =>
+const unreadableJournalError = (): ClusterError =>
   new ClusterError(
     'JOURNAL_UNREADABLE',
     'the journal holds a record that this version does not know; use the version that wrote it',
   )
 
-function afterRecords(before: History, bytes: Uint8Array): History {
+function applyRecords(before: StateHistory, bytes: Uint8Array): StateHistory {
   let history = before
-  for (const record of readList(bytes.subarray(SECOND_FORM.length))) {
+  for (const record of readList(bytes.subarray(JOURNAL_V2_PREFIX.length))) {
     const { type } = Object(record) as { readonly type?: unknown }
-    if (type !== 'host-recorded' && type !== 'host-kept') throw unreadable()
-    history = history.after(record as OwnRecord)
+    if (type !== 'host-recorded' && type !== 'host-kept') throw unreadableJournalError()
+    history = history.after(record as HostStateRecord)
   }
   return history
 }
 
-export function encodeEntry(records: readonly OwnRecord[]): Uint8Array {
+export function encodeEntry(records: readonly HostStateRecord[]): Uint8Array {
   const events = records.flatMap((record) =>
     record.type === 'host-recorded' && record.version === undefined ? [record.event] : [],
   )
-  return events.length === records.length ? encodePlain(events) : inSecondForm(records)
+  return events.length === records.length ? encodePlainData(events) : encodeV2Records(records)
 }
 
-export function applyEntry(before: History, entry: Uint8Array): History {
-  if (isSecondForm(entry)) return afterRecords(before, entry)
-  return [...readList(entry)].reduce<History>(
+export function applyEntry(before: StateHistory, entry: Uint8Array): StateHistory {
+  if (hasV2Prefix(entry)) return applyRecords(before, entry)
+  return [...readList(entry)].reduce<StateHistory>(
     (history, event) => history.after({ type: 'host-recorded', event }),
     before,
   )
 }
 
-export function encodeSnapshot(history: History): Uint8Array {
+export function encodeSnapshot(history: StateHistory): Uint8Array {
   const records = [...history.records()]
   const [first] = records
   const fitsFirstForm = history.version === FIRST_VERSION && history.checkpoint?.isPlain === true
-  return fitsFirstForm && first?.type === 'host-kept' ? encodePlain(first.state) : inSecondForm(records)
+  return fitsFirstForm && first?.type === 'host-kept' ? encodePlainData(first.state) : encodeV2Records(records)
 }
 
-export function inSnapshot(snapshot: Uint8Array): History {
-  if (isSecondForm(snapshot)) return afterRecords(History.EMPTY, snapshot)
-  return History.EMPTY.after({ type: 'host-kept', state: decodePlain(snapshot) })
+export function decodeSnapshot(snapshot: Uint8Array): StateHistory {
+  if (hasV2Prefix(snapshot)) return applyRecords(StateHistory.EMPTY, snapshot)
+  return StateHistory.EMPTY.after({ type: 'host-kept', state: decodePlainData(snapshot) })
 }

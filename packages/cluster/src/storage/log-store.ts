@@ -1,12 +1,12 @@
 import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog, type Snapshot } from '@leastwise/raftlog'
 import { asError, ClusterError } from '../errors.ts'
-import { isFull } from '../system/data-directory.ts'
+import { isDiskFullError } from '../system/data-directory.ts'
 import { createWaker, createWatch } from '../system/sleepers.ts'
-import { createFollow, type Follow } from './follow.ts'
-import { encodePlain } from './plain-data.ts'
+import { createFollow, type FollowState } from './follow.ts'
+import { encodePlainData } from './plain-data.ts'
 
 /** One change of a durable state. */
-export interface Change<State, Event> {
+export interface StateChange<State, Event> {
   readonly before: State
   readonly after: State
   /** The events of one log entry; null if a snapshot has replaced several entries. */
@@ -28,9 +28,9 @@ export interface LogStore<State, Command, Event = unknown> {
   /** Yields the durable state at once and after changes. Short-lived states may be skipped. */
   readonly watch: (options: { readonly signal: AbortSignal }) => AsyncGenerator<State, void, void>
   /** Like `watch`, for thousands of watchers. Each watcher gets only the changes that affect it. */
-  readonly follow: Follow<State>
+  readonly follow: FollowState<State>
   /** Calls the listener with each later change, in order and without a gap, once `state` includes it. */
-  readonly onChange: (listener: (change: Change<State, Event>) => void) => void
+  readonly onChange: (listener: (change: StateChange<State, Event>) => void) => void
   /** Returns a snapshot of the state. Its index is `atLeast` or later. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
 }
@@ -50,7 +50,7 @@ export interface StoreRules<State, Command, Event> {
   readonly sizeOf: (state: State) => number
 }
 
-const TERM = 1n
+const FIXED_LOG_TERM = 1n
 
 /** After this many entries the state is saved as a snapshot, and the log before it is dropped. */
 export const ENTRIES_PER_SNAPSHOT = 1_000n
@@ -69,10 +69,10 @@ const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
  *
  * @throws RaftLogError `ENTRY_TOO_LARGE`. Only this commit fails.
  */
-export function entryOf<Event>(
+export function encodeLogEntry<Event>(
   events: readonly Event[],
   maxBytes: number,
-  encode: (events: readonly Event[]) => Uint8Array = encodePlain,
+  encode: (events: readonly Event[]) => Uint8Array = encodePlainData,
 ): Uint8Array {
   const entry = encode(events)
   if (entry.length <= maxBytes) return entry
@@ -115,7 +115,7 @@ export async function openLogStore<State, Command, Event>(
 
   const fail = (thrown: unknown): void => {
     if (broken !== null) return
-    broken = isFull(thrown)
+    broken = isDiskFullError(thrown)
       ? new ClusterError('DISK_FULL', 'the disk of the manager is full; make room and restart the manager', {
           cause: thrown,
         })
@@ -123,7 +123,7 @@ export async function openLogStore<State, Command, Event>(
     onBroken(broken)
   }
 
-  const listeners: ((change: Change<State, Event>) => void)[] = []
+  const listeners: ((change: StateChange<State, Event>) => void)[] = []
   const publish = (state: State, index: bigint, events: readonly Event[]): void => {
     const change = { before: durable, after: state, events }
     durable = state
@@ -131,7 +131,7 @@ export async function openLogStore<State, Command, Event>(
     wakeAll()
     for (const listener of listeners) listener(change)
   }
-  const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, TERM)
+  const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, FIXED_LOG_TERM)
 
   const keepSnapshot = async (): Promise<void> => {
     // Removals make the next snapshot due earlier, so that removed data leaves the disk sooner.
@@ -171,7 +171,7 @@ export async function openLogStore<State, Command, Event>(
       let entry: Uint8Array
       try {
         events = decide(ahead, plan(ahead))
-        entry = entryOf(events, MAX_ENTRY_BYTES, encode)
+        entry = encodeLogEntry(events, MAX_ENTRY_BYTES, encode)
       } catch (refusal) {
         // The refusal may be based on a change that is not durable yet, and whose write may still fail.
         await lastWrite
@@ -180,7 +180,7 @@ export async function openLogStore<State, Command, Event>(
       if (events.length > 0) {
         ahead = events.reduce(evolve, ahead)
         const reached = ahead
-        const written = log.append([entry], { term: TERM })
+        const written = log.append([entry], { term: FIXED_LOG_TERM })
         // Prevents an unhandled rejection. If an earlier write fails, this promise is never awaited.
         written.catch(() => undefined)
         const previous = lastWrite

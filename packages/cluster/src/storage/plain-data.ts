@@ -11,14 +11,14 @@ import { asError, ClusterError } from '../errors.ts'
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 
-const BYTES = '$bytes'
-const MAP = '$map'
-const SET = '$set'
-const BIG = '$big'
-const PLAIN = '$plain'
-const TAGS: ReadonlySet<string> = new Set([BYTES, MAP, SET, BIG, PLAIN])
+const BYTES_TAG = '$bytes'
+const MAP_TAG = '$map'
+const SET_TAG = '$set'
+const BIGINT_TAG = '$big'
+const PLAIN_TAG = '$plain'
+const TYPE_TAGS: ReadonlySet<string> = new Set([BYTES_TAG, MAP_TAG, SET_TAG, BIGINT_TAG, PLAIN_TAG])
 
-function dateText(date: Date): string {
+function formatDate(date: Date): string {
   if (Number.isNaN(date.getTime())) throw new TypeError('an invalid date cannot be kept')
   return date.toISOString()
 }
@@ -29,18 +29,18 @@ function toJson(value: unknown): Json {
     if (!Number.isFinite(value)) throw new TypeError(`${value} cannot be kept; give a finite number`)
     return value
   }
-  if (typeof value === 'bigint') return { [BIG]: value.toString() }
+  if (typeof value === 'bigint') return { [BIGINT_TAG]: value.toString() }
   // Dates share this tag with plain objects. A string as the value means a date.
-  if (isDate(value)) return { [PLAIN]: dateText(value) }
-  if (value instanceof Uint8Array) return { [BYTES]: Buffer.from(value).toString('base64') }
-  if (isMap(value)) return { [MAP]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
-  if (isSet(value)) return { [SET]: [...value].map(toJson) }
+  if (isDate(value)) return { [PLAIN_TAG]: formatDate(value) }
+  if (value instanceof Uint8Array) return { [BYTES_TAG]: Buffer.from(value).toString('base64') }
+  if (isMap(value)) return { [MAP_TAG]: [...value].map(([key, item]) => [toJson(key), toJson(item)]) }
+  if (isSet(value)) return { [SET_TAG]: [...value].map(toJson) }
   if (Array.isArray(value)) return value.map(toJson)
   if (typeof value === 'object' && (plainClassOf(value) === 'Object' || Object.getPrototypeOf(value) === null)) {
     const entries = Object.entries(value).filter(([, item]) => item !== undefined)
     const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
     // A user's object with a key that looks like a tag must not be decoded as another type.
-    return entries.some(([key]) => TAGS.has(key)) ? { [PLAIN]: object } : object
+    return entries.some(([key]) => TYPE_TAGS.has(key)) ? { [PLAIN_TAG]: object } : object
   }
   throw new TypeError(
     `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give strings, numbers, lists and plain objects`,
@@ -58,76 +58,78 @@ function isJson(value: unknown): boolean {
   if (plainClassOf(value) !== 'Object' && Object.getPrototypeOf(value) !== null) return false
   for (const key of Object.keys(value)) {
     const item = (value as Readonly<Record<string, unknown>>)[key]
-    if (TAGS.has(key) || !(item === undefined || isJson(item))) return false
+    if (TYPE_TAGS.has(key) || !(item === undefined || isJson(item))) return false
   }
   return true
 }
 
-const textOf = (value: unknown): string => JSON.stringify(isJson(value) ? value : toJson(value))
+const stringifyTagged = (value: unknown): string => JSON.stringify(isJson(value) ? value : toJson(value))
 
-const unreadable = (): ClusterError =>
+const unreadableRecordError = (): ClusterError =>
   new ClusterError(
     'JOURNAL_UNREADABLE',
     'a journal record has a shape that this version does not know; use the version that wrote it',
   )
 
-function plainObject(json: Readonly<Record<string, Json>>): unknown {
+function objectFromJson(json: Readonly<Record<string, Json>>): unknown {
   return Object.fromEntries(Object.entries(json).map(([key, item]) => [key, fromJson(item)]))
 }
 
-function untag(tag: string, item: Json): unknown {
-  if (tag === BYTES && typeof item === 'string') return new Uint8Array(Buffer.from(item, 'base64'))
-  if (tag === BIG && typeof item === 'string' && /^-?\d+$/.test(item)) return BigInt(item)
-  if (tag === SET && Array.isArray(item)) return new Set(item.map(fromJson))
-  if (tag === PLAIN && typeof item === 'string') return new Date(item)
-  if (tag === PLAIN && typeof item === 'object' && item !== null && !Array.isArray(item)) return plainObject(item)
-  if (tag === MAP && Array.isArray(item)) {
+function decodeTaggedValue(tag: string, item: Json): unknown {
+  if (tag === BYTES_TAG && typeof item === 'string') return new Uint8Array(Buffer.from(item, 'base64'))
+  if (tag === BIGINT_TAG && typeof item === 'string' && /^-?\d+$/.test(item)) return BigInt(item)
+  if (tag === SET_TAG && Array.isArray(item)) return new Set(item.map(fromJson))
+  if (tag === PLAIN_TAG && typeof item === 'string') return new Date(item)
+  if (tag === PLAIN_TAG && typeof item === 'object' && item !== null && !Array.isArray(item))
+    return objectFromJson(item)
+  if (tag === MAP_TAG && Array.isArray(item)) {
     return new Map(
       item.map((pair) => {
-        if (!Array.isArray(pair) || pair.length !== 2) throw unreadable()
+        if (!Array.isArray(pair) || pair.length !== 2) throw unreadableRecordError()
         return [fromJson(pair[0] ?? null), fromJson(pair[1] ?? null)] as const
       }),
     )
   }
-  throw unreadable()
+  throw unreadableRecordError()
 }
 
 function fromJson(json: Json): unknown {
   if (json === null || typeof json !== 'object') return json
   if (Array.isArray(json)) return json.map(fromJson)
   const [first, ...others] = Object.keys(json)
-  if (first !== undefined && others.length === 0 && TAGS.has(first)) return untag(first, json[first] ?? null)
-  return plainObject(json)
+  if (first !== undefined && others.length === 0 && TYPE_TAGS.has(first))
+    return decodeTaggedValue(first, json[first] ?? null)
+  return objectFromJson(json)
 }
 
-export function encodePlain(value: unknown): Uint8Array {
-  return new TextEncoder().encode(textOf(value))
+export function encodePlainData(value: unknown): Uint8Array {
+  return new TextEncoder().encode(stringifyTagged(value))
 }
 
-/** @throws TypeError that names the call, if {@link encodePlain} refuses the value. */
-export function checkPlain(call: string, value: unknown): void {
+/** @throws TypeError that names the call, if {@link encodePlainData} refuses the value. */
+export function checkPlainData(call: string, value: unknown): void {
   try {
-    encodePlain(value)
+    encodePlainData(value)
   } catch (error) {
     throw new TypeError(`${call}: ${asError(error).message}`, { cause: error })
   }
 }
 
-/** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for bytes that {@link encodePlain} did not write. */
-export function decodePlain(bytes: Uint8Array): unknown {
+/** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for bytes that {@link encodePlainData} did not write. */
+export function decodePlainData(bytes: Uint8Array): unknown {
   try {
     const value = fromJson(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as Json)
     // Only the canonical encoding of a value is accepted. Padding or repeated keys would otherwise be accepted here,
     // and be lost in the next snapshot.
-    if (Buffer.compare(encodePlain(value), bytes) === 0) return value
+    if (Buffer.compare(encodePlainData(value), bytes) === 0) return value
   } catch {
     // The error does not repeat the content, which may hold secrets.
   }
-  throw unreadable()
+  throw unreadableRecordError()
 }
 
-/** The types that a field can have, by the names that {@link fieldsIn} takes. */
-interface Kinds {
+/** The types that a field can have, by the names that {@link readTypedFields} takes. */
+interface FieldTypesByName {
   readonly bigint: bigint
   readonly bytes: Uint8Array
   readonly number: number
@@ -135,12 +137,12 @@ interface Kinds {
 }
 
 /** Returns the named fields if the value has all of them with the right types; otherwise null. */
-export function fieldsIn<const Fields extends Readonly<Record<string, keyof Kinds>>>(
+export function readTypedFields<const Fields extends Readonly<Record<string, keyof FieldTypesByName>>>(
   value: unknown,
   fields: Fields,
-): { readonly [Name in keyof Fields]: Kinds[Fields[Name]] } | null {
+): { readonly [Name in keyof Fields]: FieldTypesByName[Fields[Name]] } | null {
   const members = Object(value) as Readonly<Record<string, unknown>>
-  const isThere = ([name, kind]: readonly [string, keyof Kinds]): boolean =>
+  const isThere = ([name, kind]: readonly [string, keyof FieldTypesByName]): boolean =>
     kind === 'bytes' ? members[name] instanceof Uint8Array : typeof members[name] === kind
   if (!Object.entries(fields).every(isThere)) return null
   return Object.fromEntries(Object.keys(fields).map((name) => [name, members[name]])) as never
@@ -150,8 +152,8 @@ const [QUOTE, BACKSLASH, COMMA] = Buffer.from('"\\,')
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
 
 /**
- * Writes the same bytes as {@link encodePlain} does for an array, but item by item. A single string would be limited to
- * 512 MB.
+ * Writes the same bytes as {@link encodePlainData} does for an array, but item by item. A single string would be
+ * limited to 512 MB.
  */
 export interface ListWriter {
   /** Adds an item, and returns its size in bytes. */
@@ -163,7 +165,7 @@ export interface ListWriter {
  * @param sizeBytes - The expected size, so that a long list is not copied while it grows. Memory that is never written
  * costs nothing.
  */
-export function writeList(sizeBytes = 0): ListWriter {
+export function createListWriter(sizeBytes = 0): ListWriter {
   let bytes = Buffer.from(new ArrayBuffer(Math.max(sizeBytes, 4096)))
   let at = bytes.write('[')
   const put = (text: string): void => {
@@ -179,7 +181,7 @@ export function writeList(sizeBytes = 0): ListWriter {
     add: (item) => {
       const before = at
       if (at > 1) put(',')
-      put(textOf(item))
+      put(stringifyTagged(item))
       return at - before
     },
     end: () => {
@@ -190,40 +192,40 @@ export function writeList(sizeBytes = 0): ListWriter {
 }
 
 /** Returns the position after the end of a JSON string whose opening quote is before `from`. */
-function endOfText(bytes: Buffer, from: number): number {
+function findEndOfJsonString(bytes: Buffer, from: number): number {
   for (let end = bytes.indexOf('"', from); end >= 0; end = bytes.indexOf('"', end + 1)) {
     let slashes = 0
     while (bytes[end - 1 - slashes] === BACKSLASH) slashes += 1
     if (slashes % 2 === 0) return end + 1
   }
-  throw unreadable()
+  throw unreadableRecordError()
 }
 
 /**
- * Yields the items of an array that {@link encodePlain} or {@link writeList} wrote.
+ * Yields the items of an array that {@link encodePlainData} or {@link createListWriter} wrote.
  *
  * @throws {@link ClusterError} `JOURNAL_UNREADABLE` at the first invalid item.
  */
 export function* readList(list: Uint8Array): Generator<unknown, void, void> {
   const bytes = Buffer.from(list.buffer, list.byteOffset, list.length)
   const end = bytes.length - 1
-  if (end < 1 || bytes[0] !== OPEN_LIST || bytes[end] !== CLOSE_LIST) throw unreadable()
+  if (end < 1 || bytes[0] !== OPEN_LIST || bytes[end] !== CLOSE_LIST) throw unreadableRecordError()
   if (end === 1) return
   let depth = 0
   let from = 1
   for (let at = 1; at < end; ) {
     const byte = bytes[at]
     if (byte === QUOTE) {
-      at = endOfText(bytes, at + 1)
+      at = findEndOfJsonString(bytes, at + 1)
       continue
     }
     if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1
     else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) depth -= 1
     else if (byte === COMMA && depth === 0) {
-      yield decodePlain(bytes.subarray(from, at))
+      yield decodePlainData(bytes.subarray(from, at))
       from = at + 1
     }
     at += 1
   }
-  yield decodePlain(bytes.subarray(from, end))
+  yield decodePlainData(bytes.subarray(from, end))
 }

@@ -13,7 +13,7 @@ export interface Address extends ListenAddress {
  * Accepts the same hosts as `parseManagerAddress` of `@leastwise/swarm`. That function is not used because its package
  * loads too slowly for most commands.
  */
-const SHAPE =
+const HOST_AND_PORT_PATTERN =
   /^\s*(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):(\d{1,5})\s*$/u
 
 /**
@@ -21,7 +21,7 @@ const SHAPE =
  * lets the system choose.
  */
 export function parseHostAndPort(text: string): Address {
-  const [, bracketed, plain, digits] = SHAPE.exec(text) ?? []
+  const [, bracketed, plain, digits] = HOST_AND_PORT_PATTERN.exec(text) ?? []
   const host = bracketed ?? plain?.replace(/\.$/, '')
   const port = Number(digits)
   if (host === undefined || port > 65_535 || (bracketed !== undefined && !isIPv6(bracketed))) {

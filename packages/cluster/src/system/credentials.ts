@@ -4,8 +4,8 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { ClusterError } from '../errors.ts'
 
-const utf8 = new TextEncoder()
-const text = new TextDecoder('utf-8')
+const utf8Encoder = new TextEncoder()
+const utf8Decoder = new TextDecoder('utf-8')
 
 /** Loads the key file as the agent's credentials. Returns null if this node has not joined yet. */
 export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | null> {
@@ -27,7 +27,7 @@ export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | 
     role,
     privateKey,
     certificateChain,
-    trustBundle: utf8.encode(trustBundle),
+    trustBundle: utf8Encoder.encode(trustBundle),
     notBefore,
     notAfter,
   }
@@ -38,7 +38,10 @@ export async function saveCredentials(
   file: KeyFile,
   { privateKey, certificateChain, trustBundle }: NodeCredentials,
 ): Promise<void> {
-  await file.save({ privateKey, certificateChain, trustBundle: text.decode(trustBundle), companion: {} }, clearWrapper)
+  await file.save(
+    { privateKey, certificateChain, trustBundle: utf8Decoder.decode(trustBundle), companion: {} },
+    clearWrapper,
+  )
 }
 
 /** Loads the key with which the node asks for its identity after its certificate has expired; null if none is saved. */
@@ -54,5 +57,5 @@ export async function saveRecoveryKey(file: KeyFile, { privateKey, csr }: Pendin
   await file.save({ privateKey, certificateChain: null, trustBundle: '', companion: { request: csr } }, clearWrapper)
 }
 
-export const serialOf = ({ certificateChain }: NodeCredentials): string =>
+export const certificateSerialOf = ({ certificateChain }: NodeCredentials): string =>
   parseCertificateChain(certificateChain)[0]?.serial ?? ''

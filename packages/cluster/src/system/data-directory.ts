@@ -12,21 +12,21 @@ import {
 import { dirname } from 'node:path'
 import { isError } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'
-import { ClusterError, codeOf } from '../errors.ts'
-import { adoptDirectory, type DirectoryUser } from './volumes/adopt-directory.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
+import { adoptDirectory, type DirectoryOwnerKind } from './volumes/adopt-directory.ts'
 import { hasStrictFileRules } from './volumes/file-rules.ts'
 
 /** Whether the error, or one of its causes, is a full disk. */
-export function isFull(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   for (let at = error; isError(at); at = at.cause) {
-    const code = codeOf(at)
+    const code = errorCodeOf(at)
     if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'DISK_FULL') return true
   }
   return false
 }
 
 /** Resolves the `/proc/self/fd` path of an open directory to its real path, for error messages. */
-function nameOf(path: string): string {
+function resolveDescriptorPath(path: string): string {
   if (!path.startsWith('/proc/self/fd/')) return path
   try {
     return realpathSync(path)
@@ -37,8 +37,8 @@ function nameOf(path: string): string {
 
 /** Turns an operating system's error about a path into a readable error. The original becomes the cause. */
 export function describeSystemError(error: unknown, given: string): unknown {
-  const path = nameOf(given)
-  switch (isFull(error) ? 'ENOSPC' : codeOf(error)) {
+  const path = resolveDescriptorPath(given)
+  switch (isDiskFullError(error) ? 'ENOSPC' : errorCodeOf(error)) {
     case 'ENOSPC':
     case 'EDQUOT':
       return new ClusterError('DISK_FULL', `the disk that holds ${path} is full; make room and start again`, {
@@ -69,7 +69,7 @@ export function describeSystemError(error: unknown, given: string): unknown {
   }
 }
 
-function statOf(path: string): Stats {
+function statDataDirectory(path: string): Stats {
   const own = process.getuid?.()
   const link = lstatSync(path)
   // Another user who can write to the parent directory could use a link to redirect this process into another of this
@@ -92,16 +92,16 @@ function createDirectory(path: string): readonly string[] {
     mkdirSync(path, { mode: 0o700 })
     return [path]
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return []
+    if (errorCodeOf(error) === 'EEXIST') return []
     const parent = dirname(path)
-    if (codeOf(error) !== 'ENOENT' || hasStrictFileRules() || parent === path) throw error
+    if (errorCodeOf(error) !== 'ENOENT' || hasStrictFileRules() || parent === path) throw error
     const above = createDirectory(parent)
     // A link to a missing directory stays an error, because its volume may not be mounted.
     if (!existsSync(parent)) throw error
     try {
       mkdirSync(path, { mode: 0o700 })
     } catch (again) {
-      if (codeOf(again) === 'EEXIST') return above
+      if (errorCodeOf(again) === 'EEXIST') return above
       throw again
     }
     return [path, ...above]
@@ -117,8 +117,8 @@ function isWritable(path: string): boolean {
   }
 }
 
-function checkExisting(path: string, program: DirectoryUser): void {
-  const stat = statOf(path)
+function checkExistingDirectory(path: string, program: DirectoryOwnerKind): void {
+  const stat = statDataDirectory(path)
   if (!stat.isDirectory())
     throw new ClusterError('DATA_DIRECTORY_UNWRITABLE', `${path} is not a directory; choose another place`)
   const user = process.getuid?.()
@@ -147,10 +147,10 @@ function checkExisting(path: string, program: DirectoryUser): void {
  * @returns a function to call if the start fails. It removes the directories that this call created, if they are still
  * empty.
  */
-export function prepareDataDirectory(path: string, program: DirectoryUser = 'manager'): () => void {
+export function prepareDataDirectory(path: string, program: DirectoryOwnerKind = 'manager'): () => void {
   try {
     const created = createDirectory(path)
-    if (created[0] !== path) checkExisting(path, program)
+    if (created[0] !== path) checkExistingDirectory(path, program)
     return () => {
       try {
         for (const directory of created) rmdirSync(directory)

@@ -10,7 +10,7 @@ export interface Deadline extends Disposable {
  * Creates a deadline. `AbortSignal.any` with `AbortSignal.timeout` would be simpler, but may never abort: nothing
  * references the timeout signal, so Node may garbage-collect it together with its timer.
  */
-export function deadlineOf(signal: AbortSignal, waitMs: number, clock: Clock = systemClock): Deadline {
+export function createDeadline(signal: AbortSignal, waitMs: number, clock: Clock = systemClock): Deadline {
   const over = new AbortController()
   const end = (): void => {
     over.abort(signal.aborted ? signal.reason : new DOMException('the time is over', 'TimeoutError'))

@@ -2,13 +2,13 @@
  * The debugger is closed again after this time. A signal that arrived before this program started can open the debugger
  * a moment later.
  */
-const SECOND_LOOK_MS = 500
+const SECOND_CHECK_DELAY_MS = 500
 
 /**
  * Matches the debugging options that stay in effect if the user typed them. Options from NODE_OPTIONS do not appear in
  * `execArgv`.
  */
-const WANTED = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
+const EXPLICIT_DEBUG_OPTION_PATTERN = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=|$)/
 
 /**
  * Keeps Node's debugger closed. On loopback every user of the machine can reach it, and could read the keys of this
@@ -18,7 +18,7 @@ const WANTED = /^--(inspect(-brk|-wait)?|heapsnapshot-signal|report-on-signal)(=
  */
 export function keepDebuggerShut(): void {
   process.on('SIGUSR1', () => undefined)
-  if (process.execArgv.some((word) => WANTED.test(word))) return
+  if (process.execArgv.some((word) => EXPLICIT_DEBUG_OPTION_PATTERN.test(word))) return
   for (const name of process.eventNames().filter((event) => String(event).startsWith('SIG'))) {
     process.removeAllListeners(name)
     process.on(name, () => undefined)
@@ -31,5 +31,5 @@ export function keepDebuggerShut(): void {
     process.stderr.write('the debugger of node was closed again; if NODE_OPTIONS opens it, take that out\n')
   }
   shut()
-  setTimeout(shut, SECOND_LOOK_MS).unref()
+  setTimeout(shut, SECOND_CHECK_DELAY_MS).unref()
 }

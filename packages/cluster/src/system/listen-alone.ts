@@ -3,10 +3,10 @@ import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { isWindows, listenOnPipe, lockFile } from '@leastwise/base/node'
-import { codeOf } from '../errors.ts'
+import { errorCodeOf } from '../errors.ts'
 
 /** True when another process answers on the socket. */
-async function isAnswered(path: string): Promise<boolean> {
+async function isSocketAlive(path: string): Promise<boolean> {
   return await new Promise((resolve) => {
     const probe = connect(path)
     probe.on('connect', () => {
@@ -15,18 +15,18 @@ async function isAnswered(path: string): Promise<boolean> {
     })
     probe.on('error', (error) => {
       // `EAGAIN` means that the process is running, but its queue of connections is full.
-      resolve(codeOf(error) === 'EAGAIN')
+      resolve(errorCodeOf(error) === 'EAGAIN')
     })
   })
 }
 
 /** Links a listening socket to its final name. Returns false if the name is taken. */
-function publish(own: string, path: string): boolean {
+function linkSocketToFinalName(own: string, path: string): boolean {
   try {
     linkSync(own, path)
     return true
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false
+    if (errorCodeOf(error) === 'EEXIST') return false
     throw error
   }
 }
@@ -34,13 +34,13 @@ function publish(own: string, path: string): boolean {
 /**
  * Returns a temporary name in the directory of `path`. It is no longer than any final name, whose length was checked.
  */
-const beside = (path: string, hex: string): string => join(dirname(path), `.${hex.slice(0, 8)}`)
+const temporaryPathBeside = (path: string, hex: string): string => join(dirname(path), `.${hex.slice(0, 8)}`)
 
 /**
  * Returns a string that identifies the file at this path. The inode alone is not enough, because a new file may reuse
  * it.
  */
-function fileAt(path: string): string | null {
+function readFileIdentity(path: string): string | null {
   const found = lstatSync(path, { bigint: true, throwIfNoEntry: false })
   return found === undefined ? null : `${found.ino} ${found.mtimeNs}`
 }
@@ -51,15 +51,16 @@ function fileAt(path: string): string | null {
  * The socket of a dead process is removed under a second lock. Otherwise, of several processes that find it dead, a
  * slow one would remove the socket of a fast one. The second lock is claimed in the same way, since its holder may die.
  */
-async function claim(own: string, path: string): Promise<boolean> {
-  if (publish(own, path)) return true
-  if (await isAnswered(path)) return false
-  const guard = beside(path, createHash('sha256').update(basename(path)).digest('hex'))
-  if (!(await claim(own, guard))) return false
+async function claimSocketName(own: string, path: string): Promise<boolean> {
+  if (linkSocketToFinalName(own, path)) return true
+  if (await isSocketAlive(path)) return false
+  const guard = temporaryPathBeside(path, createHash('sha256').update(basename(path)).digest('hex'))
+  if (!(await claimSocketName(own, guard))) return false
   try {
-    const found = fileAt(path)
-    if (found !== null && !(await isAnswered(path)) && fileAt(path) === found) rmSync(path, { force: true })
-    return publish(own, path)
+    const found = readFileIdentity(path)
+    if (found !== null && !(await isSocketAlive(path)) && readFileIdentity(path) === found)
+      rmSync(path, { force: true })
+    return linkSocketToFinalName(own, path)
   } finally {
     rmSync(guard, { force: true })
   }
@@ -73,10 +74,10 @@ async function claim(own: string, path: string): Promise<boolean> {
  *
  * @returns false if a running process has the socket. The server is then closed.
  */
-export async function listenAlone(server: Server, path: string): Promise<boolean> {
+export async function listenExclusively(server: Server, path: string): Promise<boolean> {
   if (isWindows()) return await listenOnPipe(server, path)
   // The name is random, because processes in two containers can have the same id.
-  const own = beside(path, randomBytes(4).toString('hex'))
+  const own = temporaryPathBeside(path, randomBytes(4).toString('hex'))
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)
     // Without `exclusive`, a worker of node:cluster would ask its primary process to listen.
@@ -84,7 +85,7 @@ export async function listenAlone(server: Server, path: string): Promise<boolean
   })
   try {
     chmodSync(own, 0o600)
-    if (await claim(own, path)) return true
+    if (await claimSocketName(own, path)) return true
     server.close()
     return false
   } catch (error) {
@@ -101,14 +102,14 @@ export async function listenAlone(server: Server, path: string): Promise<boolean
  * @param onConnection - By default, connections are closed without an answer.
  * @returns a function that releases the lock; null if a running process has it.
  */
-export async function holdSocket(
+export async function acquireSocketLock(
   path: string,
   onConnection: (caller: Socket) => void = (caller) => caller.destroy(),
 ): Promise<(() => void) | null> {
   // On Windows no connection is served, because every user may read from a named pipe.
   if (isWindows()) return lockFile(`${path}.lock`)
   const server = createServer(onConnection)
-  if (!(await listenAlone(server, path))) return null
+  if (!(await listenExclusively(server, path))) return null
   server.unref()
   return () => {
     // The name is removed first. Once the socket stops answering, another process may take the name.

@@ -1,14 +1,14 @@
 import { isUint8Array } from 'node:util/types'
 
-type Check = (value: unknown) => boolean
+type ValueCheck = (value: unknown) => boolean
 
 const isString = (value: unknown): value is string => typeof value === 'string'
-const isBytes = (value: unknown): boolean => isString(value) || isUint8Array(value)
+const isStringOrBytes = (value: unknown): boolean => isString(value) || isUint8Array(value)
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !isUint8Array(value)
 
 /** Accepts only a plain object. A map or a promise has no enumerable fields, and would pass as an empty object. */
-function isRecordOf(value: unknown, isMember: Check): boolean {
+function isRecordOf(value: unknown, isMember: ValueCheck): boolean {
   if (!isObject(value)) return false
   const prototype: unknown = Object.getPrototypeOf(value)
   // Tests may run in a realm of their own, with another `Object`.
@@ -25,10 +25,10 @@ function isJson(value: unknown): boolean {
 }
 
 const isWholeNumber = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
-const isFilled = (value: unknown): value is string => isString(value) && value !== ''
-const isPath = (value: unknown): boolean => isFilled(value) && !value.includes('\0')
+const isNonEmptyString = (value: unknown): value is string => isString(value) && value !== ''
+const isPath = (value: unknown): boolean => isNonEmptyString(value) && !value.includes('\0')
 
-const FILE_DETAILS = ['gid', 'mode', 'uid', 'version']
+const SECRET_FILE_FIELDS = ['gid', 'mode', 'uid', 'version']
 
 /** Whether the value is a secret's name, or a name with a version, an owner or a mode. */
 function isSecretFile(value: unknown): boolean {
@@ -38,7 +38,7 @@ function isSecretFile(value: unknown): boolean {
   return (
     isString(name) &&
     given.length > 0 &&
-    given.every(([key, one]) => FILE_DETAILS.includes(key) && Number.isSafeInteger(one))
+    given.every(([key, one]) => SECRET_FILE_FIELDS.includes(key) && Number.isSafeInteger(one))
   )
 }
 
@@ -53,44 +53,44 @@ function isTemplate(value: unknown): boolean {
 }
 
 /** The type checks for option values. Each key is the wording that the error message uses. */
-const WANTED = {
+const TYPE_CHECKS = {
   anything: () => true,
   'a function': (value) => typeof value === 'function',
   'a list of strings': (value) => Array.isArray(value) && value.every(isString),
-  'a name or id': isFilled,
+  'a name or id': isNonEmptyString,
   'a number': (value) => typeof value === 'number' && !Number.isNaN(value),
   'a string': isString,
   'a string or a list of strings': (value) => isString(value) || (Array.isArray(value) && value.every(isString)),
-  'a string or bytes': isBytes,
+  'a string or bytes': isStringOrBytes,
   bytes: isUint8Array,
   JSON: isJson,
   'one or more strings that are not empty': (value) =>
-    isFilled(value) || (Array.isArray(value) && value.length > 0 && value.every(isFilled)),
+    isNonEmptyString(value) || (Array.isArray(value) && value.length > 0 && value.every(isNonEmptyString)),
   'a whole number': isWholeNumber,
   'a whole number from 1 up': (value) => Number.isSafeInteger(value) && Number(value) >= 1,
   'an address { host, port }': (value) => isObject(value) && 'host' in value && 'port' in value && isString(value.host),
   'an AbortSignal': (value) => value instanceof AbortSignal,
-  'an id': isFilled,
+  'an id': isNonEmptyString,
   'an object': isObject,
   "names by files, such as { password: 'db-password' }": (value) => isRecordOf(value, isSecretFile),
   'strings by names': (value) => isRecordOf(value, isString),
   'strings by names, or { text, format }': (value) => isRecordOf(value, isTemplate),
-  'strings or bytes by names': (value) => isRecordOf(value, isBytes),
+  'strings or bytes by names': (value) => isRecordOf(value, isStringOrBytes),
   'the path of a directory': isPath,
   'the path of a file': isPath,
   'true or false': (value) => typeof value === 'boolean',
   "'continue' or 'back'": (value) => value === 'continue' || value === 'back',
   "'root' or 'intermediate'": (value) => value === 'root' || value === 'intermediate',
   "'worker' or 'manager'": (value) => value === 'worker' || value === 'manager',
-} satisfies Readonly<Record<string, Check>>
+} satisfies Readonly<Record<string, ValueCheck>>
 
 /** The expected type of a value, in the words of an error message. */
-export type Wanted = keyof typeof WANTED
+export type ExpectedType = keyof typeof TYPE_CHECKS
 
-export const isWanted = (value: unknown, wanted: Wanted): boolean => WANTED[wanted](value)
+export const hasExpectedType = (value: unknown, wanted: ExpectedType): boolean => TYPE_CHECKS[wanted](value)
 
 /** Describes the type of a value. The value itself is left out, since it may be a secret. */
-function kindOf(value: unknown): string {
+function describeType(value: unknown): string {
   if (value === undefined || value === null || (typeof value === 'number' && !Number.isFinite(value)))
     return String(value)
   if (isUint8Array(value)) return 'bytes'
@@ -102,14 +102,14 @@ function kindOf(value: unknown): string {
 }
 
 /** @throws TypeError that names the call and the argument, and says what is expected. */
-export function checkArgument(call: string, name: string, value: unknown, wanted: Wanted): void {
-  if (WANTED[wanted](value)) return
+export function checkArgument(call: string, name: string, value: unknown, wanted: ExpectedType): void {
+  if (TYPE_CHECKS[wanted](value)) return
   const isOneOf = wanted.startsWith("'") && isString(value)
-  throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another string' : kindOf(value)}; give ${wanted}`)
+  throw new TypeError(`${call}: ${name} is ${isOneOf ? 'another string' : describeType(value)}; give ${wanted}`)
 }
 
 /** @throws TypeError if an object from the caller, such as a module, lacks the property that is needed. */
-export function checkMember(call: string, wanted: string, value: unknown, member: string): void {
+export function checkHasMember(call: string, wanted: string, value: unknown, member: string): void {
   if ((Object(value ?? {}) as Readonly<Record<string, unknown>>)[member] === undefined)
     throw new TypeError(`${call}: give ${wanted}`)
 }
@@ -120,10 +120,10 @@ export function checkMember(call: string, wanted: string, value: unknown, member
  * @param wanted - The expected type of each option. A question mark makes the option optional.
  * @throws TypeError with the name of the first invalid option.
  */
-export function knownOptions<Options extends object>(
+export function validateOptions<Options extends object>(
   call: string,
   options: Options,
-  wanted: Readonly<Partial<Record<keyof Options & string, Wanted | `${Wanted}?`>>>,
+  wanted: Readonly<Partial<Record<keyof Options & string, ExpectedType | `${ExpectedType}?`>>>,
 ): Options {
   const names = Object.keys(wanted)
   // A JavaScript caller may omit the options, or pass another type.
@@ -133,13 +133,14 @@ export function knownOptions<Options extends object>(
     throw new TypeError(`${call} has no option ${JSON.stringify(unknown)}; it has ${names.join(', ') || 'none'}`)
   for (const [name, kind] of Object.entries<string>(wanted as Readonly<Record<string, string>>)) {
     const value = (options as Readonly<Record<string, unknown>>)[name]
-    if (value !== undefined || !kind.endsWith('?')) checkArgument(call, name, value, kind.replace(/\?$/, '') as Wanted)
+    if (value !== undefined || !kind.endsWith('?'))
+      checkArgument(call, name, value, kind.replace(/\?$/, '') as ExpectedType)
   }
   return options
 }
 
 /** Refuses options that are `undefined`. They may come from environment variables that are not set. */
-export function noneUndefined(call: string, options: object): void {
+export function refuseUndefinedOptions(call: string, options: object): void {
   const missing = Object.entries(options).find(([, value]) => value === undefined)?.[0]
   if (missing !== undefined) throw new TypeError(`${call}: ${missing} is undefined; leave it out, or give a value`)
 }

@@ -1,13 +1,13 @@
 import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
 import { hasModeBits, isWindows } from '@leastwise/base/node'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 import { acceptMountedKey, tightenKeyInVolume } from './volumes/mounted-key.ts'
 
 /**
  * Whether a user other than the owner can access a key file. If root owns the file and this process is not root, the
  * group may read it, because Kubernetes mounts secrets that way.
  */
-function isShared({ mode, uid }: Stats): boolean {
+function isAccessibleToOtherUsers({ mode, uid }: Stats): boolean {
   const handed = uid === 0 && process.getuid?.() !== 0
   return hasModeBits({ mode }, handed ? 0o037 : 0o077)
 }
@@ -17,16 +17,16 @@ function isShared({ mode, uid }: Stats): boolean {
  *
  * @param refuse - Creates the error for a problem with the file.
  */
-export function readOwnFile(
+export function readPrivateFile(
   path: string,
   maxBytes: number,
   refuse: (problem: string, options?: ErrorOptions) => ClusterError,
   unreadable = 'cannot be read',
 ): Uint8Array {
   try {
-    if (isShared(statSync(path))) tightenKeyInVolume(path)
+    if (isAccessibleToOtherUsers(statSync(path))) tightenKeyInVolume(path)
     const stat = statSync(path)
-    if (isShared(stat) && !acceptMountedKey(path, `the key file ${path}`))
+    if (isAccessibleToOtherUsers(stat) && !acceptMountedKey(path, `the key file ${path}`))
       throw refuse('can be read by others; run chmod 600 on it')
     if (stat.size > maxBytes) throw refuse('is too large; name the right one')
     return readFileSync(path)
@@ -50,7 +50,7 @@ export function syncDirectory(path: string): void {
  *
  * @param refuse - Creates the error for a file that exists already or cannot be created.
  */
-export function writeOwnFile(
+export function writePrivateFile(
   path: string,
   text: string,
   refuse: (isThere: boolean, options: ErrorOptions) => ClusterError,
@@ -59,7 +59,7 @@ export function writeOwnFile(
   try {
     file = openSync(path, 'wx', 0o600)
   } catch (cause) {
-    throw refuse(codeOf(cause) === 'EEXIST', { cause })
+    throw refuse(errorCodeOf(cause) === 'EEXIST', { cause })
   }
   try {
     writeSync(file, text)

@@ -1,36 +1,38 @@
 import type { Writable } from 'node:stream'
 import { isError } from '@leastwise/base'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 
 /**
  * Characters that a terminal or a log viewer interprets instead of showing them: control codes, line breaks, and marks
  * that change the direction of text.
  */
-const ACTING = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
-const ACTING_ON_LINES = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
+const CONTROL_CHARACTERS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
+const CONTROL_CHARACTERS_EXCEPT_LINE_FEED_AND_TAB = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
 /** Escapes a character as JSON does: `\n`, `\u001b`. */
-function escapeCode(character: string): string {
+function escapeCharacter(character: string): string {
   const inJson = JSON.stringify(character).slice(1, -1)
   return inJson === character ? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}` : inJson
 }
 
 /** Escapes a string from nodes, users or files, so that it prints as one line and cannot control the terminal. */
-export const onOneLine = (text: string): string => text.replaceAll(ACTING, escapeCode)
+export const escapeToOneLine = (text: string): string => text.replaceAll(CONTROL_CHARACTERS, escapeCharacter)
 
-/** Like `onOneLine`, but keeps line feeds and tabs: for PEM, indented JSON, and the output of tasks. */
-const onItsLines = (text: string): string => text.replaceAll(ACTING_ON_LINES, escapeCode)
+/** Like `escapeToOneLine`, but keeps line feeds and tabs: for PEM, indented JSON, and the output of tasks. */
+const escapeKeepingLines = (text: string): string =>
+  text.replaceAll(CONTROL_CHARACTERS_EXCEPT_LINE_FEED_AND_TAB, escapeCharacter)
 
 /** Returns JSON that parses back to the same value and contains no terminal control characters. */
-export const json = (value: unknown, indent = 0): string => onItsLines(JSON.stringify(value, null, indent))
+export const toTerminalSafeJson = (value: unknown, indent = 0): string =>
+  escapeKeepingLines(JSON.stringify(value, null, indent))
 
 /**
  * Returns a manager's answer with each string escaped to one line, for display to people.
  *
  * @param pem - The fields that keep their line breaks, such as PEM.
  */
-export function readable<T>(answer: T, pem: readonly string[] = []): T {
+export function escapeAnswerStrings<T>(answer: T, pem: readonly string[] = []): T {
   const read = (value: unknown): unknown => {
-    if (typeof value === 'string') return onOneLine(value)
+    if (typeof value === 'string') return escapeToOneLine(value)
     if (Array.isArray(value)) return value.map(read)
     if (typeof value !== 'object' || value === null) return value
     return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, read(member)]))
@@ -38,16 +40,16 @@ export function readable<T>(answer: T, pem: readonly string[] = []): T {
   const shown = read(answer) as T
   for (const name of pem) {
     const text = (answer as Readonly<Record<string, unknown>>)[name]
-    if (typeof text === 'string') Object.assign(shown as object, { [name]: onItsLines(text) })
+    if (typeof text === 'string') Object.assign(shown as object, { [name]: escapeKeepingLines(text) })
   }
   return shown
 }
 
 /** Formats a thrown value for debugging: the message on one line, and each stack frame on its own line. */
-export const traceOf = (thrown: unknown): string =>
+export const formatStackTrace = (thrown: unknown): string =>
   (isError(thrown) ? (thrown.stack ?? thrown.message) : 'something that is no error was thrown')
     .split(/\n(?= {4}at )/)
-    .map(onOneLine)
+    .map(escapeToOneLine)
     .join('\n')
 
 /**
@@ -56,7 +58,7 @@ export const traceOf = (thrown: unknown): string =>
  *
  * @throws ClusterError `ANSWER_LOST` if the reader has gone, or the output file is on a full disk.
  */
-export async function print(text: string, to: Writable = process.stdout, end = '\n'): Promise<void> {
+export async function printAndFlush(text: string, to: Writable = process.stdout, end = '\n'): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     to.write(`${text}${end}`, (error) => {
       if (!error) resolve()
@@ -64,7 +66,7 @@ export async function print(text: string, to: Writable = process.stdout, end = '
         reject(
           new ClusterError(
             'ANSWER_LOST',
-            `standard output cannot be written (${codeOf(error) ?? 'unknown'}); the command was carried out and its answer is lost`,
+            `standard output cannot be written (${errorCodeOf(error) ?? 'unknown'}); the command was carried out and its answer is lost`,
             { cause: error },
           ),
         )

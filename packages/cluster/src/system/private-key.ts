@@ -7,7 +7,7 @@ import { ClusterError } from '../errors.ts'
  *
  * @throws ClusterError with `code` if there is none, or several, or one with a passphrase.
  */
-export function privateKeyIn(
+export function parsePrivateKeyFile(
   file: string | Uint8Array,
   name: string,
   code: 'OPERATOR_IDENTITY_UNFIT' | 'USAGE' = 'USAGE',

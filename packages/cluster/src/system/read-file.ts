@@ -1,39 +1,40 @@
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 import { decodeText } from './typed-text.ts'
 import { acceptMountedKey } from './volumes/mounted-key.ts'
 
 /** The default size limit. PEM files and keys are far smaller. */
 const MAX_FILE_BYTES = 64 * 1024
 
-const REASONS: Readonly<Record<string, string>> = {
+const READ_ERROR_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
   EACCES: 'may not be read by this user',
   EISDIR: 'is a directory',
 }
 
 /** Says why the operating system could not read a file. */
-export const unreadable = (cause: unknown): string => REASONS[codeOf(cause) ?? ''] ?? 'cannot be read'
+export const describeReadError = (cause: unknown): string =>
+  READ_ERROR_TEXTS[errorCodeOf(cause) ?? ''] ?? 'cannot be read'
 
 /**
  * Reads a file of at most `maxBytes`.
  *
  * @param name - What the file is called in error messages.
  */
-export function bytesAt(path: string, name: string, maxBytes: number = MAX_FILE_BYTES): Uint8Array {
+export function readLimitedFile(path: string, name: string, maxBytes: number = MAX_FILE_BYTES): Uint8Array {
   let bytes: Uint8Array
   try {
     bytes = readFileSync(path)
   } catch (cause) {
-    throw new ClusterError('USAGE', `${name} ${unreadable(cause)}; name another one`, { cause })
+    throw new ClusterError('USAGE', `${name} ${describeReadError(cause)}; name another one`, { cause })
   }
   if (bytes.length > maxBytes) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
   return bytes
 }
 
-const OTHERS_READ_OR_WRITE = 0o006
-const OTHERS_PASS = 0o001
+const OTHERS_READ_OR_WRITE_BITS = 0o006
+const OTHERS_EXECUTE_BIT = 0o001
 
 /**
  * Whether users other than the owner and the group can access a file. This depends on the file's mode and on the modes
@@ -44,19 +45,19 @@ function isOpenToOthers(path: string): boolean {
   if (process.getuid === undefined) return false
   const file = realpathSync(path)
   const stat = statSync(file)
-  if (!stat.isFile() || (stat.mode & OTHERS_READ_OR_WRITE) === 0) return false
+  if (!stat.isFile() || (stat.mode & OTHERS_READ_OR_WRITE_BITS) === 0) return false
   for (let at = dirname(file); ; at = dirname(at)) {
-    if ((statSync(at).mode & OTHERS_PASS) === 0) return false
+    if ((statSync(at).mode & OTHERS_EXECUTE_BIT) === 0) return false
     if (at === dirname(at)) return true
   }
 }
 
 /**
- * Like {@link bytesAt}, for a secret. A file that every user of the machine can read or change is refused, unless
- * `warn` is given or the file is on a read-only mount.
+ * Like {@link readLimitedFile}, for a secret. A file that every user of the machine can read or change is refused,
+ * unless `warn` is given or the file is on a read-only mount.
  */
-export function secretBytesAt(path: string, name: string, warn?: (message: string) => void): Uint8Array {
-  const content = bytesAt(path, name)
+export function readSecretFile(path: string, name: string, warn?: (message: string) => void): Uint8Array {
+  const content = readLimitedFile(path, name)
   if (!isOpenToOthers(path) || acceptMountedKey(path, name)) return content
   const message = `every user of this machine can read or change ${name}; run chmod 600 on it (for a secret of Kubernetes set defaultMode: 0400), and replace what is in it if others may have seen it`
   if (warn === undefined) throw new ClusterError('USAGE', message)
@@ -65,8 +66,8 @@ export function secretBytesAt(path: string, name: string, warn?: (message: strin
 }
 
 /** Reads a secret's file that has exactly one line. */
-export function secretLineAt(path: string, name: string, warn?: (message: string) => void): string {
-  const [line = '', ...more] = decodeText(secretBytesAt(path, name, warn))
+export function readSecretLine(path: string, name: string, warn?: (message: string) => void): string {
+  const [line = '', ...more] = decodeText(readSecretFile(path, name, warn))
     .split(/[\r\n]+/)
     .filter((each) => each.trim() !== '')
   if (more.length === 0) return line.trimEnd()

@@ -1,8 +1,8 @@
 import { fsyncSync } from 'node:fs'
 import { isError } from '@leastwise/base'
-import { ClusterError, codeOf } from '../errors.ts'
+import { ClusterError, errorCodeOf } from '../errors.ts'
 
-const DENIED = 'ERR_ACCESS_DENIED'
+const ACCESS_DENIED_CODE = 'ERR_ACCESS_DENIED'
 /** A file descriptor number that no process has open. */
 const UNUSED_DESCRIPTOR = 0x7fff_ffff
 
@@ -15,18 +15,18 @@ function requireFsync(): void {
   try {
     fsyncSync(UNUSED_DESCRIPTOR)
   } catch (error) {
-    if (codeOf(error) === DENIED) throw deniedError('fsync, without which no file is durable', error)
+    if (errorCodeOf(error) === ACCESS_DENIED_CODE) throw deniedError('fsync, without which no file is durable', error)
   }
 }
 
 /** The calls that fail or hang under other runtimes, by the runtime's name in `process.versions`. */
-const UNSUPPORTED = [
+const UNSUPPORTED_RUNTIME_CALLS = [
   { version: 'bun', runtime: 'Bun', call: 'openManager', reason: 'nodes cannot connect to it' },
   { version: 'deno', runtime: 'Deno', call: 'openNode', reason: 'it cannot connect to a manager' },
 ] as const
 
-function requireRuntime(call: string): void {
-  const found = UNSUPPORTED.find((each) => each.call === call && each.version in process.versions)
+function requireSupportedRuntime(call: string): void {
+  const found = UNSUPPORTED_RUNTIME_CALLS.find((each) => each.call === call && each.version in process.versions)
   if (found === undefined) return
   const { runtime, reason } = found
   throw new ClusterError('UNSUPPORTED_SYSTEM', `${call} does not work under ${runtime}, since ${reason}; use Node`)
@@ -38,19 +38,19 @@ function requireRuntime(call: string): void {
  *
  * @param options - The caller's options, not validated yet. With a `directory`, the call needs durable files.
  */
-export async function withinRuntime<Opened>(
+export async function runWithRuntimeChecks<Opened>(
   call: string,
   options: unknown,
   open: () => Promise<Opened>,
 ): Promise<Opened> {
-  requireRuntime(call)
+  requireSupportedRuntime(call)
   if ((Object(options) as { readonly directory?: unknown }).directory !== undefined) requireFsync()
   try {
     return await open()
   } catch (error) {
     const seen = new Set<unknown>()
     for (let at = error; isError(at) && !seen.has(at); at = at.cause) {
-      if (codeOf(at) === DENIED) throw deniedError('an access that this call needs', error)
+      if (errorCodeOf(at) === ACCESS_DENIED_CODE) throw deniedError('an access that this call needs', error)
       seen.add(at)
     }
     throw error

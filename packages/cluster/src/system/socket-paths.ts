@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { isWindows } from '@leastwise/base/node'
 import { ClusterError } from '../errors.ts'
-import { dataDirectoryIn } from './volumes/adopt-directory.ts'
+import { resolveDataDirectory } from './volumes/adopt-directory.ts'
 
 /**
  * The kernel's limit for a socket's path (`sun_path`), without the final zero byte. Linux allows four bytes more than
@@ -10,7 +10,7 @@ import { dataDirectoryIn } from './volumes/adopt-directory.ts'
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
 /** Returns the path of a socket inside a data directory. Only the directory's owner can reach the socket. */
-function socketIn(dataDirectory: string, name: string): string {
+function socketPathIn(dataDirectory: string, name: string): string {
   const path = join(dataDirectory, name)
   if (!isWindows() && Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) {
     throw new ClusterError(
@@ -22,8 +22,8 @@ function socketIn(dataDirectory: string, name: string): string {
 }
 
 /** Returns the path of the socket on which a manager listens for local operators. */
-export const operatorSocket = (dataDirectory: string): string =>
-  socketIn(dataDirectoryIn(dataDirectory), 'operator.sock')
+export const operatorSocketPath = (dataDirectory: string): string =>
+  socketPathIn(resolveDataDirectory(dataDirectory), 'operator.sock')
 
 /** The socket that a worker holds as the lock of its directory. It answers no requests. */
-export const workerSocket = (dataDirectory: string): string => socketIn(dataDirectory, 'worker.sock')
+export const workerSocketPath = (dataDirectory: string): string => socketPathIn(dataDirectory, 'worker.sock')

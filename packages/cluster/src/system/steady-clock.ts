@@ -10,7 +10,7 @@ export interface SteadyClock extends Clock {
 }
 
 /** Sleeps, and returns how long the process has certainly been running meanwhile. */
-export async function sleepAndCount(clock: SteadyClock, ms: number, signal: AbortSignal): Promise<number> {
+export async function sleepAndMeasure(clock: SteadyClock, ms: number, signal: AbortSignal): Promise<number> {
   const before = clock.now()
   await clock.sleep(ms, { signal })
   return clock.isSteady === true ? clock.now() - before : ms

@@ -8,7 +8,7 @@ export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(isWide ? 'utf-16le' : isWideSwapped ? 'utf-16be' : 'utf-8').decode(bytes)
 }
 
-const FORMS = {
+const CREDENTIAL_PATTERNS = {
   'join token': /SWMTKN-[0-9A-Za-z-]+/g,
   'unlock key': /SWMKEY-[0-9A-Za-z+/=-]+/g,
 } as const
@@ -19,9 +19,9 @@ const FORMS = {
  *
  * @throws ClusterError `USAGE` if there are several.
  */
-export function typedCredential(kind: keyof typeof FORMS, given: string | Uint8Array): string {
+export function extractCredential(kind: keyof typeof CREDENTIAL_PATTERNS, given: string | Uint8Array): string {
   const text = typeof given === 'string' ? given : decodeText(given)
-  const [found, ...more] = new Set(text.match(FORMS[kind]))
+  const [found, ...more] = new Set(text.match(CREDENTIAL_PATTERNS[kind]))
   if (more.length > 0)
     throw new ClusterError('USAGE', `the text has ${more.length + 1} different ${kind}s; give only one`)
   return found ?? text.trim()

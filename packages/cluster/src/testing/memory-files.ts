@@ -1,7 +1,7 @@
 import type { Files } from '@leastwise/identity/node'
 
 /** A directory in memory, for key files. */
-export function memoryFiles(): Files {
+export function createMemoryFiles(): Files {
   const files = new Map<string, Uint8Array<ArrayBuffer>>()
   const nothing = async (): Promise<void> => {
     await Promise.resolve()

@@ -1,25 +1,25 @@
 import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
-import { unsignedIn } from '../manager/ca/issuing/unsigned.ts'
-import { type ManagerKeys, managerKeys, openSealed } from '../manager/keys/manager-keys.ts'
-import { fileEngine } from '../manager/log/engine.ts'
-import type { SightingsFile } from '../manager/nodes/sightings-file.ts'
-import type { Engine } from '../manager/ports/engine.ts'
-import { type GenesisOptions, newCluster } from '../manager/startup/genesis.ts'
-import { namesIn, type Opened } from '../manager/startup/unlocking.ts'
+import { listUnsignedNodeIds } from '../manager/ca/issuing/unsigned.ts'
+import { createManagerKeys, type ManagerKeys, unwrapSealedValues } from '../manager/keys/manager-keys.ts'
+import { createFileEngine } from '../manager/log/engine.ts'
+import type { LastSeenFile } from '../manager/nodes/sightings-file.ts'
+import type { LogEngine } from '../manager/ports/engine.ts'
+import { createNewCluster, type NewClusterOptions } from '../manager/startup/genesis.ts'
+import { readClusterAndNodeId, type UnlockedManager } from '../manager/startup/unlocking.ts'
 import { openStore } from '../manager/state/store.ts'
-import { wrapperOf } from '../storage/lock-wrapper.ts'
-import { memoryFiles } from './memory-files.ts'
+import { wrapperFromUnlockKey } from '../storage/lock-wrapper.ts'
+import { createMemoryFiles } from './memory-files.ts'
 
 /** The state of a manager that has no data directory. */
 export interface ManagerMemory {
   readonly isLocked: () => Promise<boolean>
   /** @param unlockKey - Null if the manager is not locked. */
-  readonly open: (unlockKey: Uint8Array | null) => Promise<Opened>
+  readonly open: (unlockKey: Uint8Array | null) => Promise<UnlockedManager>
 }
 
 /** Closes a log, and returns a new log with the same content. */
-async function reopened(log: SealedLog): Promise<SealedLog> {
+async function reopenLog(log: SealedLog): Promise<SealedLog> {
   const next = memoryLog()
   const snapshot = await log.loadSnapshot()
   if (snapshot !== null) await next.installSnapshot(snapshot)
@@ -30,19 +30,19 @@ async function reopened(log: SealedLog): Promise<SealedLog> {
 }
 
 /** Founds a cluster whose log and key file are in memory. */
-export async function foundInMemory(now: number, options: GenesisOptions): Promise<ManagerMemory> {
-  const file = await openKeyFile('/node.key', { files: memoryFiles() })
+export async function foundInMemory(now: number, options: NewClusterOptions): Promise<ManagerMemory> {
+  const file = await openKeyFile('/node.key', { files: createMemoryFiles() })
   let log = memoryLog()
   let sightings: Uint8Array | null = null
-  const sightingsFile: SightingsFile = {
+  const sightingsFile: LastSeenFile = {
     read: async () => await Promise.resolve(sightings),
     write: async (bytes) => {
       sightings = await Promise.resolve(bytes)
     },
   }
   /** The engine for this manager's log. The log is not encrypted, so locking changes only the key of the key file. */
-  const engineOf = (keys: ManagerKeys): Engine => ({
-    ...fileEngine(log, keys),
+  const engineOf = (keys: ManagerKeys): LogEngine => ({
+    ...createFileEngine(log, keys),
     lock: async (wrapper, { identity }) => {
       await keys.withIdentity(identity, async () => {
         await keys.keyStore.save(new Uint8Array(1), wrapper)
@@ -54,23 +54,23 @@ export async function foundInMemory(now: number, options: GenesisOptions): Promi
     },
     // In memory, no key change is ever left unfinished.
     background: async ({ issuing, store }) => {
-      await issuing.issueAll(unsignedIn(store))
+      await issuing.issueAll(listUnsignedNodeIds(store))
     },
     close: async () => {
-      log = await reopened(log)
+      log = await reopenLog(log)
     },
   })
-  const { identity, orders } = await newCluster(now, options)
+  const { identity, orders } = await createNewCluster(now, options)
   await file.save({ ...identity, companion: {} }, clearWrapper)
   await (await openStore(log)).commit(() => orders)
   return {
     isLocked: async () => (await file.inspect())?.locked === true,
     open: async (unlockKey) => {
-      const wrapper = unlockKey === null ? clearWrapper : wrapperOf(unlockKey)
+      const wrapper = unlockKey === null ? clearWrapper : wrapperFromUnlockKey(unlockKey)
       const content = await file.load(wrapper)
       if (content === null) throw new TypeError('the key file was saved when the cluster was founded')
-      const keys = managerKeys({ file, wrapper, content, sealed: await openSealed(content, wrapper) })
-      return { ...namesIn(content), keys, sightingsFile, engine: engineOf(keys) }
+      const keys = createManagerKeys({ file, wrapper, content, sealed: await unwrapSealedValues(content, wrapper) })
+      return { ...readClusterAndNodeId(content), keys, sightingsFile, engine: engineOf(keys) }
     },
   }
 }

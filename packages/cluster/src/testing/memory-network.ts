@@ -1,7 +1,7 @@
 import { SwarmError } from '@leastwise/swarm'
 import { createLocalSwarmServer, type LinkOptions, type LocalSwarmServer } from '@leastwise/swarm/node'
 import { ClusterError } from '../errors.ts'
-import type { OpenNodeDoor } from '../manager/server/node-listener.ts'
+import type { OpenNodeListener } from '../manager/server/node-listener.ts'
 import { type Address, parseAddress } from '../system/address.ts'
 
 /** The connections of one node to its managers. */
@@ -13,7 +13,7 @@ export interface NodeConnections extends Required<LinkOptions> {
 /** A network in memory. It finds a manager by its port alone, or by its URL. */
 export interface MemoryNetwork {
   /** Returns a listener for a manager. Nodes also reach that manager at the port of `advertise`, and at `url`. */
-  readonly listenerFor: (advertise: Address | null, url: string | undefined) => OpenNodeDoor
+  readonly listenerFor: (advertise: Address | null, url: string | undefined) => OpenNodeListener
   readonly connectNode: () => NodeConnections
 }
 

@@ -4,15 +4,15 @@ import { join } from 'node:path'
 import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity'
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { joinPatiently } from '../contract/join-patiently.ts'
+import { joinWithRetries } from '../contract/join-patiently.ts'
 import { formatAddress } from '../system/address.ts'
-import { serialOf } from '../system/credentials.ts'
+import { certificateSerialOf } from '../system/credentials.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
-import { linksToManagers } from '../trust/signed-managers.ts'
-import type { BeginTrust, NodeHome, NodeSettings } from '../worker/node-settings.ts'
+import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
+import type { NodeSettings, NodeStorage, OpenTrustPolicy } from '../worker/node-settings.ts'
 import type { DeliveryPlace } from '../worker/secrets/delivery-place.ts'
-import { openTaskDirectories, WITHOUT_ISOLATION } from '../worker/secrets/disk-mount.ts'
-import { type TaskEnd, type TaskHistory, UNKNOWN_END } from '../worker/tasks/task-history.ts'
+import { NO_ISOLATION_CAPABILITIES, openTaskDirectories } from '../worker/secrets/disk-mount.ts'
+import { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from '../worker/tasks/task-history.ts'
 import type { TestClock } from './test-clock.ts'
 
 /** The state of a node that has no data directory. */
@@ -23,17 +23,17 @@ export interface NodeMemory {
   hasTrust: boolean
 }
 
-export const emptyNode = (): NodeMemory => ({
+export const createEmptyNodeMemory = (): NodeMemory => ({
   credentials: null,
   evictions: null,
   tasks: new Map(),
   hasTrust: false,
 })
 
-const historyIn = (tasks: Map<string, TaskEnd>): TaskHistory => ({
+const createMemoryTaskHistory = (tasks: Map<string, TaskEnd>): TaskHistory => ({
   endOf: (taskId) => tasks.get(taskId) ?? null,
   begin: async (taskId) => {
-    tasks.set(taskId, UNKNOWN_END)
+    tasks.set(taskId, UNKNOWN_TASK_END)
     await Promise.resolve()
   },
   cancel: async (taskId) => {
@@ -50,12 +50,12 @@ const historyIn = (tasks: Map<string, TaskEnd>): TaskHistory => ({
 })
 
 /** The directory for the secret files of task programs. It is created for the first task, and removed with the node. */
-function placeFor(nodeId: string): DeliveryPlace {
+function createDeliveryPlace(nodeId: string): DeliveryPlace {
   const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
   return {
     mount: openTaskDirectories(join(parent, `leastwise-test-${nodeId}`), { mayHoldSecrets: true }),
     // Programs run as the user of this process, so that a test needs no privileges.
-    capabilities: WITHOUT_ISOLATION,
+    capabilities: NO_ISOLATION_CAPABILITIES,
   }
 }
 
@@ -63,13 +63,13 @@ function placeFor(nodeId: string): DeliveryPlace {
 export async function openNodeMemory(
   memory: NodeMemory,
   { managers, token, announce, signal, openLink, waitForManagerMs, findManagers }: NodeSettings,
-  { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: BeginTrust },
-): Promise<NodeHome> {
+  { clock, beginTrust }: { readonly clock: TestClock; readonly beginTrust: OpenTrustPolicy },
+): Promise<NodeStorage> {
   const [first, ...others] = managers
   const addresses = [formatAddress(first), ...others.map(formatAddress)] as const
   const isNew = memory.credentials === null
   const joined = async (by: SignedPolicy | null): Promise<NodeCredentials> => {
-    memory.credentials ??= await joinPatiently(
+    memory.credentials ??= await joinWithRetries(
       {
         addresses,
         token: token(),
@@ -79,7 +79,7 @@ export async function openNodeMemory(
         onFailed: (failure) => {
           announce({ event: 'join-failed', ...failure })
         },
-        ...linksToManagers(by, openLink),
+        ...restrictLinksToSignedManagers(by, openLink),
       },
       { waitForManagerMs, findManagers },
     )
@@ -99,8 +99,17 @@ export async function openNodeMemory(
   })
   const credentials = await joined(policy)
   const { nodeId, clusterId, role, notBefore, notAfter } = credentials
-  if (isNew) announce({ event: 'joined', nodeId, clusterId, role, serial: serialOf(credentials), notBefore, notAfter })
-  const place = placeFor(nodeId)
+  if (isNew)
+    announce({
+      event: 'joined',
+      nodeId,
+      clusterId,
+      role,
+      serial: certificateSerialOf(credentials),
+      notBefore,
+      notAfter,
+    })
+  const place = createDeliveryPlace(nodeId)
   const nothing = async (): Promise<void> => {
     await Promise.resolve()
   }
@@ -111,7 +120,7 @@ export async function openNodeMemory(
     policy,
     managers: addresses,
     recoveryKey: null,
-    history: historyIn(memory.tasks),
+    history: createMemoryTaskHistory(memory.tasks),
     evictions: holdEvictions({
       clusterId: parseClusterId(clusterId),
       verifier: systemVerifier,
@@ -129,7 +138,7 @@ export async function openNodeMemory(
       await Promise.resolve()
     },
     leave: async (end) => {
-      if (end === 'evicted') Object.assign(memory, emptyNode())
+      if (end === 'evicted') Object.assign(memory, createEmptyNodeMemory())
       await place.mount.remove()
     },
   }

@@ -1,14 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Sources } from '../manager/secrets/sources/outside.ts'
+import type { SourcesByName } from '../manager/secrets/sources/outside.ts'
 import type { SecretSource } from '../sources/secret-source.ts'
 
 /**
  * Tracks the calls that managers of a testbed make to their sources. A source answers in real time, so the test clock
  * waits for it. Advancing the clock would otherwise make the call time out.
  */
-export interface SourceCalls {
+export interface SourceCallTracker {
   /** Wraps the sources, so that their calls are tracked. */
-  readonly watch: (sources: Sources) => Sources
+  readonly watch: (sources: SourcesByName) => SourcesByName
   /** Resolves when each call has ended or has exceeded its waiting time. */
   readonly settled: () => Promise<void>
 }
@@ -18,9 +18,9 @@ const MAX_WAIT_MS = 2000
 /** The waiting time for a call whose previous attempt with the same arguments was too slow. */
 const SHORT_WAIT_MS = 20
 
-const CALLS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const
+const TRACKED_SOURCE_METHODS = ['read', 'readGroup', 'lease', 'renew', 'revoke', 'locate', 'renewAccess'] as const
 
-export function createSourceCalls(): SourceCalls {
+export function createSourceCallTracker(): SourceCallTracker {
   const open = new Set<{ readonly key: string; readonly giveUpAt: number }>()
   const slow = new Set<string>()
 
@@ -41,7 +41,7 @@ export function createSourceCalls(): SourceCalls {
         }
       }
     return {
-      ...Object.fromEntries(CALLS.filter(has).map((member) => [member, counted(member)])),
+      ...Object.fromEntries(TRACKED_SOURCE_METHODS.filter(has).map((member) => [member, counted(member)])),
       ...(has('groupOf') ? { groupOf: (path: string) => invoke('groupOf', [path]) } : {}),
     } as SecretSource
   }

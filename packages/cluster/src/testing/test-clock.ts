@@ -10,18 +10,18 @@ export interface TestClock extends SteadyClock {
    */
   readonly sleepAsProgram: (ms: number, signal: AbortSignal) => Promise<void>
   /** Moves the clock forward. All waits that become due are ended, the earliest first. */
-  readonly advance: (ms: number, stops: Stops) => Promise<void>
+  readonly advance: (ms: number, stops: RealTimeWork) => Promise<void>
 }
 
 /** Work that starts at known times and takes real time, such as the renewal of a certificate. */
-export interface Stops {
+export interface RealTimeWork {
   /** Returns the next start time after `now`; infinity if there is none. */
   readonly next: (now: number) => number
   /** Resolves when the work that became due between the two instants is done. */
   readonly done: (from: number, to: number) => Promise<void>
 }
 
-interface Sleeper {
+interface PendingSleep {
   readonly dueAt: number
   readonly kind: 'long' | 'program' | 'short'
   readonly ms: number
@@ -30,28 +30,28 @@ interface Sleeper {
 }
 
 /** A wait of at least this duration counts as long. Shorter waits are heartbeats, polls and pauses before a retry. */
-const LONG_MS = 20_000
+const LONG_WAIT_MS = 20_000
 /** One call of `advance` ends at most this many long waits at their exact time. */
-const EXACT_STOPS = 100
+const MAX_EXACT_STOPS = 100
 /**
  * One step of the clock may skip this fraction of the time that was advanced so far. The clock cannot stop at each
  * wait, because a year has six million heartbeats. The waits within a step end in order, but all heartbeats come first.
  * Otherwise the manager would report them as missing.
  */
-const STRIDE = 1 / 4
+const MAX_STEP_FRACTION = 1 / 4
 
 /** The shortest pause between two heartbeats. Only the first heartbeat of a session can come sooner. */
-const LEAST_BEAT_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
+const MIN_HEARTBEAT_PAUSE_MS = HEARTBEAT_PERIOD_MS - HEARTBEAT_SPREAD_MS
 
 /** The longest timer that Node supports. No test runs that long. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
-const comesLast = ({ kind, ms }: Sleeper): number =>
+const wakeRank = ({ kind, ms }: PendingSleep): number =>
   Number(kind === 'program' || ms > HEARTBEAT_PERIOD_MS + HEARTBEAT_SPREAD_MS)
-const inOrder = (a: Sleeper, b: Sleeper): number => comesLast(a) - comesLast(b) || a.dueAt - b.dueAt
+const compareSleepers = (a: PendingSleep, b: PendingSleep): number => wakeRank(a) - wakeRank(b) || a.dueAt - b.dueAt
 
 /** Keeps the process alive while the test waits for this work, which may wait on the test clock. */
-export async function keepAlive<Result>(work: Promise<Result>): Promise<Result> {
+export async function keepProcessAlive<Result>(work: Promise<Result>): Promise<Result> {
   const timer = setInterval(() => undefined, LONGEST_TIMER_MS)
   try {
     return await work
@@ -62,16 +62,16 @@ export async function keepAlive<Result>(work: Promise<Result>): Promise<Result> 
 
 export function createTestClock(): TestClock {
   let aheadMs = 0
-  const sleepers = new Set<Sleeper>()
+  const sleepers = new Set<PendingSleep>()
   const now = (): number => systemClock.now() + aheadMs
 
-  const setTimer = (sleeper: Sleeper): void => {
+  const setTimer = (sleeper: PendingSleep): void => {
     clearTimeout(sleeper.timer)
     sleeper.timer = setTimeout(sleeper.wake, Math.max(0, Math.min(sleeper.dueAt - now(), LONGEST_TIMER_MS)))
     // A wait before a retry keeps the process alive. Heartbeats and longer waits do not.
-    if (sleeper.kind === 'program' || sleeper.ms >= LEAST_BEAT_MS) sleeper.timer.unref()
+    if (sleeper.kind === 'program' || sleeper.ms >= MIN_HEARTBEAT_PAUSE_MS) sleeper.timer.unref()
   }
-  const sleep = async (ms: number, signal: AbortSignal, kind: Sleeper['kind']): Promise<void> => {
+  const sleep = async (ms: number, signal: AbortSignal, kind: PendingSleep['kind']): Promise<void> => {
     signal.throwIfAborted()
     await new Promise<void>((resolve) => {
       const wake = (): void => {
@@ -80,20 +80,20 @@ export function createTestClock(): TestClock {
         sleepers.delete(sleeper)
         resolve()
       }
-      const sleeper: Sleeper = { kind, ms, dueAt: now() + ms, wake }
+      const sleeper: PendingSleep = { kind, ms, dueAt: now() + ms, wake }
       setTimer(sleeper)
       sleepers.add(sleeper)
       signal.addEventListener('abort', wake)
     })
     signal.throwIfAborted()
   }
-  const nextDue = (kind: Sleeper['kind']): number =>
+  const nextDue = (kind: PendingSleep['kind']): number =>
     [...sleepers].reduce((next, one) => (one.kind === kind ? Math.min(next, one.dueAt) : next), Infinity)
 
   const stepTo = async (at: number): Promise<void> => {
     // Timestamps are whole milliseconds, although steps and waits may have fractions.
     aheadMs = Math.max(aheadMs, Math.ceil(at - systemClock.now()))
-    const due = [...sleepers].filter(({ dueAt }) => dueAt <= now()).sort(inOrder)
+    const due = [...sleepers].filter(({ dueAt }) => dueAt <= now()).sort(compareSleepers)
     for (const { timer } of due) clearTimeout(timer)
     for (const sleeper of due) {
       if (!sleepers.has(sleeper)) continue
@@ -109,7 +109,7 @@ export function createTestClock(): TestClock {
     now,
     isSteady: true,
     sleep: async (ms, { signal }) => {
-      await sleep(ms, signal, ms < LONG_MS ? 'short' : 'long')
+      await sleep(ms, signal, ms < LONG_WAIT_MS ? 'short' : 'long')
     },
     sleepAsProgram: async (ms, signal) => {
       await sleep(ms, signal, 'program')
@@ -119,10 +119,10 @@ export function createTestClock(): TestClock {
       await turn()
       const began = now()
       const until = began + ms
-      let exactStops = EXACT_STOPS
+      let exactStops = MAX_EXACT_STOPS
       for (let from = began; from < until; from = now()) {
         const long = nextDue('long')
-        const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * STRIDE)
+        const stride = Math.max(Math.min(long, nextDue('short')), from + (from - began) * MAX_STEP_FRACTION)
         const to = Math.min(until, nextDue('program'), stops.next(from), exactStops > 0 ? long : Infinity, stride)
         if (to === long) exactStops -= 1
         await stepTo(to)

@@ -1,30 +1,30 @@
 import { resolve } from 'node:path'
 import type { Clock } from '@leastwise/base'
-import { asKeysError, type Manager, managerOf } from '../api/open-manager.ts'
+import { type Manager, toPublicManager, toWrongKeyError } from '../api/open-manager.ts'
 import type { openManager } from '../api/opening.ts'
-import { decidersOf } from '../api/state-calls.ts'
+import { validateDeciders } from '../api/state-calls.ts'
 import type { ManagerAnnouncement } from '../contract/events.ts'
-import { asError, codeOf } from '../errors.ts'
+import { asError, errorCodeOf } from '../errors.ts'
 import { createEventStream } from '../events/event-stream.ts'
-import type { KeyOutside, LocalRootSigner } from '../manager/ports/root-signer.ts'
-import { publicMetadata } from '../manager/server/public-metadata.ts'
-import { authorityOf } from '../manager/startup/first-start.ts'
+import type { ExternalRootKey, LocalRootSigner } from '../manager/ports/root-signer.ts'
+import { createMetadataPort } from '../manager/server/public-metadata.ts'
+import { openFoundingAuthority } from '../manager/startup/first-start.ts'
 import { type ManagerOptions, validateManagerOptions } from '../manager/startup/manager-options.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../manager/startup/manager-settings.ts'
 import { serveCluster } from '../manager/startup/serve.ts'
-import type { Serving } from '../manager/startup/serving.ts'
+import type { ServingManager } from '../manager/startup/serving.ts'
 import type { AnyDecider } from '../storage/own-state/any-decider.ts'
 import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { foundInMemory, type ManagerMemory } from './memory-manager.ts'
 import type { createMemoryNetwork } from './memory-network.ts'
-import type { createSourceCalls } from './source-calls.ts'
-import { type createTestClock, keepAlive } from './test-clock.ts'
+import type { createSourceCallTracker } from './source-calls.ts'
+import { type createTestClock, keepProcessAlive } from './test-clock.ts'
 
 /** The parts of a testbed that its managers use. */
 interface TestbedParts {
   readonly clock: ReturnType<typeof createTestClock>
   readonly network: ReturnType<typeof createMemoryNetwork>
-  readonly sourceCalls: ReturnType<typeof createSourceCalls>
+  readonly sourceCalls: ReturnType<typeof createSourceCallTracker>
   /** Reserves a name, and returns the function that releases it. */
   readonly take: (name: string) => () => void
 }
@@ -37,11 +37,11 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
    * Returns the state of the manager in a directory, and founds a cluster if there is none. A failed founding stores
    * nothing.
    */
-  const memoryAt = async (path: string, settings: ManagerSettings, key: KeyOutside): Promise<ManagerMemory> => {
+  const memoryAt = async (path: string, settings: ManagerSettings, key: ExternalRootKey): Promise<ManagerMemory> => {
     const known = managers.get(path)
     if (known !== undefined) return known
     settings.unlockKey(false)
-    const authority = await authorityOf({ ...settings, ...key }, clock.now())
+    const authority = await openFoundingAuthority({ ...settings, ...key }, clock.now())
     const memory = await foundInMemory(clock.now(), { tokensFor: [], ...(authority === null ? {} : { authority }) })
     managers.set(path, memory)
     return memory
@@ -51,7 +51,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
     options: ManagerOptions<States>,
   ): Promise<Manager<States>> => {
     const settings = resolveManagerOptions(validateManagerOptions(options))
-    const deciders = decidersOf(options.state)
+    const deciders = validateDeciders(options.state)
     const { advertise, sources, root, trustPublic, signal } = settings
     if (settings.join !== null)
       throw new TypeError(
@@ -67,7 +67,7 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
     const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent, clock.now)
     const stopped = new AbortController()
     let rootSigner: LocalRootSigner | null = null
-    let serving: Serving | null = null
+    let serving: ServingManager | null = null
     let closing: Promise<void> | null = null
     let failure: Error | null = null
     let tellEnd = (_: Error | null): void => undefined
@@ -105,10 +105,10 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
         clock,
         events,
         openListener: network.listenerFor(advertise, settings.url),
-        ...(trustPublic === undefined ? {} : { metadata: publicMetadata(trustPublic) }),
+        ...(trustPublic === undefined ? {} : { metadata: createMetadataPort(trustPublic) }),
         fail: (error) => {
           failure ??= asError(error)
-          events.announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+          events.announce({ event: 'failed', code: errorCodeOf(error) ?? 'INTERNAL' })
           stop()
         },
       })
@@ -117,20 +117,20 @@ export function createManagerOpener({ clock, network, sourceCalls, take }: Testb
       const { clusterId, nodeId, address } = serving
       events.announce({ event: 'ready', clusterId, nodeId, address, autolock: opened.keys.locked() })
       const sleep: Clock['sleep'] = async (...given) => {
-        await keepAlive(clock.sleep(...given))
+        await keepProcessAlive(clock.sleep(...given))
       }
-      const manager = managerOf<States>(
+      const manager = toPublicManager<States>(
         { ...serving, clock: { now: serving.clock.now, sleep } },
         { deciders, signal: stopped.signal, close, ended },
       )
       const { ended: taskEnded } = manager.tasks
       const wait: typeof taskEnded = async (...given) =>
-        await (given[1]?.lostAfterMs === undefined ? taskEnded(...given) : keepAlive(taskEnded(...given)))
+        await (given[1]?.lostAfterMs === undefined ? taskEnded(...given) : keepProcessAlive(taskEnded(...given)))
       Object.assign(manager.tasks, { ended: wait })
       return manager
     } catch (error) {
       await close()
-      throw asKeysError(error)
+      throw toWrongKeyError(error)
     }
   }
 }

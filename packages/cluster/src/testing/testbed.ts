@@ -1,16 +1,16 @@
 import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Node, openNodeWith } from '../api/open-node.ts'
+import { type Node, openNodeWithPorts } from '../api/open-node.ts'
 import type { openManager, openNode } from '../api/opening.ts'
 import { ClusterError } from '../errors.ts'
-import { checkArgument, knownOptions } from '../system/options.ts'
+import { checkArgument, validateOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
 import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
-import { emptyNode, type NodeMemory, openNodeMemory } from './memory-node.ts'
-import { createSourceCalls } from './source-calls.ts'
-import { createTestClock, keepAlive } from './test-clock.ts'
+import { createEmptyNodeMemory, type NodeMemory, openNodeMemory } from './memory-node.ts'
+import { createSourceCallTracker } from './source-calls.ts'
+import { createTestClock, keepProcessAlive } from './test-clock.ts'
 import { createManagerOpener } from './testbed-managers.ts'
 
 /**
@@ -59,7 +59,7 @@ export interface Testbed extends AsyncDisposable {
 /**
  * How long `advance` waits for a node's renewal. The wait is limited because the node may have no reachable manager.
  */
-const LONGEST_RENEWAL_MS = 2000
+const RENEWAL_TIMEOUT_MS = 2000
 
 /** Returns a function that locks a name, so that each manager or node is open only once. */
 function createNameLock(): (name: string) => () => void {
@@ -111,7 +111,7 @@ async function closeAll(openings: Iterable<Promise<{ readonly close: () => Promi
 export function createTestbed(): Testbed {
   const clock = createTestClock()
   const network = createMemoryNetwork()
-  const sourceCalls = createSourceCalls()
+  const sourceCalls = createSourceCallTracker()
   const take = createNameLock()
   const startManager = createManagerOpener({ clock, network, sourceCalls, take })
   const nodes = new Map<string, { readonly memory: NodeMemory; readonly connections: NodeConnections }>()
@@ -133,9 +133,12 @@ export function createTestbed(): Testbed {
     over.signal.throwIfAborted()
     const { directory, signal = over.signal } = validateNodeOptions(options)
     const path = resolve(directory)
-    const { memory, connections } = nodes.get(path) ?? { memory: emptyNode(), connections: network.connectNode() }
+    const { memory, connections } = nodes.get(path) ?? {
+      memory: createEmptyNodeMemory(),
+      connections: network.connectNode(),
+    }
     nodes.set(path, { memory, connections })
-    const opening = openNodeWith(
+    const opening = openNodeWithPorts(
       {
         ...options,
         signal: AbortSignal.any([signal, over.signal]),
@@ -175,10 +178,10 @@ export function createTestbed(): Testbed {
     const node = await opening
     connectionsOf.set(node.id, connections)
     const closeNode = async (): Promise<void> => {
-      await keepAlive(node.close())
+      await keepProcessAlive(node.close())
     }
     const leave = async (): Promise<void> => {
-      await keepAlive(node.leave())
+      await keepProcessAlive(node.leave())
     }
     // A test may open thousands of nodes, one after the other.
     const forget = (): void => {
@@ -200,7 +203,7 @@ export function createTestbed(): Testbed {
     now: clock.now,
     sleep: async (ms, options = {}) => {
       checkArgument('sleep', 'ms', ms, 'a number')
-      const { signal = new AbortController().signal } = knownOptions('sleep', options, { signal: 'an AbortSignal?' })
+      const { signal = new AbortController().signal } = validateOptions('sleep', options, { signal: 'an AbortSignal?' })
       await clock.sleepAsProgram(ms, signal)
     },
     advance: async (ms) => {
@@ -212,7 +215,7 @@ export function createTestbed(): Testbed {
         done: async (from, to) => {
           await sourceCalls.settled()
           const isRenewing = (): boolean => [...renewals.values()].some((at) => at > from && at <= to)
-          for (let waitedMs = 0; isRenewing() && waitedMs < LONGEST_RENEWAL_MS; waitedMs += 1) await pause(1)
+          for (let waitedMs = 0; isRenewing() && waitedMs < RENEWAL_TIMEOUT_MS; waitedMs += 1) await pause(1)
         },
       })
     },

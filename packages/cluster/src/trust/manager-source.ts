@@ -4,7 +4,7 @@ import { type MetadataSource, TrustError } from '@leastwise/trust'
 import { asError } from '../errors.ts'
 
 /** The options with which a node fetches the operators' signed metadata from its managers. */
-export interface AskManagers extends LinkOptions {
+export interface ManagerSourceOptions extends LinkOptions {
   /** Returns the node's credentials. The node joins first if it has none. */
   readonly credentials: () => Promise<NodeCredentials>
   readonly managers: () => readonly string[]
@@ -22,8 +22,8 @@ export interface ManagerSource extends MetadataSource {
  * Creates a source that reads from any manager that the CA has certified, even if the operators have not signed that
  * manager. A node with expired metadata trusts no manager, but still needs the update.
  */
-export function managerSource(
-  { credentials, managers, openLink = openManagerLink }: AskManagers,
+export function createManagerSource(
+  { credentials, managers, openLink = openManagerLink }: ManagerSourceOptions,
   signal: AbortSignal,
 ): ManagerSource {
   let next = 0

@@ -4,8 +4,8 @@ import { SwarmError } from '@leastwise/swarm'
 import { createTrust, type MetadataSource, openTrust, type Repository, type TrustParts } from '@leastwise/trust'
 import { ClusterError, toPublicError } from '../errors.ts'
 import { isFingerprint } from '../system/key-fingerprint.ts'
-import { type AskManagers, managerSource } from './manager-source.ts'
-import type { TrustMark } from './trust-mark.ts'
+import { createManagerSource, type ManagerSourceOptions } from './manager-source.ts'
+import type { TrustMarker } from './trust-mark.ts'
 
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
 export interface NodeTrust extends Omit<TrustParts, 'source'> {
@@ -47,7 +47,7 @@ const sleepUnreferenced: Clock['sleep'] = async (ms, { signal }) => {
 const MAX_WAIT_MS = 5_000
 
 /** How often a node polls for new metadata when nothing else causes a refresh. */
-const POLL_MS = 5 * 60_000
+const POLL_INTERVAL_MS = 5 * 60_000
 
 /**
  * Opens the signed policy of a node, for the first time or after a restart.
@@ -57,14 +57,14 @@ const POLL_MS = 5 * 60_000
  * @param managers - Used if `trust` has no source.
  * @throws ClusterError `USAGE` if `trust` is undefined for a node that had one.
  */
-export async function beginTrust(
+export async function openTrustPolicy(
   trust: PolledTrust | undefined,
-  mark: TrustMark,
+  mark: TrustMarker,
   signal: AbortSignal,
-  managers?: AskManagers,
+  managers?: ManagerSourceOptions,
 ): Promise<SignedPolicy | null> {
   if (trust?.source !== undefined) return await openPolicy({ ...trust, source: trust.source }, mark, signal)
-  if (trust !== undefined && managers !== undefined) return await openPolicyFrom(managers, trust, mark, signal)
+  if (trust !== undefined && managers !== undefined) return await openPolicyFromManagers(managers, trust, mark, signal)
   if (trust === undefined && !mark.isSet()) return null
   throw new ClusterError(
     'USAGE',
@@ -78,14 +78,14 @@ export async function beginTrust(
  *
  * @throws SwarmError `MANAGER_UNSIGNED` if the node has never verified any metadata, and cannot now.
  */
-async function openPolicyFrom(
-  managers: AskManagers,
+async function openPolicyFromManagers(
+  managers: ManagerSourceOptions,
   trust: PolledTrust,
-  mark: TrustMark,
+  mark: TrustMarker,
   signal: AbortSignal,
 ): Promise<SignedPolicy> {
   await managers.credentials()
-  const source = managerSource(managers, signal)
+  const source = createManagerSource(managers, signal)
   const policy = await openPolicy({ ...trust, source }, mark, signal, source.turn)
   // One manager may withhold metadata that the others serve.
   for (const _ of managers.managers().slice(1)) if (policy.repository() === null) await policy.refresh()
@@ -98,7 +98,7 @@ async function openPolicyFrom(
 
 async function openPolicy(
   { root, zone, sleep = sleepUnreferenced, ...given }: PolledTrust & Pick<TrustParts, 'source'>,
-  mark: TrustMark,
+  mark: TrustMarker,
   signal: AbortSignal,
   /** Called after each refresh. */
   refreshed: () => void = () => undefined,
@@ -148,7 +148,7 @@ async function openPolicy(
   }
   const look = async (): Promise<void> => {
     for (;;) {
-      await sleep(POLL_MS, { signal })
+      await sleep(POLL_INTERVAL_MS, { signal })
       await refresh()
     }
   }
@@ -164,11 +164,11 @@ async function openPolicy(
   }
 }
 
-const isSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
+const isMetadataSource = (source: Partial<MetadataSource> | null): boolean => typeof source?.fetch === 'function'
 
 /** Validates `trust` before the node joins and uses up its token. JavaScript callers can pass any value. */
-export const isTrust = (trust: Partial<NodeTrust> | null): boolean => {
+export const isNodeTrust = (trust: Partial<NodeTrust> | null): boolean => {
   const { root, memory, source } = trust ?? {}
   const isRoot = root instanceof Uint8Array || (typeof root === 'string' && isFingerprint(root))
-  return isRoot && typeof memory?.load === 'function' && (source === undefined || isSource(source))
+  return isRoot && typeof memory?.load === 'function' && (source === undefined || isMetadataSource(source))
 }

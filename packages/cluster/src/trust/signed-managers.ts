@@ -10,7 +10,7 @@ import type { SignedPolicy } from './node-trust.ts'
  *
  * The error has the code `MANAGER_UNSIGNED`.
  */
-export const signedManagers =
+export const createSignedManagerCheck =
   (policy: SignedPolicy): LeafAuthorizer =>
   ({ role }, { publicKey }) => {
     if (role !== 'manager' || admitManager(policy.repository(), keyFingerprint(publicKey), policy.now())) return
@@ -21,10 +21,13 @@ export const signedManagers =
  * Makes a node connect only to managers that the operators have signed. A connection is closed when its manager is no
  * longer signed.
  */
-export function linksToManagers(policy: SignedPolicy | null, openLink: LinkOptions['openLink']): LinkOptions {
+export function restrictLinksToSignedManagers(
+  policy: SignedPolicy | null,
+  openLink: LinkOptions['openLink'],
+): LinkOptions {
   if (policy === null) return openLink === undefined ? {} : { openLink }
   const open = openLink ?? openManagerLink
-  const authorize = signedManagers(policy)
+  const authorize = createSignedManagerCheck(policy)
   const links = new Map<ManagerLink, () => void>()
   policy.follow(() => {
     for (const [link, judge] of links)

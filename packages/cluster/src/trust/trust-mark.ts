@@ -7,14 +7,14 @@ import { systemFiles } from '@leastwise/identity/node'
  * Records that a node has verified its operators' metadata. The mark is stored apart from that metadata, so that a loss
  * of the metadata is detected.
  */
-export interface TrustMark {
+export interface TrustMarker {
   readonly isSet: () => boolean
   /** Sets the marker. The change is durable when the call resolves. */
   readonly set: () => Promise<void>
 }
 
 /** Opens the marker file in a node's data directory. */
-export function trustMarkIn(dataDirectory: string): TrustMark {
+export function openTrustMark(dataDirectory: string): TrustMarker {
   const path = join(dataDirectory, 'trust-begun')
   return {
     isSet: () => existsSync(path),

@@ -1,21 +1,21 @@
 import { type AgentEvent, type NodeCredentials, SwarmError } from '@leastwise/swarm'
 import type { RunAgentOptions } from '@leastwise/swarm/node'
-import { TEMPORARY_LIFETIME_MS } from '../contract/temporary-nodes.ts'
+import { TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../contract/temporary-nodes.ts'
 
 /** How long a stopping node waits for its manager to acknowledge the stop. */
-const STOP_NOTICE_MS = 1000
+const STOP_NOTICE_TIMEOUT_MS = 1000
 /** The validity of a certificate begins up to an hour before it was issued. */
-const BACKDATE_MS = 3_600_000
+const CERTIFICATE_BACKDATE_MS = 3_600_000
 
 /**
  * Whether this node may be temporary. The manager does not tell the node, but a temporary node's certificate always has
  * a short lifetime.
  */
 const mayBeTemporary = ({ notBefore, notAfter }: NodeCredentials): boolean =>
-  notAfter - notBefore <= TEMPORARY_LIFETIME_MS + BACKDATE_MS
+  notAfter - notBefore <= TEMPORARY_CERTIFICATE_LIFETIME_MS + CERTIFICATE_BACKDATE_MS
 
 /** Tells the managers that a node stops or leaves the cluster. */
-export interface Departure extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
+export interface DepartureAnnouncer extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
   /** Call it once, after the node's tasks have ended. It does not reject. */
   readonly announce: (leaves: boolean) => Promise<void>
   /** Follows the agent's events. Returns true if the event shows that the node was removed. */
@@ -24,9 +24,9 @@ export interface Departure extends Required<Pick<RunAgentOptions, 'onDeparture'>
   readonly hasLeft: () => Promise<boolean>
 }
 
-export function createDeparture(first: NodeCredentials, now: () => number): Departure {
+export function createDepartureAnnouncer(first: NodeCredentials, now: () => number): DepartureAnnouncer {
   let credentials = first
-  let calls: Parameters<Departure['onDeparture']>[0] | null = null
+  let calls: Parameters<DepartureAnnouncer['onDeparture']>[0] | null = null
   let leaving = Promise.resolve(false)
   const leave = async (): Promise<boolean> => {
     if (calls === null) throw new SwarmError('MANAGER_UNREACHABLE', 'the node stopped before it could leave; try again')
@@ -42,7 +42,7 @@ export function createDeparture(first: NodeCredentials, now: () => number): Depa
         leaving = leave()
         await leaving.catch(() => undefined)
       } else if (mayBeTemporary(credentials))
-        await calls?.stop({ signal: AbortSignal.timeout(STOP_NOTICE_MS) }).catch(() => undefined)
+        await calls?.stop({ signal: AbortSignal.timeout(STOP_NOTICE_TIMEOUT_MS) }).catch(() => undefined)
     },
     showsRemoval: (event) => {
       if (event.type === 'renewed') ({ credentials } = event)

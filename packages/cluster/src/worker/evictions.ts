@@ -5,7 +5,7 @@ import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/ident
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from './node-settings.ts'
 
-const pathIn = (dataDirectory: string): string => join(dataDirectory, 'evictions')
+const evictionsFilePath = (dataDirectory: string): string => join(dataDirectory, 'evictions')
 
 /** Opens the list of evicted nodes that this node has received. The list is stored next to the node's key file. */
 export async function openEvictions(
@@ -14,7 +14,7 @@ export async function openEvictions(
   { announce, observer }: Pick<NodeSettings, 'announce' | 'observer'>,
 ): Promise<HeldEvictions> {
   const clusterId = parseClusterId(credentials.clusterId)
-  const file = await openEvictionFile(pathIn(dataDirectory), { clusterId })
+  const file = await openEvictionFile(evictionsFilePath(dataDirectory), { clusterId })
   const kept = await file.load().catch((error: unknown) => {
     // A damaged file must not stop the node. Until the next list arrives, the node refuses every peer, as a new node
     // does.
@@ -34,6 +34,6 @@ export async function openEvictions(
   })
 }
 
-export function forgetEvictions(dataDirectory: string): void {
-  rmSync(pathIn(dataDirectory), { force: true })
+export function deleteEvictionsFile(dataDirectory: string): void {
+  rmSync(evictionsFilePath(dataDirectory), { force: true })
 }

@@ -1,10 +1,10 @@
 import { type Clock, type ClockSkew, certainSkewMs } from '@leastwise/identity'
 import { ClusterError } from '../errors.ts'
-import { deadlineOf } from '../system/deadline.ts'
+import { createDeadline } from '../system/deadline.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 
 /** How long a node that has just started waits for the manager's time. */
-const FIRST_READING_MS = 5000
+const FIRST_READING_TIMEOUT_MS = 5000
 
 /** The manager's time on a node, whose own clock may be wrong. */
 export interface ManagerTime extends Clock {
@@ -26,7 +26,7 @@ export function createManagerTime(clock: Clock, life: AbortSignal): ManagerTime 
   let waiting: Promise<void> | null = null
 
   const wait = async (): Promise<void> => {
-    using deadline = deadlineOf(life, FIRST_READING_MS, clock)
+    using deadline = createDeadline(life, FIRST_READING_TIMEOUT_MS, clock)
     await sleepUntilWoken(sleepers, deadline.signal)
   }
   const settled = async (): Promise<void> => {

@@ -24,20 +24,20 @@ export interface NetworkKeys {
  * The label for deriving the application's keys. Docker engines use the same network keys in another way. Using one key
  * for both purposes could reveal it, so a separate key is derived.
  */
-const PURPOSE = 'leastwise data plane'
+const KEY_DERIVATION_LABEL = 'leastwise data plane'
 const KEY_BYTES = 32
 
 /**
  * Derives the application's keys. As in Docker engines, the second oldest key is the current one. Every node received
  * that key one rotation earlier.
  */
-function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
+function deriveKeyRing(sent: readonly NetworkKey[]): NetworkKeys | null {
   const keys = new Map(
     sent
       .filter(({ subsystem }) => subsystem === 'networking:ipsec')
       .map(({ key, lamportTime }) => [
         Number(lamportTime),
-        Buffer.from(hkdfSync('sha256', key, '', PURPOSE, KEY_BYTES)),
+        Buffer.from(hkdfSync('sha256', key, '', KEY_DERIVATION_LABEL, KEY_BYTES)),
       ])
       .sort(([a], [b]) => Number(a) - Number(b)) as [number, Buffer][],
   )
@@ -46,18 +46,18 @@ function ringOf(sent: readonly NetworkKey[]): NetworkKeys | null {
 }
 
 /** Holds the network keys that a node has received. */
-export interface NetworkKeyBoard {
+export interface NetworkKeyStore {
   readonly take: (sent: readonly NetworkKey[]) => void
   /** Yields the current keys, and then the keys after each change, until the signal aborts. */
   readonly read: (signal: AbortSignal) => AsyncGenerator<NetworkKeys, void, void>
 }
 
-export function createNetworkKeyBoard(): NetworkKeyBoard {
+export function createNetworkKeyStore(): NetworkKeyStore {
   const sleepers = new Set<() => void>()
   let ring: NetworkKeys | null = null
   return {
     take: (sent) => {
-      const next = ringOf(sent)
+      const next = deriveKeyRing(sent)
       if (next === null || [...next.keys.keys()].join() === [...(ring?.keys.keys() ?? [])].join()) return
       ring = next
       for (const wake of [...sleepers]) wake()

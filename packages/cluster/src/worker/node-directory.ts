@@ -3,29 +3,35 @@ import { join, resolve } from 'node:path'
 import { type KeyFile, openKeyFile, systemClock, systemFiles, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey } from '@leastwise/swarm/node'
-import { joinPatiently } from '../contract/join-patiently.ts'
-import { codeOf } from '../errors.ts'
+import { joinWithRetries } from '../contract/join-patiently.ts'
+import { errorCodeOf } from '../errors.ts'
 import { formatAddress } from '../system/address.ts'
-import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey, serialOf } from '../system/credentials.ts'
+import {
+  certificateSerialOf,
+  loadCredentials,
+  loadRecoveryKey,
+  saveCredentials,
+  saveRecoveryKey,
+} from '../system/credentials.ts'
 import { prepareDataDirectory } from '../system/data-directory.ts'
-import { dataDirectoryIn } from '../system/volumes/adopt-directory.ts'
-import { takeDirectory } from '../system/volumes/take-directory.ts'
+import { resolveDataDirectory } from '../system/volumes/adopt-directory.ts'
+import { lockDataDirectory } from '../system/volumes/take-directory.ts'
 import { waitForDirectory } from '../system/volumes/wait-for-directory.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
-import { linksToManagers } from '../trust/signed-managers.ts'
-import { trustMarkIn } from '../trust/trust-mark.ts'
-import { forgetEvictions, openEvictions } from './evictions.ts'
-import type { BeginTrust, NodeHome, NodeSettings } from './node-settings.ts'
+import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
+import { openTrustMark } from '../trust/trust-mark.ts'
+import { deleteEvictionsFile, openEvictions } from './evictions.ts'
+import type { NodeSettings, NodeStorage, OpenTrustPolicy } from './node-settings.ts'
 import { openDeliveryPlace, openMount } from './secrets/mount.ts'
-import { forgetTaskHistory, openTaskHistory } from './tasks/task-history.ts'
+import { deleteTaskHistory, openTaskHistory } from './tasks/task-history.ts'
 
-const addressesOf = ([first, ...others]: NodeSettings['managers']): readonly [string, ...string[]] => [
+const formatManagerAddresses = ([first, ...others]: NodeSettings['managers']): readonly [string, ...string[]] => [
   formatAddress(first),
   ...others.map(formatAddress),
 ]
 
 /** Adds the managers that the node learned of earlier. The file is only a cache, so invalid content is ignored. */
-function knownManagers(path: string, given: readonly [string, ...string[]]): readonly [string, ...string[]] {
+function loadKnownManagers(path: string, given: readonly [string, ...string[]]): readonly [string, ...string[]] {
   try {
     const kept: unknown = JSON.parse(readFileSync(path, 'utf8'))
     if (Array.isArray(kept))
@@ -40,7 +46,7 @@ function knownManagers(path: string, given: readonly [string, ...string[]]): rea
 }
 
 /** The directory was checked when it was prepared, and may be a volume that its group can write. */
-const openKey = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
+const openNodeKeyFile = async (path: string): Promise<KeyFile> => await openKeyFile(path, { allowGroupWrite: true })
 
 interface StoredIdentity {
   readonly credentials: NodeCredentials
@@ -55,7 +61,7 @@ async function loadOrJoin(
 ): Promise<StoredIdentity> {
   const { managers, token: ask, announce, signal, openLink } = settings
   const path = join(dataDirectory, 'node.key')
-  const file = await openKey(path)
+  const file = await openNodeKeyFile(path)
   const save = async (credentials: NodeCredentials): Promise<void> => {
     await saveCredentials(file, credentials)
   }
@@ -68,7 +74,7 @@ async function loadOrJoin(
   // The key is saved so that the manager recognizes the node at the next attempt. The request may be waiting for a CA
   // that is unavailable, and a retry must not use a single-use token a second time.
   const joiningPath = join(dataDirectory, 'joining.key')
-  const joining = await openKey(joiningPath)
+  const joining = await openNodeKeyFile(joiningPath)
   const key = (await loadRecoveryKey(joining)) ?? (await createPendingKey())
   await saveRecoveryKey(joining, key)
   let isSent = false
@@ -79,9 +85,9 @@ async function loadOrJoin(
       return key.csr
     },
   }
-  const credentials = await joinPatiently(
+  const credentials = await joinWithRetries(
     {
-      addresses: addressesOf(managers),
+      addresses: formatManagerAddresses(managers),
       token,
       pendingKey,
       clock: systemClock,
@@ -90,25 +96,25 @@ async function loadOrJoin(
         announce({ event: 'join-failed', ...failure })
       },
       signal,
-      ...linksToManagers(policy, openLink),
+      ...restrictLinksToSignedManagers(policy, openLink),
     },
     settings,
   ).catch((error: unknown) => {
-    const mayWait = isSent && (signal.aborted || codeOf(error) === 'MANAGER_REFUSED')
+    const mayWait = isSent && (signal.aborted || errorCodeOf(error) === 'MANAGER_REFUSED')
     if (!mayWait) rmSync(joiningPath, { force: true })
     throw error
   })
   await save(credentials)
   rmSync(joiningPath, { force: true })
   const { nodeId, clusterId, role, notBefore, notAfter } = credentials
-  announce({ event: 'joined', nodeId, clusterId, role, serial: serialOf(credentials), notBefore, notAfter })
+  announce({ event: 'joined', nodeId, clusterId, role, serial: certificateSerialOf(credentials), notBefore, notAfter })
   return { credentials, save, forget }
 }
 
 /** Opens a node's state in its data directory. At the first start the node joins. */
-export async function openNodeDirectory(settings: NodeSettings, beginTrust: BeginTrust): Promise<NodeHome> {
+export async function openNodeDirectory(settings: NodeSettings, beginTrust: OpenTrustPolicy): Promise<NodeStorage> {
   const { managers, secrets, announce, signal } = settings
-  const directory = dataDirectoryIn(settings.directory)
+  const directory = resolveDataDirectory(settings.directory)
   let undo = prepareDataDirectory(directory, 'node')
   try {
     // The directory is accessed through an open handle. Otherwise a task of the same user could rename a parent
@@ -117,7 +123,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     const removeDirectory = undo
     const leave = await waitForDirectory(
       settings,
-      async () => await takeDirectory(home.path, directory, settings.observer?.onConnection),
+      async () => await lockDataDirectory(home.path, directory, settings.observer?.onConnection),
     )
     undo = () => {
       leave()
@@ -126,13 +132,14 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     // A secrets directory that is not in memory is refused now, before a join token is used up.
     const early = secrets === null ? null : openMount('chosen', resolve(secrets))
     const managersFile = join(home.path, 'managers.json')
-    const managersNow = (): readonly [string, ...string[]] => knownManagers(managersFile, addressesOf(managers))
+    const managersNow = (): readonly [string, ...string[]] =>
+      loadKnownManagers(managersFile, formatManagerAddresses(managers))
     let joining: Promise<StoredIdentity> | null = null
     let newest: NodeCredentials | null = null
     const identity = async () => {
       const joined = async (by: SignedPolicy | null): Promise<StoredIdentity> =>
         await (joining ??= loadOrJoin(settings, home.path, by))
-      const policy = await beginTrust(home.path, trustMarkIn(home.path), {
+      const policy = await beginTrust(home.path, openTrustMark(home.path), {
         credentials: async () => newest ?? (await joined(null)).credentials,
         managers: () => [...managersNow(), ...(settings.findManagers?.() ?? [])],
         ...(settings.openLink === undefined ? {} : { openLink: settings.openLink }),
@@ -156,7 +163,7 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
     })
     const recoveryPath = join(home.path, 'recovery.key')
     const kept = async () => {
-      const recoveryFile = await openKey(recoveryPath)
+      const recoveryFile = await openNodeKeyFile(recoveryPath)
       const recoveryKey = await loadRecoveryKey(recoveryFile)
       const evictions = await openEvictions(home.path, credentials, settings)
       return { recoveryFile, recoveryKey, evictions, history: await openTaskHistory(home.path) }
@@ -197,8 +204,8 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Begi
         await history.close()
         if (end === 'evicted') {
           forget()
-          await forgetTaskHistory(home.path)
-          forgetEvictions(home.path)
+          await deleteTaskHistory(home.path)
+          deleteEvictionsFile(home.path)
           rmSync(recoveryPath, { force: true })
         }
         await place.mount.remove()

@@ -14,7 +14,7 @@ import { createProvingClient } from '../services/proofs/proving-client.ts'
 import { createRequestVerifier, type OwnedRequestVerifier } from '../services/proofs/request-verifier.ts'
 import type { ChangingTrust } from '../services/service-connections.ts'
 import type { SignedPolicy } from '../trust/node-trust.ts'
-import { signedManagers } from '../trust/signed-managers.ts'
+import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import type { ManagerTime } from './manager-time.ts'
 
 export interface NodeHttpOptions {
@@ -40,7 +40,7 @@ export function createNodeHttp(
   const listed = { readView: () => evictions.view, now: time.now }
   const isRevokedIssuer = listedIssuers(listed)
   const checkNotEvicted = notEvicted({ ...listed, whenStale: 'refuse' })
-  const checkSigned = policy === null ? null : signedManagers(policy)
+  const checkSigned = policy === null ? null : createSignedManagerCheck(policy)
   const { peerOf, recheck, end } = createRequestVerifier({
     origins,
     roots,

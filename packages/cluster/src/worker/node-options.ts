@@ -1,7 +1,7 @@
 import type { NodeEvent } from '../contract/events.ts'
 import { parseOrigins } from '../services/proofs/proof-url.ts'
-import { knownOptions } from '../system/options.ts'
-import { isTrust, type NodeTrust } from '../trust/node-trust.ts'
+import { validateOptions } from '../system/options.ts'
+import { isNodeTrust, type NodeTrust } from '../trust/node-trust.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 
 /**
@@ -84,7 +84,7 @@ export interface NodeOptions {
   readonly onEvent?: (event: NodeEvent) => void
 }
 
-const OPTIONS = {
+const NODE_OPTION_TYPES = {
   directory: 'the path of a directory',
   managers: 'anything',
   multiProcess: 'true or false?',
@@ -100,13 +100,14 @@ const OPTIONS = {
 } as const
 
 /** Matches a valid node name: printable, and no longer than a DNS name. */
-const NAME = /^\P{C}{1,253}$/u
+const NODE_NAME_PATTERN = /^\P{C}{1,253}$/u
 
 /** Validates the names and types of the options that a program passes to `openNode`, and returns them. */
 export function validateNodeOptions(options: NodeOptions): NodeOptions {
-  const { name, trust } = knownOptions('openNode', options, OPTIONS)
-  if (name !== undefined && !NAME.test(name)) throw new TypeError('openNode: name has 1 to 253 printable characters')
-  if (trust !== undefined && !isTrust(trust))
+  const { name, trust } = validateOptions('openNode', options, NODE_OPTION_TYPES)
+  if (name !== undefined && !NODE_NAME_PATTERN.test(name))
+    throw new TypeError('openNode: name has 1 to 253 printable characters')
+  if (trust !== undefined && !isNodeTrust(trust))
     throw new TypeError('openNode: trust has to be { root, ...systemTrust({ file, source }) }')
   parseOrigins('openNode', options.origin)
   return options

@@ -9,10 +9,10 @@ import { ClusterError } from '../errors.ts'
 import type { NodeHttp } from '../services/proofs/proof-types.ts'
 import type { ServiceTls } from '../services/service-types.ts'
 import { type Address, formatAddress, parseAddress } from '../system/address.ts'
-import { typedCredential } from '../system/typed-text.ts'
-import type { AskManagers } from '../trust/manager-source.ts'
+import { extractCredential } from '../system/typed-text.ts'
+import type { ManagerSourceOptions } from '../trust/manager-source.ts'
 import type { NodeTrust, SignedPolicy } from '../trust/node-trust.ts'
-import type { TrustMark } from '../trust/trust-mark.ts'
+import type { TrustMarker } from '../trust/trust-mark.ts'
 import type { NodeOptions } from './node-options.ts'
 import type { DeliveryPlace } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
@@ -78,7 +78,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   /** Ends the grace periods of the tasks when it aborts. It aborts together with `signal`, or later. */
   readonly kill?: AbortSignal
   /** The function that opens the node's stored state. The default is {@link openNodeDirectory}. */
-  readonly openHome?: (settings: NodeSettings, beginTrust: BeginTrust) => Promise<NodeHome>
+  readonly openHome?: (settings: NodeSettings, beginTrust: OpenTrustPolicy) => Promise<NodeStorage>
   /** The default is the system clock. */
   readonly clock?: Clock
 }
@@ -87,10 +87,14 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
  * Opens the signed policy. It is called with the node's directory before the node joins or contacts any manager. If the
  * metadata comes from the managers, this function makes the node join first.
  */
-export type BeginTrust = (home: string, mark: TrustMark, managers: AskManagers) => Promise<SignedPolicy | null>
+export type OpenTrustPolicy = (
+  home: string,
+  mark: TrustMarker,
+  managers: ManagerSourceOptions,
+) => Promise<SignedPolicy | null>
 
 /** A node's stored state, and the place where its tasks find their secrets. */
-export interface NodeHome
+export interface NodeStorage
   extends Pick<AgentOptions, 'managers' | 'saveCredentials' | 'saveManagers'>,
     Required<Pick<RunAgentOptions, 'saveRecoveryKey'>> {
   /** The node's directory. Tasks cannot see it. */
@@ -125,7 +129,7 @@ export function resolveNodeOptions(options: NodeOptions): Omit<NodeSettings, 'an
     token: () => {
       if (token === undefined)
         throw new ClusterError('TOKEN_NEEDED', 'this node has not joined yet; give it a join token')
-      return typedCredential('join token', token)
+      return extractCredential('join token', token)
     },
     ...(name === undefined ? {} : { name }),
     secrets: null,

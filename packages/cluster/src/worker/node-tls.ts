@@ -2,9 +2,9 @@ import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeHttp } from '../services/proofs/proof-types.ts'
-import { type Door, trustOfConnection } from '../services/service-connections.ts'
+import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
-import { signedManagers } from '../trust/signed-managers.ts'
+import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 
 /**
@@ -23,13 +23,13 @@ export interface NodeTls extends Pick<OwnedServiceTls, 'end' | 'tls'> {
   readonly close: () => void
 }
 
-const identityOf = ({ privateKey, certificateChain, trustBundle }: NodeCredentials): TlsIdentity => ({
+const toTlsIdentity = ({ privateKey, certificateChain, trustBundle }: NodeCredentials): TlsIdentity => ({
   privateKey,
   certificateChain,
   trustBundle: new TextDecoder().decode(trustBundle),
 })
 
-function trustOf({ trustBundle, certificateChain }: NodeCredentials) {
+function parseTrustedCertificates({ trustBundle, certificateChain }: NodeCredentials) {
   const issuers = parseCertificateChain(certificateChain).slice(1)
   return { roots: parseTrustBundle(trustBundle).roots, knownIssuers: () => issuers }
 }
@@ -43,18 +43,18 @@ export type NodeTlsOptions = Omit<NodeHttpOptions, 'credentials' | 'roots'>
 export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): NodeTls {
   const { evictions, announce, policy } = options
   let credentials = first
-  let trust = trustOf(credentials)
+  let trust = parseTrustedCertificates(credentials)
   let formerRootsDrain = false
   const gate = createPeerGate({
     roots: () => trust.roots,
     evictions,
     now: Date.now,
     whenStale: 'refuse',
-    ...(policy === null ? {} : { authorize: signedManagers(policy) }),
+    ...(policy === null ? {} : { authorize: createSignedManagerCheck(policy) }),
   })
   const changing = { present: () => trust, formerRootsDrain: () => formerRootsDrain }
-  const door: Door = () => {
-    const verified = trustOfConnection(changing)
+  const door: CreateConnectionVerifier = () => {
+    const verified = createConnectionTrustCheck(changing)
     return {
       // Evictions are checked in a later step, so that the refusal of an evicted peer can name that peer.
       identify: (socket) =>
@@ -62,7 +62,7 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
       judge: (socket) => verified((by) => gate.peerOf(socket, by)).verdict,
     }
   }
-  const services = createServiceTls(identityOf(credentials), { door, announce })
+  const services = createServiceTls(toTlsIdentity(credentials), { door, announce })
   const roots = { ...changing, present: () => trust.roots }
   const proofs = createNodeHttp({ ...options, roots, credentials: () => credentials })
   const recheck = (): void => {
@@ -80,8 +80,8 @@ export function createNodeTls(first: NodeCredentials, options: NodeTlsOptions): 
     },
     adopt: (next) => {
       credentials = next
-      trust = trustOf(next)
-      services.update(identityOf(next))
+      trust = parseTrustedCertificates(next)
+      services.update(toTlsIdentity(next))
       recheck()
     },
     onFormerRoots: (drain) => {

@@ -9,15 +9,15 @@ import { serveNodes } from '../services/service.ts'
 import { formatAddress } from '../system/address.ts'
 import { describeSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
-import { beginTrust } from '../trust/node-trust.ts'
-import { linksToManagers } from '../trust/signed-managers.ts'
-import { announcementOf } from './agent-announcement.ts'
-import { createDeparture } from './departure.ts'
+import { openTrustPolicy } from '../trust/node-trust.ts'
+import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
+import { toNodeAnnouncement } from './agent-announcement.ts'
+import { createDepartureAnnouncer } from './departure.ts'
 import { createManagerTime } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
 import type { NodeSettings } from './node-settings.ts'
 import { createNodeTls } from './node-tls.ts'
-import { createSecretReading } from './secrets/node-secrets.ts'
+import { createNodeSecretReader } from './secrets/node-secrets.ts'
 import { zoneOfNode } from './secrets/secret-reach.ts'
 import { createExecutor } from './tasks/executor.ts'
 import { createAdmission } from './trust/admission.ts'
@@ -27,7 +27,7 @@ export const evictedError = (): SwarmError =>
 
 export const closedError = (): ClusterError => new ClusterError('NODE_CLOSED', 'the node was closed; open it again')
 
-const description = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
+const describeThisNode = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
   hostname: name,
   architecture: process.arch,
   os: process.platform,
@@ -59,7 +59,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const life = AbortSignal.any([signal, over.signal])
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
       const trust = settings.trust?.(path)
-      return await beginTrust(trust && { ...trust, sleep: clock.sleep }, mark, life, managers)
+      return await openTrustPolicy(trust && { ...trust, sleep: clock.sleep }, mark, life, managers)
     })
     const { credentials, evictions, history, recoveryKey, policy } = home
     const executor = createExecutor({
@@ -75,9 +75,9 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       announce,
       clock,
     })
-    const reading = createSecretReading(executor.worker, { clock, announce })
+    const reading = createNodeSecretReader(executor.worker, { clock, announce })
     let evicted = false
-    const departure = createDeparture(credentials, clock.now)
+    const departure = createDepartureAnnouncer(credentials, clock.now)
     // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
     // an eviction.
     const session = new AbortController()
@@ -123,7 +123,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         credentials,
         managers: home.managers,
         ...(settings.findManagers === undefined ? {} : { findManagers: settings.findManagers }),
-        description: description(reading.labels, settings.name),
+        description: describeThisNode(reading.labels, settings.name),
         worker: reading.worker,
         evictions,
         ...(recoveryKey === null ? {} : { recoveryKey }),
@@ -140,7 +140,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
           observer?.onClockSkew(skew)
         },
         onDeparture: departure.onDeparture,
-        ...linksToManagers(policy, openLink),
+        ...restrictLinksToSignedManagers(policy, openLink),
         clock,
         random: systemRandom,
         signal: session.signal,
@@ -150,7 +150,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
           own.adopt(event.credentials)
           observer?.onCredentials(event.credentials)
         }
-        const announcement = announcementOf(event)
+        const announcement = toNodeAnnouncement(event)
         if (announcement !== null) announce(announcement)
         if (event.type === 'disconnected' && event.code === 'MANAGER_UNTRUSTED') reportToken?.()
         evicted = departure.showsRemoval(event)

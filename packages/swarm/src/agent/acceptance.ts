@@ -31,7 +31,7 @@ export interface CertificateExpectation {
 /** A certificate that has passed validation. */
 export type AcceptedCertificate = Omit<NodeCredentials, 'privateKey' | 'trustBundle'>
 
-const unacceptable = (why: string, cause?: unknown): SwarmError =>
+const unacceptableCertificateError = (why: string, cause?: unknown): SwarmError =>
   new SwarmError('CERTIFICATE_UNACCEPTABLE', `the certificate from the manager ${why}; join through another manager`, {
     cause,
   })
@@ -52,15 +52,15 @@ export async function acceptCertificate(
   try {
     chain = parseCertificateChain(pem)
     const leaf = chain[0]
-    if (leaf === undefined) throw unacceptable('is missing')
+    if (leaf === undefined) throw unacceptableCertificateError('is missing')
     const clusterId = (expected.clusterId ?? parseNodeSubject(leaf.subject).clusterId) as ClusterId
     peer = await verifyPeer(chain, { roots: bundle.roots, now, clusterId, verifier })
-    if (!equalBytes(leaf.publicKey, expected.publicKey)) throw unacceptable('is for another key')
+    if (!equalBytes(leaf.publicKey, expected.publicKey)) throw unacceptableCertificateError('is for another key')
   } catch (error) {
-    throw error instanceof SwarmError ? error : unacceptable('does not verify', error)
+    throw error instanceof SwarmError ? error : unacceptableCertificateError('does not verify', error)
   }
-  if (peer.nodeId !== expected.nodeId) throw unacceptable('is for another node')
-  if (expected.role !== null && peer.role !== expected.role) throw unacceptable('is for another role')
+  if (peer.nodeId !== expected.nodeId) throw unacceptableCertificateError('is for another node')
+  if (expected.role !== null && peer.role !== expected.role) throw unacceptableCertificateError('is for another role')
   return {
     nodeId: peer.nodeId,
     clusterId: peer.clusterId,

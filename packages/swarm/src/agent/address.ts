@@ -14,7 +14,7 @@ export interface ManagerAddress {
  * Accepts the host names that occur in practice, not only valid DNS names. Compose uses underscores, Kubernetes adds a
  * trailing dot, and mDNS allows letters of all languages.
  */
-const SHAPE =
+const HOST_AND_PORT_PATTERN =
   /^(?:\[([0-9A-Fa-f:.]{2,45}(?:%[0-9A-Za-z._~-]{1,32})?)\]|([\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]{0,253})):([1-9][0-9]{0,4})$/u
 
 /**
@@ -23,7 +23,7 @@ const SHAPE =
  * @throws {@link SwarmError} `ADDRESS_MALFORMED` for anything else.
  */
 export function parseManagerAddress(text: string): ManagerAddress {
-  const [, ipv6, name, digits] = SHAPE.exec(text) ?? []
+  const [, ipv6, name, digits] = HOST_AND_PORT_PATTERN.exec(text) ?? []
   // Only DNS uses the trailing dot of a fully qualified name. TLS and the hosts file do not accept it.
   const host = ipv6 ?? name?.replace(/\.$/, '')
   const port = Number(digits)

@@ -6,7 +6,7 @@
 export const MAX_SESSION_BACKOFF_MS = 8000
 
 /** After a session that lasted this long, the backoff is reset. */
-export const GOOD_SESSION_MS = 8000
+export const STABLE_SESSION_MS = 8000
 
 /** Returns the next upper limit of the pause between sessions. As in Docker: 100 ms, 300 ms, 700 ms … 8 s. */
 export function nextSessionBackoff(previousMs: number): number {

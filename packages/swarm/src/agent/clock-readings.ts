@@ -2,11 +2,11 @@ import { type ClockSkew, measureSkew } from '@leastwise/identity'
 import type { Clock } from '../ports.ts'
 
 /** A slower answer gives an inexact reading of the manager's clock, so the next heartbeat asks again. */
-const EXACT_MS = 100
+const MAX_EXACT_ROUND_TRIP_MS = 100
 /** If a pause differs this much from its planned duration, the clock was changed or the machine was suspended. */
-const JUMP_MS = 1000
+const CLOCK_JUMP_THRESHOLD_MS = 1000
 /** Clocks drift, so a reading is repeated after this many heartbeats. */
-const BEATS_PER_READING = 60
+const HEARTBEATS_PER_READING = 60
 
 /**
  * Reads the manager's clock through some heartbeats of a session. For the other heartbeats, the manager can reuse its
@@ -27,17 +27,17 @@ export function createClockReadings(
   return {
     begin: (pauseMs) => {
       askedAt = clock.now()
-      if (Math.abs(askedAt - answeredAt - pauseMs) > JUMP_MS) beatsLeft = 0
+      if (Math.abs(askedAt - answeredAt - pauseMs) > CLOCK_JUMP_THRESHOLD_MS) beatsLeft = 0
       return beatsLeft === 0
     },
     end: (timeMs) => {
       answeredAt = clock.now()
-      const isExact = answeredAt >= askedAt && answeredAt - askedAt <= EXACT_MS
+      const isExact = answeredAt >= askedAt && answeredAt - askedAt <= MAX_EXACT_ROUND_TRIP_MS
       if (beatsLeft > 0) {
-        beatsLeft = Math.abs(answeredAt - askedAt) > JUMP_MS ? 0 : beatsLeft - 1
+        beatsLeft = Math.abs(answeredAt - askedAt) > CLOCK_JUMP_THRESHOLD_MS ? 0 : beatsLeft - 1
         return
       }
-      beatsLeft = isExact ? BEATS_PER_READING : 0
+      beatsLeft = isExact ? HEARTBEATS_PER_READING : 0
       const skew =
         timeMs === undefined ? null : measureSkew({ askedAt, answeredAt, saidAt: Number(timeMs), toleranceMs: 1 })
       if (skew !== null || timeMs === undefined) onReading(skew)

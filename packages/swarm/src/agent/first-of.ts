@@ -5,7 +5,7 @@ import { linkSignals } from '../abortable.ts'
  *
  * @throws the error of the first job, if that job rejected.
  */
-export async function firstOf(
+export async function raceJobs(
   signal: AbortSignal,
   jobs: readonly ((signal: AbortSignal) => Promise<void>)[],
 ): Promise<void> {

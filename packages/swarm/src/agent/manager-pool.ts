@@ -4,13 +4,13 @@ import type { ManagerPeer } from '../session-update.ts'
  * The limit of a manager's score. Each success moves the score halfway to this value, and each failure halfway to its
  * negative, as in Docker's nodes.
  */
-const FULL_SCORE = 10
+const MAX_MANAGER_SCORE = 10
 
 /**
  * The highest score of an address that the managers no longer list. Such an address is tried after the listed ones have
  * failed twice.
  */
-const UNNAMED_SCORE = -3
+const MAX_UNLISTED_MANAGER_SCORE = -3
 
 /** The managers that a node knows, with a score for each. */
 export interface ManagerPool {
@@ -39,7 +39,8 @@ export function createManagerPool(first: readonly [string, ...string[]]): Manage
     },
     observe: (address, outcome) => {
       const score = scores.get(address)
-      if (score !== undefined) scores.set(address, (score + (outcome === 'good' ? FULL_SCORE : -FULL_SCORE)) / 2)
+      if (score !== undefined)
+        scores.set(address, (score + (outcome === 'good' ? MAX_MANAGER_SCORE : -MAX_MANAGER_SCORE)) / 2)
     },
     add: (addresses) => {
       const fresh = addresses.filter((address) => !given.includes(address))
@@ -51,7 +52,9 @@ export function createManagerPool(first: readonly [string, ...string[]]): Manage
       if (next.size === 0 || (next.size === named.size && [...next].every((address) => named.has(address))))
         return false
       const before = scores
-      scores = new Map(given.map((address) => [address, Math.min(before.get(address) ?? 0, UNNAMED_SCORE)]))
+      scores = new Map(
+        given.map((address) => [address, Math.min(before.get(address) ?? 0, MAX_UNLISTED_MANAGER_SCORE)]),
+      )
       for (const address of next) scores.set(address, before.get(address) ?? 0)
       named = next
       return true

@@ -2,7 +2,7 @@ import { equalBytes } from '@leastwise/base'
 import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { IssuanceState } from '../session-update.ts'
-import { codeOf } from '../wire/status.ts'
+import { errorCodeOf } from '../wire/status.ts'
 import { randomFraction, statusPollBackoff } from './backoff.ts'
 
 /** A manager's answer to a certificate status request. */
@@ -28,7 +28,7 @@ export interface ObtainOptions {
 }
 
 /** An answer for another CSR may belong to an earlier request. After this many such answers, the request fails. */
-const MAX_FOREIGN_ANSWERS = 5
+const MAX_ANSWERS_FOR_OTHER_CSR = 5
 
 /**
  * Requests a certificate and waits until it is issued.
@@ -48,7 +48,7 @@ export async function obtainCertificate(
   for (let attempt = 1; ; attempt += 1) {
     const answer = await manager.status(nodeId, { signal }).catch((error: unknown) => {
       // A poll normally times out while the certificate is not issued yet.
-      if (codeOf(error) !== 'MANAGER_UNREACHABLE' || attempt >= MAX_POLLS) throw error
+      if (errorCodeOf(error) !== 'MANAGER_UNREACHABLE' || attempt >= MAX_STATUS_POLLS) throw error
       return null
     })
     if (answer !== null && equalBytes(answer.csr, csr)) {
@@ -59,7 +59,7 @@ export async function obtainCertificate(
         return { nodeId, certificate: answer.certificate }
     } else if (answer?.state === 'issued') {
       foreign += 1
-      if (foreign >= MAX_FOREIGN_ANSWERS)
+      if (foreign >= MAX_ANSWERS_FOR_OTHER_CSR)
         throw new SwarmError(
           'CERTIFICATE_UNACCEPTABLE',
           'the manager answers for another certificate request; join through another manager',
@@ -70,4 +70,4 @@ export async function obtainCertificate(
 }
 
 /** The limit on polls. From this poll on, a timeout counts as an unreachable manager. Each poll waits some seconds. */
-const MAX_POLLS = 24
+const MAX_STATUS_POLLS = 24

@@ -1,7 +1,7 @@
 import { MAX_REGISTRATIONS, REGISTRATION_WINDOW_MS } from '../manager/sessions.ts'
 
 /** Tracks when a node has recently opened sessions, in epoch milliseconds of its own clock. */
-export interface RegistrationPace {
+export interface RegistrationRateLimit {
   /** Records a registration that a manager has accepted. Call it when the answer arrives. */
   readonly note: (now: number) => void
   /**
@@ -16,7 +16,7 @@ export interface RegistrationPace {
  * the node would lose its current session and have none for some seconds. One root rotation alone makes a node register
  * three times.
  */
-export function createRegistrationPace(): RegistrationPace {
+export function createRegistrationRateLimit(): RegistrationRateLimit {
   const latest: number[] = []
   return {
     note: (now) => {

@@ -1,10 +1,10 @@
 import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { NodeCredentials } from './events.ts'
-import { firstOf } from './first-of.ts'
-import type { RegistrationPace } from './registration-pace.ts'
+import { raceJobs } from './first-of.ts'
+import type { RegistrationRateLimit } from './registration-pace.ts'
 import { REGISTRATION_SPREAD_MS, randomUpTo } from './spread.ts'
-import { isSameReport, tlsReportOf } from './tls-report.ts'
+import { buildTlsReport, isSameReport } from './tls-report.ts'
 
 // Table (rules of a session):
 // - moves | Our nodes move a session to a new connection after a renewal, after a change of trust, and 5 to 10 minutes
@@ -14,34 +14,41 @@ import { isSameReport, tlsReportOf } from './tls-report.ts'
 /**
  * After a renewal, a session stays on its old connection for one to two times this long. Managers allow half a minute.
  */
-const MOVE_MS = 7000
+const SESSION_MOVE_DELAY_MS = 7000
 
-/** Options of {@link planMove}. */
-export interface MoveOptions {
+/** Options of {@link planSessionMove}. */
+export interface SessionMoveOptions {
   readonly current: () => NodeCredentials
   /** Fires when the node has new trusted roots, or another issuer. */
   readonly trustChanged: Trigger
   /** Fires when the node has a new certificate. */
   readonly certified: Trigger
-  readonly registrations: RegistrationPace
+  readonly registrations: RegistrationRateLimit
   readonly clock: Clock
   readonly random: RandomSource
 }
 
 /** Decides when a session must move to a new connection. */
-export interface Move {
+export interface SessionMove {
   readonly due: (signal: AbortSignal) => Promise<void>
   /** Requests the move to a new connection now. */
   readonly request: () => void
 }
 
 /** Plans when a session that begins now, with the current credentials, must move to a new connection. */
-export function planMove({ current, trustChanged, certified, registrations, clock, random }: MoveOptions): Move {
+export function planSessionMove({
+  current,
+  trustChanged,
+  certified,
+  registrations,
+  clock,
+  random,
+}: SessionMoveOptions): SessionMove {
   const initial = current()
-  const reported = tlsReportOf(initial)
+  const reported = buildTlsReport(initial)
   const { request, wake } = createTrigger()
   const waitForTrustChange = async (signal: AbortSignal): Promise<void> => {
-    while (isSameReport(reported, tlsReportOf(current()))) await trustChanged.wake({ signal })
+    while (isSameReport(reported, buildTlsReport(current()))) await trustChanged.wake({ signal })
     const pauseMs = Math.max(randomUpTo(REGISTRATION_SPREAD_MS, random), registrations.pauseMs(clock.now()))
     await clock.sleep(pauseMs, { signal })
   }
@@ -49,7 +56,7 @@ export function planMove({ current, trustChanged, certified, registrations, cloc
   // the renewal. The delay lets reports that are in flight arrive before the move.
   const waitForRenewal = async (signal: AbortSignal): Promise<void> => {
     while (current().certificateChain === initial.certificateChain) await certified.wake({ signal })
-    const moveAt = clock.now() + MOVE_MS + randomUpTo(MOVE_MS, random)
+    const moveAt = clock.now() + SESSION_MOVE_DELAY_MS + randomUpTo(SESSION_MOVE_DELAY_MS, random)
     while (clock.now() < moveAt) await clock.sleep(moveAt - clock.now(), { signal })
   }
   const waitForRequest = async (signal: AbortSignal): Promise<void> => {
@@ -58,7 +65,7 @@ export function planMove({ current, trustChanged, certified, registrations, cloc
   return {
     request,
     due: async (signal) => {
-      await firstOf(signal, [waitForTrustChange, waitForRenewal, waitForRequest])
+      await raceJobs(signal, [waitForTrustChange, waitForRenewal, waitForRequest])
     },
   }
 }

@@ -8,7 +8,7 @@ const MAX_TIMEOUT_MS = 60_000
  * How long a node waits for a manager that is known to respond, in milliseconds. It applies to the handshake of a
  * renewal, and to a session that replaces a running one. The manager keeps a session that long without a heartbeat.
  */
-export const KNOWN_MANAGER_MS = 15_000
+export const KNOWN_MANAGER_TIMEOUT_MS = 15_000
 
 /** How long a node waits for a manager to begin its session. */
 export interface SessionTimeout {

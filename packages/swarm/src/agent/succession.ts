@@ -1,7 +1,7 @@
 import { linkSignals } from '../abortable.ts'
 
 /** A session that is prepared to replace the previous session. */
-export interface Successor {
+export interface PreparedSession {
   /**
    * Runs the session until it fails. After it has started, it must await `takeOver`, which ends the previous session.
    * Only then may it use the resources that both sessions share. `formerEnd` resolves when the previous session has
@@ -16,23 +16,23 @@ export interface Successor {
   readonly due: (signal: AbortSignal) => Promise<void>
 }
 
-interface Failure {
+interface SessionFailure {
   readonly error: unknown
 }
 
-interface Running {
+interface StartedSession {
   /** Resolves with null when the session has started, or with the failure that prevented it. */
-  readonly begun: Promise<Failure | null>
+  readonly begun: Promise<SessionFailure | null>
   readonly over: Promise<void>
-  readonly failure: () => Failure | null
+  readonly failure: () => SessionFailure | null
   readonly end: () => Promise<void>
 }
 
-function start({ run }: Successor, former: Running | null, parent: AbortSignal): Running {
+function startSession({ run }: PreparedSession, former: StartedSession | null, parent: AbortSignal): StartedSession {
   const scope = linkSignals(parent)
-  let failure: Failure | null = null
-  let reportStart: (refusal: Failure | null) => void = () => undefined
-  const begun = new Promise<Failure | null>((resolve) => {
+  let failure: SessionFailure | null = null
+  let reportStart: (refusal: SessionFailure | null) => void = () => undefined
+  const begun = new Promise<SessionFailure | null>((resolve) => {
     reportStart = resolve
   })
   const takeOver = async (): Promise<void> => {
@@ -69,12 +69,15 @@ function start({ run }: Successor, former: Running | null, parent: AbortSignal):
  */
 export async function runConsecutiveSessions(
   signal: AbortSignal,
-  next: () => Successor,
+  next: () => PreparedSession,
   pause: (error: unknown, signal: AbortSignal) => Promise<void>,
 ): Promise<never> {
-  let current: Running | null = null
+  let current: StartedSession | null = null
   /** Runs `wait`, and stops it early if the session ends. */
-  const waitUnlessEnded = async (session: Running, wait: (signal: AbortSignal) => Promise<void>): Promise<void> => {
+  const waitUnlessEnded = async (
+    session: StartedSession,
+    wait: (signal: AbortSignal) => Promise<void>,
+  ): Promise<void> => {
     using waiting = linkSignals(signal)
     const waited = wait(waiting.signal)
     waited.catch(() => undefined)
@@ -87,7 +90,7 @@ export async function runConsecutiveSessions(
   try {
     for (;;) {
       const successor = next()
-      const running = start(successor, current, signal)
+      const running = startSession(successor, current, signal)
       const refusal = await running.begun
       if (refusal === null) {
         current = running

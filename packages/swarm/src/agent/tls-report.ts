@@ -19,7 +19,7 @@ export function isSameReport(a: NodeTlsInfo | null, b: NodeTlsInfo | null): bool
  *
  * @returns `null` when the issuer is neither in the chain nor in the bundle.
  */
-export function tlsReportOf({ certificateChain, trustBundle }: NodeCredentials): NodeTlsInfo | null {
+export function buildTlsReport({ certificateChain, trustBundle }: NodeCredentials): NodeTlsInfo | null {
   const [leaf, ...above] = parseCertificateChain(certificateChain)
   if (leaf === undefined) return null
   const named = [...above, ...parseTrustBundle(trustBundle).roots].filter(({ subject }) =>

@@ -1,16 +1,16 @@
 import type { ServiceImpl } from '@connectrpc/connect'
-import { callerOf } from '../access.ts'
+import { requireCaller } from '../access.ts'
 import type { Departure } from '../gen/leastwise/v1/departure_pb.ts'
 import type { SwarmManager } from './port.ts'
 
 /** Passes a node's stop or departure to the host application. The node's id comes from its certificate. */
 export const departureService = (port: NonNullable<SwarmManager['departure']>): ServiceImpl<typeof Departure> => ({
   leave: async (_request, context) => {
-    await port.leave(callerOf(context).nodeId)
+    await port.leave(requireCaller(context).nodeId)
     return {}
   },
   stop: async (_request, context) => {
-    await port.stop(callerOf(context).nodeId)
+    await port.stop(requireCaller(context).nodeId)
     return {}
   },
 })

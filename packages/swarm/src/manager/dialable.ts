@@ -7,11 +7,11 @@ import type { ManagerList, ManagerPeer } from '../session-update.ts'
 //   nodes also keep the addresses that they were started with.
 // - URLs | Only a node that came through a URL is told URLs, and it is told no `HOST:PORT`.
 
-const UNDIALABLE = /^(.*):(\d+)$/
+const HOST_AND_PORT_PATTERN = /^(.*):(\d+)$/
 
 /** Whether a node cannot connect to an address, because it is a wildcard address or has port 0. */
 export function isUndialable(address: string): boolean {
-  const [, host = '', port = ''] = UNDIALABLE.exec(address) ?? []
+  const [, host = '', port = ''] = HOST_AND_PORT_PATTERN.exec(address) ?? []
   return Number(port) === 0 || classifyAddress(host.replace(/^\[(.*)\]$/, '$1')) === 'unspecified'
 }
 

@@ -1,5 +1,5 @@
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect'
-import { callerOf, reachedKey } from '../access.ts'
+import { localAddressKey, requireCaller } from '../access.ts'
 import type {
   AssignmentsMessage,
   Dispatcher,
@@ -9,11 +9,11 @@ import type {
 import type { Clock } from '../ports.ts'
 import type { SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet } from '../task.ts'
-import { failureIn, PARTS_HEADER, partsOf } from '../wire/assignment-parts.ts'
+import { ASSIGNMENT_PARTS_HEADER, readFailureCode, splitAssignmentSet } from '../wire/assignment-parts.ts'
 import { encodeAssignmentSet } from '../wire/assignments.ts'
 import { decodeDescription } from '../wire/description.ts'
-import { idField } from '../wire/fields.ts'
-import { durationOf } from '../wire/instant.ts'
+import { validateIdField } from '../wire/fields.ts'
+import { toWireDuration } from '../wire/instant.ts'
 import { encodeSessionMessage } from '../wire/session-message.ts'
 import { decodeTaskStatuses } from '../wire/task-status.ts'
 import { withDialableAddresses } from './dialable.ts'
@@ -30,7 +30,7 @@ import { onSessionEnd, type Session, type SessionRegistry } from './sessions.ts'
 const COMPLETE_SET_PAUSE_MS = 1000
 
 /** How often a session is checked while a second process may be using the node's identity, in milliseconds. */
-const RIVAL_CHECK_MS = 250
+const DUPLICATE_IDENTITY_POLL_MS = 250
 
 /**
  * The encoders are defined at module level, so that a stream which keeps an encoder does not also keep its request in
@@ -42,10 +42,10 @@ const createUpdateEncoder =
     encodeSessionMessage(nodeId, sessionId, { ...update, managers: withDialableAddresses(update.managers, reached) }),
   ]
 function* encodeInParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
-  for (const part of partsOf(set, true)) yield encodeAssignmentSet(part)
+  for (const part of splitAssignmentSet(set, true)) yield encodeAssignmentSet(part)
 }
-function* encodeWhole(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
-  for (const part of partsOf(set, false)) yield encodeAssignmentSet(part)
+function* encodeWholeSet(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
+  for (const part of splitAssignmentSet(set, false)) yield encodeAssignmentSet(part)
 }
 
 /** The dependencies that all handlers of the dispatcher service share. */
@@ -58,9 +58,9 @@ export interface DispatchOptions {
  * The size of the cache of heartbeat answers. Periods are whole milliseconds, so a few thousand different answers are
  * in use at a time.
  */
-const MAX_PERIODS = 4096
+const MAX_CACHED_HEARTBEAT_ANSWERS = 4096
 
-type HeartbeatAnswer = Readonly<{ period: ReturnType<typeof durationOf> }>
+type HeartbeatAnswer = Readonly<{ period: ReturnType<typeof toWireDuration> }>
 
 /** Returns the same frozen answer for the same period, so that a server encodes it only once. */
 function createHeartbeatAnswerCache(): (periodMs: number) => HeartbeatAnswer {
@@ -68,8 +68,8 @@ function createHeartbeatAnswerCache(): (periodMs: number) => HeartbeatAnswer {
   return (periodMs) => {
     const known = answers.get(periodMs)
     if (known !== undefined) return known
-    if (answers.size === MAX_PERIODS) answers.clear()
-    const answer = Object.freeze({ period: Object.freeze(durationOf(periodMs)) })
+    if (answers.size === MAX_CACHED_HEARTBEAT_ANSWERS) answers.clear()
+    const answer = Object.freeze({ period: Object.freeze(toWireDuration(periodMs)) })
     answers.set(periodMs, answer)
     return answer
   }
@@ -81,7 +81,7 @@ export function dispatcherService(
   { clock, sessions }: DispatchOptions,
 ): ServiceImpl<typeof Dispatcher> {
   const sessionOf = (context: HandlerContext, sessionId: string): Session =>
-    sessions.find(callerOf(context).nodeId, idField(sessionId, 'caller', 'session id'))
+    sessions.find(requireCaller(context).nodeId, validateIdField(sessionId, 'caller', 'session id'))
 
   const nodes = createConnectedNodes(manager, { clock, sessions })
   const sessionStreams = new OneStreamPerNode('its session', nodes.leave)
@@ -111,7 +111,7 @@ export function dispatcherService(
 
   const session = (request: SessionRequest, context: HandlerContext): AsyncIterable<SessionMessage> =>
     new ServerStream(context, (stream) => {
-      const { nodeId } = callerOf(context)
+      const { nodeId } = requireCaller(context)
       const description = decodeDescription(request.description)
       // A node that has lost the stream, or has a new description, continues its current session.
       const live = resumeSession(nodeId, request.sessionId) ?? sessions.register(nodeId, clock.now(), request.sessionId)
@@ -119,7 +119,7 @@ export function dispatcherService(
       nodes.add(known(live))
       return {
         values: manager.session({ nodeId, sessionId: live.sessionId }, description, stream.options()),
-        encode: createUpdateEncoder(live, context.values.get(reachedKey)),
+        encode: createUpdateEncoder(live, context.values.get(localAddressKey)),
       }
     })
 
@@ -128,17 +128,17 @@ export function dispatcherService(
       const live = known(sessionOf(context, sessionId))
       stream.replace(assignmentStreams, live.nodeId)
       // Nothing is sent while a second process may be using the node's identity.
-      while (live.rival?.(clock.now()) === 'possible') await clock.sleep(RIVAL_CHECK_MS, stream)
+      while (live.rival?.(clock.now()) === 'possible') await clock.sleep(DUPLICATE_IDENTITY_POLL_MS, stream)
       const earliest = (lastSetAt.get(live) ?? -Infinity) + COMPLETE_SET_PAUSE_MS
       const wait = Math.min(earliest - clock.now(), COMPLETE_SET_PAUSE_MS)
       if (wait > 0) await clock.sleep(wait, stream)
       lastSetAt.set(live, clock.now())
-      const header = context.requestHeader.get(PARTS_HEADER)
-      const failure = failureIn(header)
+      const header = context.requestHeader.get(ASSIGNMENT_PARTS_HEADER)
+      const failure = readFailureCode(header)
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {
         values: manager.assignments({ nodeId: live.nodeId, sessionId: live.sessionId }, stream.options()),
-        encode: header === null ? encodeWhole : encodeInParts,
+        encode: header === null ? encodeWholeSet : encodeInParts,
       }
     })
 

@@ -1,14 +1,14 @@
 import type { HandlerContext, ServiceImpl } from '@connectrpc/connect'
-import { within } from '../abortable.ts'
+import { awaitUnlessAborted } from '../abortable.ts'
 import { callerKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import { type CA, type IssueNodeCertificateRequest, type NodeCA } from '../gen/docker/swarmkit/v1/identity_pb.ts'
 import { Membership } from '../gen/docker/swarmkit/v1/node_pb.ts'
 import type { Clock } from '../ports.ts'
-import { availabilities, issuanceStates, roles } from '../wire/codebook.ts'
-import { idField, malformed } from '../wire/fields.ts'
+import { availabilityCodec, issuanceStateCodec, roleCodec } from '../wire/codebook.ts'
+import { malformedFieldError, validateIdField } from '../wire/fields.ts'
 import { MAX_CSR_BYTES, MAX_TOKEN_CHARS } from '../wire/limits.ts'
-import { codeOf } from '../wire/status.ts'
+import { errorCodeOf } from '../wire/status.ts'
 import { TRUST_DIGEST_HEADER } from '../wire/trust-digest-header.ts'
 import type { SwarmManager } from './port.ts'
 
@@ -19,12 +19,12 @@ import type { SwarmManager } from './port.ts'
  */
 export const RENEWAL_REFUSAL_DELAY_MS = 4000
 
-const DIGEST = /^[0-9a-f]{64}$/
+const SHA256_HEX_PATTERN = /^[0-9a-f]{64}$/
 
 /**
  * These refusals are sent at once. The caller is no longer authorized, and a delay would only keep its connection open.
  */
-const UNDELAYED_REFUSALS: ReadonlySet<string> = new Set([
+const UNDELAYED_REFUSAL_CODES: ReadonlySet<string> = new Set([
   'NODE_EVICTED',
   'PEER_EVICTED',
   'PEER_UNKNOWN',
@@ -32,7 +32,7 @@ const UNDELAYED_REFUSALS: ReadonlySet<string> = new Set([
 ])
 
 function checkRequest({ csr, token }: IssueNodeCertificateRequest): void {
-  if (csr.length === 0) throw malformed('caller', 'certificate request')
+  if (csr.length === 0) throw malformedFieldError('caller', 'certificate request')
   if (csr.length > MAX_CSR_BYTES)
     throw new SwarmError(
       'REQUEST_TOO_LARGE',
@@ -51,7 +51,7 @@ export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
   return {
     getRootCACertificate: (_request, { requestHeader }) => {
       const wanted = requestHeader.get(TRUST_DIGEST_HEADER)
-      return { certificate: manager.trustBundle(wanted !== null && DIGEST.test(wanted) ? wanted : null) }
+      return { certificate: manager.trustBundle(wanted !== null && SHA256_HEX_PATTERN.test(wanted) ? wanted : null) }
     },
     getUnlockKey: () => {
       // Only the operator has the unlock key. Docker engines read this error as "no key".
@@ -69,8 +69,8 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
         {
           csr: request.csr.slice(),
           token: request.token,
-          requestedRole: roles.decode(request.role, 'caller'),
-          availability: availabilities.decode(request.availability, 'caller'),
+          requestedRole: roleCodec.decode(request.role, 'caller'),
+          availability: availabilityCodec.decode(request.availability, 'caller'),
         },
         { signal: context.signal },
       )
@@ -80,7 +80,7 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     try {
       return (await manager.renew({ caller, csr: request.csr.slice() }, { signal: context.signal })).nodeId
     } catch (error) {
-      if (!UNDELAYED_REFUSALS.has(codeOf(error) ?? ''))
+      if (!UNDELAYED_REFUSAL_CODES.has(errorCodeOf(error) ?? ''))
         await clock.sleep(RENEWAL_REFUSAL_DELAY_MS, { signal: context.signal })
       throw error
     }
@@ -92,18 +92,21 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
     },
     nodeCertificateStatus: async (request, context) => {
       const caller = context.values.get(callerKey)
-      const nodeId = idField(request.nodeId, 'caller', 'node id')
+      const nodeId = validateIdField(request.nodeId, 'caller', 'node id')
       // A node with an identity may ask only about itself. For any other node it gets the answer for an unknown node.
       const status =
         caller !== null && caller.nodeId !== nodeId
           ? null
-          : await within(manager.certificateStatus(nodeId, caller, { signal: context.signal }), context.signal)
+          : await awaitUnlessAborted(
+              manager.certificateStatus(nodeId, caller, { signal: context.signal }),
+              context.signal,
+            )
       if (status === null) throw new SwarmError('NODE_UNKNOWN', 'no such node, join again')
-      const wireStatus = { state: issuanceStates.encode(status.state), err: status.error ?? '' }
+      const wireStatus = { state: issuanceStateCodec.encode(status.state), err: status.error ?? '' }
       return {
         status: wireStatus,
         certificate: {
-          role: roles.encode(status.role),
+          role: roleCodec.encode(status.role),
           csr: status.csr,
           status: wireStatus,
           certificate: status.certificate ?? new Uint8Array(),

@@ -1,7 +1,7 @@
 import type { ServiceImpl } from '@connectrpc/connect'
-import { callerOf } from '../access.ts'
+import { requireCaller } from '../access.ts'
 import type { Evictions } from '../gen/leastwise/v1/evictions_pb.ts'
-import { safeNumber } from '../wire/fields.ts'
+import { toSafeNumber } from '../wire/fields.ts'
 import type { EvictionsPort } from './port.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
@@ -13,7 +13,7 @@ import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 //   verifies the signature first, then each part, and acts after the last one.
 // - root rotation | While the root rotates, the chain under a list ends in the cross-signed root.
 
-const encodeList = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
+const encodeEvictionList = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
 
 /** Implements the gRPC service that streams the signed lists of evicted nodes. */
 export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof Evictions> {
@@ -21,9 +21,9 @@ export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof E
   return {
     follow: ({ known }, context) =>
       new ServerStream(context, (stream) => {
-        const number = safeNumber(known, 'caller', 'number of the last list')
-        stream.replace(streams, callerOf(context).nodeId)
-        return { values: evictions.lists(number, stream.options()), encode: encodeList }
+        const number = toSafeNumber(known, 'caller', 'number of the last list')
+        stream.replace(streams, requireCaller(context).nodeId)
+        return { values: evictions.lists(number, stream.options()), encode: encodeEvictionList }
       }),
   }
 }

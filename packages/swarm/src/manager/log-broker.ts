@@ -1,10 +1,10 @@
 import { createId } from '@leastwise/tokens'
-import { type LinkedSignal, linkSignals, until, within } from '../abortable.ts'
+import { awaitUnlessAborted, iterateUntilAborted, type LinkedSignal, linkSignals } from '../abortable.ts'
 import { SwarmError } from '../errors.ts'
 import type { Clock, RandomSource } from '../ports.ts'
 import type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from '../task-output.ts'
-import { malformed } from '../wire/fields.ts'
-import { codeOf } from '../wire/status.ts'
+import { malformedFieldError } from '../wire/fields.ts'
+import { errorCodeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
 /** The limit on concurrent readers of one node. Each reader uses one of the calls that the node may have open. */
@@ -14,10 +14,10 @@ export const MAX_LOG_READERS = 32
 /** How long a reader waits for a node that has lost its session or has not opened one yet, in milliseconds. */
 export const LOG_NODE_WAIT_MS = 5_000
 
-const POLL_MS = 250
-const MAX_TRIES = 3
+const POLL_INTERVAL_MS = 250
+const MAX_SUBSCRIPTION_ATTEMPTS = 3
 /** The smallest difference between the times of two outputs of a task, in milliseconds. */
-const TICK_MS = 0.001
+const TIMESTAMP_RESOLUTION_MS = 0.001
 
 /** Reads the output of tasks on demand, from the nodes on which they run. It stores none of the output. */
 export interface LogBroker {
@@ -44,18 +44,18 @@ export interface LogBroker {
   readonly publish: (nodeId: string, logs: AsyncIterable<PublishedLogs>) => Promise<void>
 }
 
-const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
+const ITERATION_DONE: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 /** The subscription stream of one node. It is idle most of the time. */
-class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
+class SubscriptionStream implements AsyncIterableIterator<LogSubscription, void, void> {
   /** These readers are aborted when the node stops listening. */
   readonly readers = new Set<LinkedSignal>()
   readonly #unsent: LogSubscription[] = []
-  readonly #onEnd: (listener: Listener) => void
+  readonly #onEnd: (listener: SubscriptionStream) => void
   #wake: ((result: IteratorResult<LogSubscription, void>) => void) | null = null
   #isOver = false
 
-  constructor(onEnd: (listener: Listener) => void) {
+  constructor(onEnd: (listener: SubscriptionStream) => void) {
     this.#onEnd = onEnd
   }
   [Symbol.asyncIterator](): this {
@@ -75,7 +75,7 @@ class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
     if (!this.#isOver) this.#onEnd(this)
     this.#isOver = true
     this.#deliver()
-    return await Promise.resolve(OVER)
+    return await Promise.resolve(ITERATION_DONE)
   }
   #deliver(): void {
     const wake = this.#wake
@@ -83,7 +83,7 @@ class Listener implements AsyncIterableIterator<LogSubscription, void, void> {
     const value = this.#isOver ? undefined : this.#unsent.shift()
     if (value === undefined && !this.#isOver) return
     this.#wake = null
-    wake(value === undefined ? OVER : { done: false, value })
+    wake(value === undefined ? ITERATION_DONE : { done: false, value })
   }
 }
 
@@ -94,7 +94,7 @@ interface Reading {
   take: ((logs: AsyncIterable<PublishedLogs>) => Promise<void>) | null
 }
 
-const unreachable = (message: string): SwarmError => new SwarmError('OUTPUT_UNREACHABLE', message)
+const outputUnreachableError = (message: string): SwarmError => new SwarmError('OUTPUT_UNREACHABLE', message)
 
 async function* prepend<T>(first: T, rest: AsyncIterator<T>): AsyncGenerator<T, void, void> {
   yield first
@@ -111,16 +111,16 @@ export function createLogBroker({
   readonly clock: Pick<Clock, 'sleep'>
   readonly random: RandomSource
 }): LogBroker {
-  const listeners = new Map<string, Listener>()
+  const listeners = new Map<string, SubscriptionStream>()
   const readings = new Map<string, Reading>()
 
-  const waitForListener = async (nodeId: string, signal: AbortSignal): Promise<Listener> => {
-    for (let waitedMs = 0; waitedMs <= LOG_NODE_WAIT_MS; waitedMs += POLL_MS) {
+  const waitForListener = async (nodeId: string, signal: AbortSignal): Promise<SubscriptionStream> => {
+    for (let waitedMs = 0; waitedMs <= LOG_NODE_WAIT_MS; waitedMs += POLL_INTERVAL_MS) {
       const listener = listeners.get(nodeId)
       if (listener !== undefined) return listener
-      await clock.sleep(POLL_MS, { signal })
+      await clock.sleep(POLL_INTERVAL_MS, { signal })
     }
-    throw unreachable('the node of the task is not connected, or its version does not send task output')
+    throw outputUnreachableError('the node of the task is not connected, or its version does not send task output')
   }
 
   /** Registers a subscription. Returns the output that the node publishes for it, and functions that end it. */
@@ -145,9 +145,11 @@ export function createLogBroker({
   return {
     read: async function* ({ nodeId, taskId }, { follow = false, since: from = 0, signal }) {
       if ([...readings.values()].filter((reading) => reading.nodeId === nodeId).length >= MAX_LOG_READERS)
-        throw unreachable(`the output of this node's tasks already has ${MAX_LOG_READERS} readers; end one of them`)
+        throw outputUnreachableError(
+          `the output of this node's tasks already has ${MAX_LOG_READERS} readers; end one of them`,
+        )
       let since = from
-      for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+      for (let tries = 0; tries < MAX_SUBSCRIPTION_ATTEMPTS; tries += 1) {
         const listener = await waitForListener(nodeId, signal)
         const subscription = { id: createId(random), taskIds: [taskId], since, follow, close: false }
         const published = registerReading(subscription.id, nodeId)
@@ -155,13 +157,16 @@ export function createLogBroker({
         listener.readers.add(scope)
         listener.send(subscription)
         try {
-          for await (const { outputs, close } of until(await within(published.logs, scope.signal), scope.signal)) {
+          for await (const { outputs, close } of iterateUntilAborted(
+            await awaitUnlessAborted(published.logs, scope.signal),
+            scope.signal,
+          )) {
             if (close) return
             for (const output of outputs) {
-              if (output.taskId !== taskId) throw malformed('caller', 'task of the output')
+              if (output.taskId !== taskId) throw malformedFieldError('caller', 'task of the output')
               if (output.missed === 'all')
                 throw new SwarmError('OUTPUT_FORGOTTEN', 'the node no longer has the output of this task')
-              since = output.at + TICK_MS
+              since = output.at + TIMESTAMP_RESOLUTION_MS
               tries = 0
               yield output
             }
@@ -169,22 +174,22 @@ export function createLogBroker({
         } catch (error) {
           signal.throwIfAborted()
           published.reject(error)
-          if (codeOf(error) === 'OUTPUT_FORGOTTEN') throw error
+          if (errorCodeOf(error) === 'OUTPUT_FORGOTTEN') throw error
         } finally {
           listener.readers.delete(scope)
           readings.delete(subscription.id)
           published.resolve()
           listener.send({ ...subscription, close: true })
         }
-        await clock.sleep(POLL_MS, { signal })
+        await clock.sleep(POLL_INTERVAL_MS, { signal })
       }
-      throw unreachable('the node keeps interrupting the output of this task; look at its log')
+      throw outputUnreachableError('the node keeps interrupting the output of this task; look at its log')
     },
 
     subscriptions: (nodeId) => {
-      const listener = new Listener((ended) => {
+      const listener = new SubscriptionStream((ended) => {
         if (listeners.get(nodeId) === ended) listeners.delete(nodeId)
-        for (const reader of ended.readers) reader.abort(unreachable('the node has lost its session'))
+        for (const reader of ended.readers) reader.abort(outputUnreachableError('the node has lost its session'))
       })
       listeners.set(nodeId, listener)
       return listener
@@ -197,7 +202,7 @@ export function createLogBroker({
       const { subscriptionId } = first.value
       const reading = readings.get(subscriptionId)
       const take = reading?.take ?? null
-      if (reading?.nodeId !== nodeId || take === null) throw malformed('caller', 'subscription')
+      if (reading?.nodeId !== nodeId || take === null) throw malformedFieldError('caller', 'subscription')
       reading.take = null
       await take(prepend(first.value, parts))
     },

@@ -1,5 +1,5 @@
 import type { ServiceImpl } from '@connectrpc/connect'
-import { callerOf } from '../access.ts'
+import { requireCaller } from '../access.ts'
 import type {
   LogBroker as LogBrokerService,
   PublishLogsMessage,
@@ -7,8 +7,8 @@ import type {
 } from '../gen/docker/swarmkit/v1/log_broker_pb.ts'
 import type { Logs } from '../gen/leastwise/v1/logs_pb.ts'
 import type { LogSubscription, PublishedLogs, TaskOutput } from '../task-output.ts'
-import { idField } from '../wire/fields.ts'
-import { decodePublished, decodeRange, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
+import { validateIdField } from '../wire/fields.ts'
+import { decodePublishedLogs, decodeRange, encodeOutput, encodeSubscription } from '../wire/task-output.ts'
 import type { LogBroker } from './log-broker.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
@@ -22,8 +22,11 @@ import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 // - no broker | A manager without a `LogBroker` keeps the stream open, because Docker's engines end the session with
 //   it.
 
-async function* read(nodeId: string, messages: AsyncIterable<PublishLogsMessage>): AsyncGenerator<PublishedLogs> {
-  for await (const message of messages) yield decodePublished(nodeId, message)
+async function* decodePublishedMessages(
+  nodeId: string,
+  messages: AsyncIterable<PublishLogsMessage>,
+): AsyncGenerator<PublishedLogs> {
+  for await (const message of messages) yield decodePublishedLogs(nodeId, message)
 }
 
 const toSubscriptionMessages = (subscription: LogSubscription): readonly SubscriptionMessage[] => [
@@ -36,13 +39,13 @@ export function logBrokerService(logs: LogBroker): ServiceImpl<typeof LogBrokerS
   return {
     listenSubscriptions: (_request, context) =>
       new ServerStream(context, (stream) => {
-        const { nodeId } = callerOf(context)
+        const { nodeId } = requireCaller(context)
         stream.replace(streams, nodeId)
         return { values: logs.subscriptions(nodeId), encode: toSubscriptionMessages }
       }),
     publishLogs: async (messages, context) => {
-      const { nodeId } = callerOf(context)
-      await logs.publish(nodeId, read(nodeId, messages))
+      const { nodeId } = requireCaller(context)
+      await logs.publish(nodeId, decodePublishedMessages(nodeId, messages))
       return {}
     },
   }
@@ -53,8 +56,8 @@ export function logsService(logs: LogBroker): ServiceImpl<typeof Logs> {
   return {
     read: (request, context) =>
       new ServerStream(context, ({ signal }) => {
-        const nodeId = idField(request.nodeId, 'caller', 'node id')
-        const taskId = idField(request.taskId, 'caller', 'task id')
+        const nodeId = validateIdField(request.nodeId, 'caller', 'node id')
+        const taskId = validateIdField(request.taskId, 'caller', 'task id')
         return {
           values: logs.read({ nodeId, taskId }, { ...decodeRange(request.options), signal }),
           encode: (output: TaskOutput) => [{ message: encodeOutput(nodeId, output) }],

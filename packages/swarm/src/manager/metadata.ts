@@ -1,11 +1,11 @@
 import type { ServiceImpl } from '@connectrpc/connect'
-import { callerOf } from '../access.ts'
+import { requireCaller } from '../access.ts'
 import type { Metadata } from '../gen/leastwise/v1/metadata_pb.ts'
-import { textField } from '../wire/fields.ts'
+import { validateTextField } from '../wire/fields.ts'
 import type { MetadataPort } from './port.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
-const encodePart = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
+const encodeMetadataPart = (part: Uint8Array): readonly { readonly part: Uint8Array }[] => [{ part }]
 
 /** Serves the metadata that the operators have signed. */
 export function metadataService(metadata: MetadataPort): ServiceImpl<typeof Metadata> {
@@ -13,9 +13,9 @@ export function metadataService(metadata: MetadataPort): ServiceImpl<typeof Meta
   return {
     fetch: ({ name }, context) =>
       new ServerStream(context, (stream) => {
-        const wanted = textField(name, 'caller', 'name of the file')
-        stream.replace(streams, callerOf(context).nodeId)
-        return { values: metadata.read(wanted, stream.options()), encode: encodePart }
+        const wanted = validateTextField(name, 'caller', 'name of the file')
+        stream.replace(streams, requireCaller(context).nodeId)
+        return { values: metadata.read(wanted, stream.options()), encode: encodeMetadataPart }
       }),
   }
 }

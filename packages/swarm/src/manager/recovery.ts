@@ -1,7 +1,7 @@
 import type { ServiceImpl } from '@connectrpc/connect'
 import { SwarmError } from '../errors.ts'
 import type { Recovery } from '../gen/leastwise/v1/recovery_pb.ts'
-import { idField, malformed } from '../wire/fields.ts'
+import { malformedFieldError, validateIdField } from '../wire/fields.ts'
 import { MAX_CHALLENGE_BYTES, MAX_CSR_BYTES, MAX_SIGNATURE_BYTES } from '../wire/limits.ts'
 import type { RecoveryPort } from './port.ts'
 
@@ -13,8 +13,8 @@ import type { RecoveryPort } from './port.ts'
 // - 4 | The node fetches the certificate as after joining.
 
 /** Validates that a bytes field is present and within its limit, and returns a copy. */
-function bytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
-  if (bytes.length === 0) throw malformed('caller', what)
+function validateBytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {
+  if (bytes.length === 0) throw malformedFieldError('caller', what)
   if (bytes.length > maxBytes)
     throw new SwarmError('REQUEST_TOO_LARGE', `${what} has more than ${maxBytes} bytes, send a plain one`)
   return bytes.slice()
@@ -27,11 +27,11 @@ export function recoveryService(recovery: RecoveryPort): ServiceImpl<typeof Reco
     recover: async ({ nodeId, serial, csr, challenge, signature }, context) =>
       await recovery.recover(
         {
-          nodeId: idField(nodeId, 'caller', 'node id'),
-          serial: idField(serial, 'caller', 'serial'),
-          csr: bytesField(csr, MAX_CSR_BYTES, 'certificate request'),
-          challenge: bytesField(challenge, MAX_CHALLENGE_BYTES, 'challenge'),
-          signature: bytesField(signature, MAX_SIGNATURE_BYTES, 'signature'),
+          nodeId: validateIdField(nodeId, 'caller', 'node id'),
+          serial: validateIdField(serial, 'caller', 'serial'),
+          csr: validateBytesField(csr, MAX_CSR_BYTES, 'certificate request'),
+          challenge: validateBytesField(challenge, MAX_CHALLENGE_BYTES, 'challenge'),
+          signature: validateBytesField(signature, MAX_SIGNATURE_BYTES, 'signature'),
         },
         { signal: context.signal },
       ),

@@ -1,6 +1,6 @@
 import type { ConnectRouter, HandlerContext } from '@connectrpc/connect'
 import type { Authorizer } from '@leastwise/identity'
-import { accessInterceptor } from '../access.ts'
+import { createAccessInterceptor } from '../access.ts'
 import { Dispatcher } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { CA, NodeCA } from '../gen/docker/swarmkit/v1/identity_pb.ts'
 import { LogBroker as LogBrokerService, type SubscriptionMessage } from '../gen/docker/swarmkit/v1/log_broker_pb.ts'
@@ -43,14 +43,14 @@ export interface SwarmRoutesOptions {
   readonly logs?: LogBroker
 }
 
-const SILENCE: AsyncIterable<never> = {
+const NEVER_ENDING_ITERABLE: AsyncIterable<never> = {
   [Symbol.asyncIterator]: () => ({ next: async () => await new Promise(() => undefined) }),
 }
 
 // Returns a stream that stays open and sends nothing. A Docker engine would close its whole session if this stream
 // ended with an error.
-const idle = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
-  new ServerStream(context, () => ({ values: SILENCE, encode: () => [] }))
+const createIdleStream = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
+  new ServerStream(context, () => ({ values: NEVER_ENDING_ITERABLE, encode: () => [] }))
 
 /**
  * Creates the routes of Docker Swarm's node protocol for a {@link SwarmManager}, to be mounted into a router.
@@ -61,7 +61,7 @@ const idle = (context: HandlerContext): AsyncIterable<SubscriptionMessage> =>
 export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOptions): (router: ConnectRouter) => void {
   const { clock, sessions, logs } = options
   return (router) => {
-    const handling = { interceptors: [accessInterceptor(options)], readMaxBytes: MAX_REQUEST_BYTES }
+    const handling = { interceptors: [createAccessInterceptor(options)], readMaxBytes: MAX_REQUEST_BYTES }
     router.service(CA, caService(manager), handling)
     router.service(NodeCA, nodeCaService(manager, clock), handling)
     router.service(Dispatcher, dispatcherService(manager, { clock, sessions }), handling)
@@ -74,7 +74,9 @@ export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOpt
     if (logs !== undefined) router.service(Logs, logsService(logs), handling)
     router.service(
       LogBrokerService,
-      logs === undefined ? { listenSubscriptions: (_request, context) => idle(context) } : logBrokerService(logs),
+      logs === undefined
+        ? { listenSubscriptions: (_request, context) => createIdleStream(context) }
+        : logBrokerService(logs),
       handling,
     )
   }

@@ -1,23 +1,23 @@
 import type { HandlerContext } from '@connectrpc/connect'
 import { isPromise } from '@leastwise/base'
-import { cutKey, returnsKey } from '../access.ts'
+import { resetCallKey, serverCallsReturnKey } from '../access.ts'
 import { SwarmError } from '../errors.ts'
 import type { Waiting } from './port.ts'
 
 /** The content of a stream. Each value from the host application is encoded as one or more messages. */
-export interface Content<Value, Message> {
+export interface StreamContent<Value, Message> {
   readonly values: AsyncIterable<Value>
   /** Encodes a value. The stream keeps this function until it ends, so it should not refer to the request. */
   readonly encode: (value: Value) => Iterable<Message>
 }
 
 /** Starts a stream. It is called when the first message is requested, and its reference is released after that. */
-type Begin<Value, Message> = (
+type BeginStream<Value, Message> = (
   stream: Pick<ServerStream<unknown, unknown>, 'options' | 'replace' | 'signal'>,
-) => Content<Value, Message> | Promise<Content<Value, Message>>
+) => StreamContent<Value, Message> | Promise<StreamContent<Value, Message>>
 
-const OVER = new DOMException('the call is over', 'AbortError')
-const END: IteratorReturnResult<undefined> = { done: true, value: undefined }
+const CALL_ENDED_ERROR = new DOMException('the call is over', 'AbortError')
+const ITERATION_DONE: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 /** Stops the application's iterator without waiting, because a blocked iterator would also block the caller. */
 const stopIterator = (values: AsyncIterator<unknown>): void => {
@@ -36,9 +36,9 @@ const stopIterator = (values: AsyncIterator<unknown>): void => {
  */
 export class ServerStream<Value, Message> implements AsyncIterableIterator<Message, void, void>, Waiting {
   #context: HandlerContext | null
-  #begin: Begin<Value, Message> | null
+  #begin: BeginStream<Value, Message> | null
   #values: AsyncIterator<Value> | null = null
-  #encode: Content<Value, Message>['encode'] | null = null
+  #encode: StreamContent<Value, Message>['encode'] | null = null
   /** The unsent messages of the last value. */
   #messages: Iterator<Message> | null = null
   #resolve: ((result: IteratorResult<Message, void>) => void) | null = null
@@ -50,7 +50,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   #isOver = false
   #failure: { readonly reason: unknown } | null = null
 
-  constructor(context: HandlerContext, begin: Begin<Value, Message>) {
+  constructor(context: HandlerContext, begin: BeginStream<Value, Message>) {
     this.#context = context
     this.#begin = begin
   }
@@ -65,7 +65,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
   get signal(): AbortSignal {
     if (this.#controller === null) {
       this.#controller = new AbortController()
-      if (this.#isOver) this.#controller.abort(this.#failure?.reason ?? OVER)
+      if (this.#isOver) this.#controller.abort(this.#failure?.reason ?? CALL_ENDED_ERROR)
     }
     return this.#controller.signal
   }
@@ -98,10 +98,10 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
 
   /** Ends the stream at once, even while it waits for a message. */
   async return(): Promise<IteratorReturnResult<undefined>> {
-    this.#close(OVER)
+    this.#close(CALL_ENDED_ERROR)
     this.#failure = null
     this.#settle()
-    return await Promise.resolve(END)
+    return await Promise.resolve(ITERATION_DONE)
   }
 
   /** Ends the stream with an error, even if the caller does not read it. */
@@ -115,7 +115,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     if (this.#isOver) return
     if (result.done === true) {
       this.#values = null
-      this.#close(OVER)
+      this.#close(CALL_ENDED_ERROR)
       this.#settle()
       return
     }
@@ -156,8 +156,8 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#context = null
     this.#begin = null
     if (context === null || begin === null) return
-    this.#cut = context.values.get(cutKey)
-    if (!context.values.get(returnsKey)) this.#endWith(context.signal)
+    this.#cut = context.values.get(resetCallKey)
+    if (!context.values.get(serverCallsReturnKey)) this.#endWith(context.signal)
     if (this.#isOver) return
     const content = begin(this)
     if (isPromise(content))
@@ -167,7 +167,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     else this.#read(content)
   }
 
-  #read({ values, encode }: Content<Value, Message>): void {
+  #read({ values, encode }: StreamContent<Value, Message>): void {
     if (this.#isOver) return
     this.#encode = encode
     this.#values = values[Symbol.asyncIterator]()
@@ -189,7 +189,7 @@ export class ServerStream<Value, Message> implements AsyncIterableIterator<Messa
     this.#reject = null
     if (resolve === null) return
     this.#failure = null
-    if (failure === null) resolve(message ?? END)
+    if (failure === null) resolve(message ?? ITERATION_DONE)
     else reject?.(failure.reason)
   }
 

@@ -9,7 +9,7 @@ export const HEARTBEAT_PERIOD_MS = 5000
  * Above this number of nodes the heartbeat period grows, so that the manager's total work for heartbeats stays the
  * same.
  */
-const NODES_IN_PERIOD = 10_000
+const MAX_NODES_AT_DEFAULT_PERIOD = 10_000
 
 /** The manager makes each heartbeat period up to this much shorter or longer, in milliseconds. */
 export const HEARTBEAT_SPREAD_MS = 500
@@ -94,10 +94,10 @@ export interface SessionRegistryOptions {
 }
 
 /** Called when a session has ended, with the reason. */
-type EndListener = (session: Session, reason: unknown) => void
+type SessionEndListener = (session: Session, reason: unknown) => void
 
 /** The session of one node. Its signal is created on first use. */
-class Registration implements Session {
+class RegisteredSession implements Session {
   readonly nodeId: string
   readonly sessionId: string
   readonly registeredAt: number
@@ -112,13 +112,13 @@ class Registration implements Session {
   /** True if the earlier session of this process was replaced by another running process with the same identity. */
   readonly isReturn: boolean
   readonly rivalPossibleUntil: number
-  endListeners: readonly EndListener[] = NO_LISTENERS
+  endListeners: readonly SessionEndListener[] = NO_LISTENERS
   #controller: AbortController | null = null
   #end: { readonly reason: SwarmError } | null = null
 
   constructor(
     given: Pick<
-      Registration,
+      RegisteredSession,
       'rivalPossibleUntil' | 'isReturn' | 'nodeId' | 'periodMs' | 'registeredAt' | 'replaced' | 'sessionId' | 'spread'
     >,
   ) {
@@ -153,34 +153,34 @@ class Registration implements Session {
   }
 }
 
-const NO_LISTENERS: readonly EndListener[] = []
+const NO_LISTENERS: readonly SessionEndListener[] = []
 
 /**
  * Calls the listener when a session ends. The session's signal is used only if the application has supplied its own
  * registry.
  */
-export function onSessionEnd(session: Session, listener: EndListener): void {
-  if (session instanceof Registration) session.endListeners = [...session.endListeners, listener]
+export function onSessionEnd(session: Session, listener: SessionEndListener): void {
+  if (session instanceof RegisteredSession) session.endListeners = [...session.endListeners, listener]
   else
     session.signal.addEventListener('abort', () => {
       listener(session, session.signal.reason)
     })
 }
 
-interface Attempts {
+interface RegistrationAttempts {
   windowStart: number
   count: number
 }
 
 /** The number of replaced sessions whose ids an active session keeps. */
-const MAX_REPLACED = 8
+const MAX_REPLACED_SESSION_IDS = 8
 
 /** Creates an empty registry. It has no clock and starts no timers. */
 export function createSessionRegistry(options: SessionRegistryOptions): SessionRegistry {
   const { random, periodMs = HEARTBEAT_PERIOD_MS, spreadMs = HEARTBEAT_SPREAD_MS } = options
-  const entries = new Map<string, Registration>()
+  const entries = new Map<string, RegisteredSession>()
   /** The registration attempts of each node, with the oldest time window first. */
-  const attempts = new Map<string, Attempts>()
+  const attempts = new Map<string, RegistrationAttempts>()
 
   /**
    * Draws a random start value once for each session. Using system randomness for each heartbeat would double the work
@@ -194,7 +194,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
   const nextSpread = (spread: number): number => (spread * 40_501 + 12_345) & 0xffff
 
   const admit = (nodeId: string, now: number): void => {
-    const isOver = ({ windowStart }: Attempts): boolean =>
+    const isOver = ({ windowStart }: RegistrationAttempts): boolean =>
       now - windowStart >= REGISTRATION_WINDOW_MS || now < windowStart
     const known = attempts.get(nodeId)
     if (known === undefined || isOver(known)) {
@@ -212,7 +212,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
     known.count += 1
   }
 
-  const entryOf = (nodeId: string, sessionId: string): Registration => {
+  const entryOf = (nodeId: string, sessionId: string): RegisteredSession => {
     const entry = entries.get(nodeId)
     if (entry?.sessionId !== sessionId)
       throw new SwarmError('SESSION_UNKNOWN', 'node is not registered with this session, open a new one')
@@ -235,14 +235,14 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
       const isKnown = before === undefined || before.sessionId === last || before.replaced.includes(last)
       if (before !== undefined)
         end(before, new SwarmError('SESSION_REPLACED', 'node has registered again, go on with the newer session'))
-      const session = new Registration({
+      const session = new RegisteredSession({
         nodeId,
         sessionId: createId(random),
         registeredAt: now,
         isReturn,
         periodMs: periodMs + spreadMs,
         spread: randomSpread(),
-        replaced: before === undefined ? [] : [...before.replaced, before.sessionId].slice(-MAX_REPLACED),
+        replaced: before === undefined ? [] : [...before.replaced, before.sessionId].slice(-MAX_REPLACED_SESSION_IDS),
         rivalPossibleUntil: isKnown ? now : now + RIVAL_WAIT_MS,
       })
       entries.set(nodeId, session)
@@ -253,7 +253,7 @@ export function createSessionRegistry(options: SessionRegistryOptions): SessionR
       entry.lastHeartbeatAt = now
       entry.hasHeartbeat = true
       entry.spread = nextSpread(entry.spread)
-      const share = Math.max(1, entries.size / NODES_IN_PERIOD)
+      const share = Math.max(1, entries.size / MAX_NODES_AT_DEFAULT_PERIOD)
       entry.periodMs = Math.round(share * (periodMs + spreadMs * (entry.spread / 32_767.5 - 1)))
       return entry.periodMs
     },

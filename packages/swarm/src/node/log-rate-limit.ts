@@ -1,5 +1,5 @@
 /** The largest number of names that are remembered at one time. */
-const MAX_NAMES = 1024
+const MAX_TRACKED_NAMES = 1024
 
 /**
  * Creates a rate limiter for log messages. It allows one message for each name in each pause, so that a peer cannot
@@ -13,10 +13,10 @@ export function createLogRateLimit(pauseMs: number, now: () => number): (name: s
     const at = now()
     const before = loggedAt.get(name)
     if (before !== undefined && at >= before && at - before < pauseMs) return false
-    if (loggedAt.size >= MAX_NAMES)
+    if (loggedAt.size >= MAX_TRACKED_NAMES)
       loggedAt = new Map([...loggedAt].filter(([, logged]) => at >= logged && at - logged < pauseMs))
     // With this many names at once, one more message adds no information.
-    if (loggedAt.size >= MAX_NAMES) return false
+    if (loggedAt.size >= MAX_TRACKED_NAMES) return false
     loggedAt.set(name, at)
     return true
   }

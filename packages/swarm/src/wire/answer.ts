@@ -1,7 +1,7 @@
 import { Code, ConnectError } from '@connectrpc/connect'
 import { isError } from '@leastwise/base'
 import { SwarmError, type SwarmErrorCode, TunnelError } from '../errors.ts'
-import { CODE_TRAILER, codeOf } from './status.ts'
+import { CODE_TRAILER, errorCodeOf } from './status.ts'
 
 // The error message of Docker's manager for a wrong token. Docker has no machine-readable code for that case.
 const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
@@ -9,15 +9,16 @@ const DOCKER_TOKEN_TEXT = 'A valid join token is necessary'
 // would keep its data and retry forever.
 const DOCKER_REMOVED_TEXT = ' was removed from swarm'
 
-const REMOVED = 'this node was removed from the cluster; let it join again with a new token'
-const BAD_TOKEN = 'the manager does not accept the join token, which may be expired, used up or revoked; get a new one'
+const NODE_REMOVED_MESSAGE = 'this node was removed from the cluster; let it join again with a new token'
+const TOKEN_REJECTED_MESSAGE =
+  'the manager does not accept the join token, which may be expired, used up or revoked; get a new one'
 
 /** The node's error message for each code that a manager sends. */
-const REFUSALS: Readonly<Record<string, string>> = {
-  JOIN_TOKEN_REJECTED: BAD_TOKEN,
+const MESSAGES_BY_REFUSAL_CODE: Readonly<Record<string, string>> = {
+  JOIN_TOKEN_REJECTED: TOKEN_REJECTED_MESSAGE,
   ROLE_NOT_GRANTED: 'the join token is for another role; use one that was made for this role',
-  PEER_EVICTED: REMOVED,
-  NODE_EVICTED: REMOVED,
+  PEER_EVICTED: NODE_REMOVED_MESSAGE,
+  NODE_EVICTED: NODE_REMOVED_MESSAGE,
   SESSION_UNKNOWN: 'the manager does not know this session; open a new one',
   SESSION_REPLACED: 'another session of this node took the place of this one',
   REGISTRATION_LIMIT: 'the node registers too often; wait before the next session',
@@ -38,21 +39,21 @@ const REFUSALS: Readonly<Record<string, string>> = {
 }
 
 /** The manager's codes that the node reports under another code. */
-const NODE_CODES: Readonly<Record<string, SwarmErrorCode>> = {
+const NODE_CODE_BY_MANAGER_CODE: Readonly<Record<string, SwarmErrorCode>> = {
   PEER_EVICTED: 'NODE_EVICTED',
   RECOVERY_PROOF_INVALID: 'RECOVERY_REFUSED',
   RECOVERY_CHALLENGE_EXPIRED: 'RECOVERY_REFUSED',
 }
 
 // The codes for an untrusted certificate, from OpenSSL, Node and our own verification.
-const UNTRUSTED =
+const UNTRUSTED_CERTIFICATE_CODE_PATTERN =
   /^(?:ERR_TLS_CERT_ALTNAME_INVALID|CERT_.*|.*SELF_SIGNED_CERT.*|UNABLE_TO_.*|INVALID_CA|.*_ISSUER_CERT.*|PEER_(?!DISCONNECTED).*)$/
 
 /** The codes for a certificate that is expired or not valid yet. */
-const WRONG_TIME = /^(?:CERT_NOT_YET_VALID|CERT_HAS_EXPIRED|PEER_NOT_YET_VALID|PEER_EXPIRED)$/
+const VALIDITY_ERROR_CODE_PATTERN = /^(?:CERT_NOT_YET_VALID|CERT_HAS_EXPIRED|PEER_NOT_YET_VALID|PEER_EXPIRED)$/
 
 /** Yields the chain of causes. The error of a connection is nested several levels deep. */
-function* causes(error: unknown): Generator<object, void, void> {
+function* errorCauses(error: unknown): Generator<object, void, void> {
   let at: unknown = error
   for (let depth = 0; depth < 8 && typeof at === 'object' && at !== null; depth += 1) {
     yield at
@@ -61,27 +62,27 @@ function* causes(error: unknown): Generator<object, void, void> {
 }
 
 function* causeCodes(error: unknown): Generator<string, void, void> {
-  for (const at of causes(error)) {
-    const code = codeOf(at)
+  for (const at of errorCauses(error)) {
+    const code = errorCodeOf(at)
     if (code !== null) yield code
   }
 }
 
 // Node's codes for a server that does not speak TLS or HTTP/2.
-const OTHER_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|.*NO_APPLICATION_PROTOCOL)$/
+const TLS_MISMATCH_CODE_PATTERN = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|.*NO_APPLICATION_PROTOCOL)$/
 // The gRPC client's messages for a plain HTTP answer.
-const OTHER_HTTP = /^(?:unsupported content type|HTTP \d{3}$)/
+const PLAIN_HTTP_MESSAGE_PATTERN = /^(?:unsupported content type|HTTP \d{3}$)/
 
 /** Whether the error shows that the server is not a manager. */
 function isOtherProtocol(error: ConnectError): boolean {
-  if (OTHER_HTTP.test(error.rawMessage)) return true
-  for (const code of causeCodes(error.cause)) if (OTHER_TLS.test(code)) return true
+  if (PLAIN_HTTP_MESSAGE_PATTERN.test(error.rawMessage)) return true
+  for (const code of causeCodes(error.cause)) if (TLS_MISMATCH_CODE_PATTERN.test(code)) return true
   return false
 }
 
 /** Whether a manager's certificate was refused only because it is expired or not valid yet. */
-export const isWrongTime = (error: unknown): boolean =>
-  error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => WRONG_TIME.test(code))
+export const isValidityPeriodError = (error: unknown): boolean =>
+  error instanceof SwarmError && [...causeCodes(error.cause)].some((code) => VALIDITY_ERROR_CODE_PATTERN.test(code))
 
 const NO_ANSWER_CODES: ReadonlySet<Code> = new Set([
   Code.Unavailable,
@@ -96,7 +97,7 @@ export const isUnimplemented = (error: unknown): boolean =>
 
 /** Whether a manager will always refuse this report, so that a retry is useless. */
 export const isRefusedReport = (error: unknown): boolean => {
-  const code = codeOf(error)
+  const code = errorCodeOf(error)
   return code === 'REQUEST_MALFORMED' || code === 'REQUEST_TOO_LARGE'
 }
 
@@ -105,11 +106,11 @@ function errorFromStatus(error: ConnectError): SwarmError {
     new SwarmError(code, message, { cause: error })
   if (error.code === Code.InvalidArgument) {
     return error.rawMessage.includes(DOCKER_TOKEN_TEXT)
-      ? createError('JOIN_TOKEN_REJECTED', BAD_TOKEN)
+      ? createError('JOIN_TOKEN_REJECTED', TOKEN_REJECTED_MESSAGE)
       : createError('MANAGER_REFUSED', 'the manager does not accept the request; compare the versions of both sides')
   }
   if (error.code === Code.PermissionDenied && error.rawMessage.includes(DOCKER_REMOVED_TEXT))
-    return createError('NODE_EVICTED', REMOVED)
+    return createError('NODE_EVICTED', NODE_REMOVED_MESSAGE)
   if (error.code === Code.NotFound)
     return createError('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
   if (isOtherProtocol(error))
@@ -126,7 +127,7 @@ function errorFromStatus(error: ConnectError): SwarmError {
  */
 export function toNodeError(error: unknown): Error {
   if (!(error instanceof ConnectError)) {
-    if (isError(error) && codeOf(error) !== null && !isConnectionError(error)) return error
+    if (isError(error) && errorCodeOf(error) !== null && !isConnectionError(error)) return error
     return new SwarmError(
       'MANAGER_UNREACHABLE',
       'there is no connection to the manager; check its address, and that it runs',
@@ -134,22 +135,26 @@ export function toNodeError(error: unknown): Error {
     )
   }
   const sentCode = error.metadata.get(CODE_TRAILER) ?? ''
-  if (Object.hasOwn(REFUSALS, sentCode))
-    return new SwarmError(NODE_CODES[sentCode] ?? (sentCode as SwarmErrorCode), REFUSALS[sentCode] ?? '', {
-      cause: error,
-    })
+  if (Object.hasOwn(MESSAGES_BY_REFUSAL_CODE, sentCode))
+    return new SwarmError(
+      NODE_CODE_BY_MANAGER_CODE[sentCode] ?? (sentCode as SwarmErrorCode),
+      MESSAGES_BY_REFUSAL_CODE[sentCode] ?? '',
+      {
+        cause: error,
+      },
+    )
   // The application's own `authorize` callback refused the manager. Its error is returned unchanged.
-  for (const at of causes(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
+  for (const at of errorCauses(error.cause)) if (at instanceof SwarmError && at.code === 'MANAGER_UNSIGNED') return at
   // The error of a tunnel names its cause, such as the answer of a proxy.
-  for (const at of causes(error.cause)) if (at instanceof TunnelError) return at
+  for (const at of errorCauses(error.cause)) if (at instanceof TunnelError) return at
   for (const code of causeCodes(error.cause)) {
-    if (WRONG_TIME.test(code))
+    if (VALIDITY_ERROR_CODE_PATTERN.test(code))
       return new SwarmError(
         'MANAGER_UNTRUSTED',
         'the certificate of the manager is not valid at the time of this machine; compare the clocks of both',
         { cause: error },
       )
-    if (UNTRUSTED.test(code))
+    if (UNTRUSTED_CERTIFICATE_CODE_PATTERN.test(code))
       return new SwarmError(
         'MANAGER_UNTRUSTED',
         'the server at this address does not prove to be a manager of this cluster; check the address',
@@ -159,4 +164,4 @@ export function toNodeError(error: unknown): Error {
   return errorFromStatus(error)
 }
 
-const isConnectionError = (error: Error): boolean => /^E[A-Z]/.test(codeOf(error) ?? '')
+const isConnectionError = (error: Error): boolean => /^E[A-Z]/.test(errorCodeOf(error) ?? '')

@@ -1,6 +1,6 @@
 import type { AssignmentChange } from '../task.ts'
 
-const idOf = (change: AssignmentChange): string => {
+const changedItemId = (change: AssignmentChange): string => {
   if (change.action === 'remove') return change.item.id
   return change.item.kind === 'task' ? change.item.task.id : change.item.secret.id
 }
@@ -9,7 +9,8 @@ const idOf = (change: AssignmentChange): string => {
  * Returns the sort order of a change. New secrets come before tasks, which may need them. Removed secrets come after
  * tasks.
  */
-const rankOf = ({ action, item }: AssignmentChange): number => (item.kind === 'task' ? 1 : action === 'update' ? 0 : 2)
+const applyOrderOf = ({ action, item }: AssignmentChange): number =>
+  item.kind === 'task' ? 1 : action === 'update' ? 0 : 2
 
 /**
  * Sorts changes into the order in which a node applies them. Docker's manager may send a task before or after its
@@ -17,7 +18,7 @@ const rankOf = ({ action, item }: AssignmentChange): number => (item.kind === 't
  */
 export function sortForApplying(changes: readonly AssignmentChange[]): readonly AssignmentChange[] {
   const last = new Map<string, AssignmentChange>()
-  for (const change of changes) if (change.item.kind === 'secret') last.set(idOf(change), change)
-  const standing = changes.filter((change) => change.item.kind === 'task' || last.get(idOf(change)) === change)
-  return [0, 1, 2].flatMap((rank) => standing.filter((change) => rankOf(change) === rank))
+  for (const change of changes) if (change.item.kind === 'secret') last.set(changedItemId(change), change)
+  const standing = changes.filter((change) => change.item.kind === 'task' || last.get(changedItemId(change)) === change)
+  return [0, 1, 2].flatMap((rank) => standing.filter((change) => applyOrderOf(change) === rank))
 }

@@ -11,38 +11,38 @@ import { sortForApplying } from './assignment-order.ts'
  * parts. Its value is the error code with which the node ended the previous stream, or `none`. Stock Docker engines do
  * not send it. They receive each complete set in one message, as from Docker's manager.
  */
-export const PARTS_HEADER = 'leastwise-assignment-parts'
+export const ASSIGNMENT_PARTS_HEADER = 'leastwise-assignment-parts'
 export const NO_FAILURE = 'none'
 
-const CODE = /^[A-Z][A-Z0-9_]{0,63}$/
+const ERROR_CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
 
 /** Returns the error code from the header of a node that could not apply its assignments, or null. */
-export const failureIn = (header: string | null): string | null =>
-  header !== null && CODE.test(header) ? header : null
+export const readFailureCode = (header: string | null): string | null =>
+  header !== null && ERROR_CODE_PATTERN.test(header) ? header : null
 
 /**
  * The size of one part, which it exceeds by at most one change. Heartbeats and other nodes are served between two
  * parts.
  */
-const PART_SIZE = 1024 * 1024
+const MAX_PART_SIZE = 1024 * 1024
 
 /** The estimated size of the numbers and field tags of one change. */
-const CHANGE_SIZE = 64
+const CHANGE_OVERHEAD_SIZE = 64
 
 /** Estimates the size of a value on the wire, in bytes. */
-function sizeOf(value: unknown): number {
+function estimateWireSize(value: unknown): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length + 2
   if (typeof value !== 'object' || value === null) return 0
-  return Object.entries(value).reduce((sum, [key, item]) => sum + key.length + sizeOf(item), 0)
+  return Object.entries(value).reduce((sum, [key, item]) => sum + key.length + estimateWireSize(item), 0)
 }
 
-function* chunksOf(changes: readonly AssignmentChange[]): Generator<readonly AssignmentChange[], void, void> {
+function* splitChanges(changes: readonly AssignmentChange[]): Generator<readonly AssignmentChange[], void, void> {
   let chunk: AssignmentChange[] = []
   let size = 0
   for (const change of changes) {
     chunk.push(change)
-    size += CHANGE_SIZE + sizeOf(change.item)
-    if (size < PART_SIZE) continue
+    size += CHANGE_OVERHEAD_SIZE + estimateWireSize(change.item)
+    if (size < MAX_PART_SIZE) continue
     yield chunk
     chunk = []
     size = 0
@@ -55,9 +55,9 @@ function* chunksOf(changes: readonly AssignmentChange[]): Generator<readonly Ass
  * set are sent as incremental messages, followed by a complete one. They take effect only with that last message,
  * because a node stops the tasks that a complete set does not name.
  *
- * @param takesParts - Whether the receiver accepts a complete set in parts. See {@link PARTS_HEADER}.
+ * @param takesParts - Whether the receiver accepts a complete set in parts. See {@link ASSIGNMENT_PARTS_HEADER}.
  */
-export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<AssignmentSet, void, void> {
+export function* splitAssignmentSet(set: AssignmentSet, takesParts: boolean): Generator<AssignmentSet, void, void> {
   if (set.kind === 'complete' && !takesParts) {
     yield set
     return
@@ -65,7 +65,7 @@ export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<Ass
   let { appliesTo } = set
   let part: AssignmentSet | null = null
   let number = 0
-  for (const changes of chunksOf(set.changes)) {
+  for (const changes of splitChanges(set.changes)) {
     if (part !== null) yield part
     number += 1
     const resultsIn = `${set.resultsIn}.${number}`
@@ -79,7 +79,7 @@ export function* partsOf(set: AssignmentSet, takesParts: boolean): Generator<Ass
  * Returns a function that reassembles the messages of one stream. That function returns null while parts of a complete
  * set are missing.
  */
-export function joinParts(): (message: AssignmentSet) => AssignmentSet | null {
+export function createPartJoiner(): (message: AssignmentSet) => AssignmentSet | null {
   let parts: AssignmentChange[] | null = []
   return (message) => {
     if (parts === null) return message

@@ -9,7 +9,7 @@ import {
 } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import type { AssignmentChange, AssignmentSet, UnreadableItem } from '../task.ts'
 import { sortForApplying } from './assignment-order.ts'
-import { idField, isId, malformed, textField } from './fields.ts'
+import { isId, malformedFieldError, validateIdField, validateTextField } from './fields.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 
 // Table (rules of assignments):
@@ -58,8 +58,8 @@ function decodeChange({ assignment, action }: WireChange): AssignmentChange | nu
   // This package does not support configs and volumes, so it skips them.
   if (item?.case === undefined) return null
   if (action === AssignmentAction.REMOVE)
-    return { action: 'remove', item: { kind: item.case, id: idField(item.value.id, 'manager', 'removed id') } }
-  if (action !== AssignmentAction.UPDATE) throw malformed('manager', 'assignment action')
+    return { action: 'remove', item: { kind: item.case, id: validateIdField(item.value.id, 'manager', 'removed id') } }
+  if (action !== AssignmentAction.UPDATE) throw malformedFieldError('manager', 'assignment action')
   return {
     action: 'update',
     item:
@@ -78,7 +78,7 @@ function decodeChange({ assignment, action }: WireChange): AssignmentChange | nu
  */
 export function decodeAssignmentSet(message: AssignmentsMessage): AssignmentSet {
   if (message.type !== AssignmentsType.COMPLETE && message.type !== AssignmentsType.INCREMENTAL)
-    throw malformed('manager', 'assignment kind')
+    throw malformedFieldError('manager', 'assignment kind')
   const changes: AssignmentChange[] = []
   const unreadable: UnreadableItem[] = []
   for (const change of message.changes) {
@@ -95,8 +95,8 @@ export function decodeAssignmentSet(message: AssignmentsMessage): AssignmentSet 
   }
   return {
     kind: message.type === AssignmentsType.COMPLETE ? 'complete' : 'incremental',
-    appliesTo: textField(message.appliesTo, 'manager', 'applies-to mark'),
-    resultsIn: textField(message.resultsIn, 'manager', 'results-in mark'),
+    appliesTo: validateTextField(message.appliesTo, 'manager', 'applies-to mark'),
+    resultsIn: validateTextField(message.resultsIn, 'manager', 'results-in mark'),
     changes: sortForApplying(changes),
     ...(unreadable.length === 0 ? {} : { unreadable }),
   }

@@ -9,38 +9,38 @@ import type { Availability, NodeRole } from '../node-description.ts'
 import type { SecretReportState } from '../secret-report.ts'
 import type { IssuanceState } from '../session-update.ts'
 import type { TaskState } from '../task.ts'
-import { malformed, type Sender } from './fields.ts'
+import { type MessageSender, malformedFieldError } from './fields.ts'
 
 /** Converts between the names and the wire numbers of an enum. An unknown number is refused. */
-interface Codebook<Word extends string, Wire extends number> {
+interface EnumCodec<Word extends string, Wire extends number> {
   readonly encode: (word: Word) => Wire
-  readonly decode: (wire: number, sender: Sender) => Word
+  readonly decode: (wire: number, sender: MessageSender) => Word
 }
 
-function codebook<Word extends string, Wire extends number>(
+function createEnumCodec<Word extends string, Wire extends number>(
   what: string,
   rows: Readonly<Record<Word, Wire>>,
-): Codebook<Word, Wire> {
+): EnumCodec<Word, Wire> {
   const words = new Map<number, Word>()
   for (const word of Object.keys(rows) as Word[]) words.set(rows[word], word)
   return {
     encode: (word) => rows[word],
     decode: (wire, sender) => {
       const word = words.get(wire)
-      if (word === undefined) throw malformed(sender, what)
+      if (word === undefined) throw malformedFieldError(sender, what)
       return word
     },
   }
 }
 
 /** Converts node roles to and from their wire numbers. */
-export const roles: Codebook<NodeRole, WireRole> = codebook('role', {
+export const roleCodec: EnumCodec<NodeRole, WireRole> = createEnumCodec('role', {
   worker: WireRole.WORKER,
   manager: WireRole.MANAGER,
 })
 
 /** Converts node availabilities to and from their wire numbers. */
-export const availabilities: Codebook<Availability, WireAvailability> = codebook('availability', {
+export const availabilityCodec: EnumCodec<Availability, WireAvailability> = createEnumCodec('availability', {
   active: WireAvailability.ACTIVE,
   pause: WireAvailability.PAUSE,
   drain: WireAvailability.DRAIN,
@@ -50,7 +50,7 @@ export const availabilities: Codebook<Availability, WireAvailability> = codebook
  * Converts certificate states to and from their wire numbers. The wire's "unknown" is decoded as `pending`, since both
  * mean "not issued yet".
  */
-export const issuanceStates: Codebook<IssuanceState, WireIssuanceState> = codebook('certificate state', {
+export const issuanceStateCodec: EnumCodec<IssuanceState, WireIssuanceState> = createEnumCodec('certificate state', {
   renew: WireIssuanceState.RENEW,
   pending: WireIssuanceState.PENDING,
   issued: WireIssuanceState.ISSUED,
@@ -59,7 +59,7 @@ export const issuanceStates: Codebook<IssuanceState, WireIssuanceState> = codebo
 })
 
 /** Converts task states to and from their wire numbers. */
-export const taskStates: Codebook<TaskState, WireTaskState> = codebook('task state', {
+export const taskStateCodec: EnumCodec<TaskState, WireTaskState> = createEnumCodec('task state', {
   new: WireTaskState.NEW,
   pending: WireTaskState.PENDING,
   assigned: WireTaskState.ASSIGNED,
@@ -77,9 +77,12 @@ export const taskStates: Codebook<TaskState, WireTaskState> = codebook('task sta
 })
 
 /** Converts the states of secret reports to and from their wire numbers. */
-export const secretReportStates: Codebook<SecretReportState, WireSecretState> = codebook('state of a secret', {
-  held: WireSecretState.HELD,
-  taken: WireSecretState.TAKEN,
-  wiped: WireSecretState.WIPED,
-  refused: WireSecretState.REFUSED,
-})
+export const secretReportStateCodec: EnumCodec<SecretReportState, WireSecretState> = createEnumCodec(
+  'state of a secret',
+  {
+    held: WireSecretState.HELD,
+    taken: WireSecretState.TAKEN,
+    wiped: WireSecretState.WIPED,
+    refused: WireSecretState.REFUSED,
+  },
+)

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf'
 import { NodeDescriptionSchema, type NodeDescription as WireDescription } from '../gen/docker/swarmkit/v1/node_pb.ts'
 import type { NodeDescription } from '../node-description.ts'
-import { malformed, safeNumber, textField } from './fields.ts'
+import { malformedFieldError, toSafeNumber, validateTextField } from './fields.ts'
 import { MAX_DESCRIPTION_ITEMS, MAX_TRUST_INFO_BYTES } from './limits.ts'
 
 /** Encodes a node's description. */
@@ -26,9 +26,12 @@ export function encodeDescription(description: NodeDescription): WireDescription
 
 function decodeLabels(labels: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const entries = Object.entries(labels)
-  if (entries.length > MAX_DESCRIPTION_ITEMS) throw malformed('caller', 'number of labels')
+  if (entries.length > MAX_DESCRIPTION_ITEMS) throw malformedFieldError('caller', 'number of labels')
   return Object.fromEntries(
-    entries.map(([key, value]) => [textField(key, 'caller', 'label'), textField(value, 'caller', 'label')]),
+    entries.map(([key, value]) => [
+      validateTextField(key, 'caller', 'label'),
+      validateTextField(value, 'caller', 'label'),
+    ]),
   )
 }
 
@@ -38,21 +41,21 @@ function decodeLabels(labels: Readonly<Record<string, string>>): Readonly<Record
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when a string or a list is too long, or a number too large.
  */
 export function decodeDescription(wire: WireDescription | undefined): NodeDescription {
-  const text = (value: string | undefined, what: string): string => textField(value ?? '', 'caller', what)
+  const text = (value: string | undefined, what: string): string => validateTextField(value ?? '', 'caller', what)
   const plugins = wire?.engine?.plugins ?? []
-  if (plugins.length > MAX_DESCRIPTION_ITEMS) throw malformed('caller', 'number of plugins')
+  if (plugins.length > MAX_DESCRIPTION_ITEMS) throw malformedFieldError('caller', 'number of plugins')
   const tls = wire?.tlsInfo
   if (
     tls !== undefined &&
     tls.trustRoot.length + tls.certIssuerSubject.length + tls.certIssuerPublicKey.length > MAX_TRUST_INFO_BYTES
   )
-    throw malformed('caller', 'trust information')
+    throw malformedFieldError('caller', 'trust information')
   return {
     hostname: text(wire?.hostname, 'hostname'),
     architecture: text(wire?.platform?.architecture, 'architecture'),
     os: text(wire?.platform?.os, 'operating system'),
-    nanoCpus: safeNumber(wire?.resources?.nanoCpus ?? 0n, 'caller', 'processor count'),
-    memoryBytes: safeNumber(wire?.resources?.memoryBytes ?? 0n, 'caller', 'memory size'),
+    nanoCpus: toSafeNumber(wire?.resources?.nanoCpus ?? 0n, 'caller', 'processor count'),
+    memoryBytes: toSafeNumber(wire?.resources?.memoryBytes ?? 0n, 'caller', 'memory size'),
     engineVersion: text(wire?.engine?.engineVersion, 'engine version'),
     labels: decodeLabels(wire?.engine?.labels ?? {}),
     plugins: plugins.map(({ type, name }) => ({ type: text(type, 'plugin'), name: text(name, 'plugin') })),

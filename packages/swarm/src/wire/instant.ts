@@ -1,4 +1,4 @@
-import { malformed, type Sender } from './fields.ts'
+import { type MessageSender, malformedFieldError } from './fields.ts'
 
 /** Seconds and nanoseconds, the form of durations and timestamps in protocol messages. */
 interface SecondsAndNanos {
@@ -10,7 +10,7 @@ interface SecondsAndNanos {
  * Converts a duration or a timestamp, in whole milliseconds, to its wire form. Nanoseconds of timestamps are never
  * negative.
  */
-export function durationOf(ms: number): { readonly seconds: bigint; readonly nanos: number } {
+export function toWireDuration(ms: number): { readonly seconds: bigint; readonly nanos: number } {
   const whole = Math.trunc(ms)
   const seconds = Math.trunc(whole / 1000)
   return { seconds: BigInt(seconds), nanos: (whole - seconds * 1000) * 1_000_000 }
@@ -20,8 +20,9 @@ export function durationOf(ms: number): { readonly seconds: bigint; readonly nan
 const MAX_SECONDS = BigInt(Math.trunc(Number.MAX_SAFE_INTEGER / 1000) - 1)
 
 /** Converts a duration or a timestamp to milliseconds. An absent value is 0. */
-export function durationMs(wire: SecondsAndNanos | undefined, sender: Sender): number {
+export function wireDurationToMs(wire: SecondsAndNanos | undefined, sender: MessageSender): number {
   if (wire === undefined) return 0
-  if (wire.seconds > MAX_SECONDS || wire.seconds < -MAX_SECONDS) throw malformed(sender, 'duration or instant')
+  if (wire.seconds > MAX_SECONDS || wire.seconds < -MAX_SECONDS)
+    throw malformedFieldError(sender, 'duration or instant')
   return Number(wire.seconds) * 1000 + Math.trunc(wire.nanos / 1_000_000)
 }

@@ -5,8 +5,8 @@ import {
   type SecretReport as WireReport,
 } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import type { SecretReport } from '../secret-report.ts'
-import { secretReportStates } from './codebook.ts'
-import { idField, malformed, safeNumber, truncateText } from './fields.ts'
+import { secretReportStateCodec } from './codebook.ts'
+import { malformedFieldError, toSafeNumber, truncateText, validateIdField } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 
 // Table (reports on secrets):
@@ -19,19 +19,19 @@ export const encodeSecretReport = ({ taskId, secretId, version, state, at, reaso
     taskId,
     secretId,
     version: BigInt(version),
-    state: secretReportStates.encode(state),
+    state: secretReportStateCodec.encode(state),
     atMs: BigInt(Math.trunc(at)),
     reason: truncateText(reason),
   })
 
 function decodeSecretReport({ taskId, secretId, version, state, atMs, reason }: WireReport): SecretReport {
-  if (version === 0n) throw malformed('caller', 'version of a secret')
+  if (version === 0n) throw malformedFieldError('caller', 'version of a secret')
   return {
-    taskId: idField(taskId, 'caller', 'task id'),
-    secretId: idField(secretId, 'caller', 'secret id'),
-    version: safeNumber(version, 'caller', 'version of a secret'),
-    state: secretReportStates.decode(state, 'caller'),
-    at: safeNumber(atMs, 'caller', 'instant'),
+    taskId: validateIdField(taskId, 'caller', 'task id'),
+    secretId: validateIdField(secretId, 'caller', 'secret id'),
+    version: toSafeNumber(version, 'caller', 'version of a secret'),
+    state: secretReportStateCodec.decode(state, 'caller'),
+    at: toSafeNumber(atMs, 'caller', 'instant'),
     reason: truncateText(reason),
   }
 }
@@ -43,7 +43,7 @@ function decodeSecretReport({ taskId, secretId, version, state, atMs, reason }: 
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when there are too many.
  */
 export function decodeSecretReports({ reports }: ReportRequest): readonly SecretReport[] {
-  if (reports.length > MAX_SECRET_REPORTS) throw malformed('caller', 'number of reports')
+  if (reports.length > MAX_SECRET_REPORTS) throw malformedFieldError('caller', 'number of reports')
   return reports.flatMap((report) => {
     try {
       return [decodeSecretReport(report)]

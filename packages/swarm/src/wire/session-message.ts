@@ -3,8 +3,8 @@ import { type SessionMessage, SessionMessageSchema } from '../gen/docker/swarmki
 import { Membership, NodeRole as WireRole } from '../gen/docker/swarmkit/v1/node_pb.ts'
 import type { Availability } from '../node-description.ts'
 import type { IssuanceState, ManagerPeer, NetworkKey, SessionUpdate } from '../session-update.ts'
-import { availabilities, issuanceStates } from './codebook.ts'
-import { idField, malformed, safeNumber, textField } from './fields.ts'
+import { availabilityCodec, issuanceStateCodec } from './codebook.ts'
+import { malformedFieldError, toSafeNumber, validateIdField, validateTextField } from './fields.ts'
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 
 /**
@@ -22,12 +22,12 @@ export function encodeSessionMessage(nodeId: string, sessionId: string, update: 
       spec: {
         desiredRole: WireRole.WORKER,
         membership: Membership.ACCEPTED,
-        availability: availabilities.encode(update.availability),
+        availability: availabilityCodec.encode(update.availability),
       },
       certificate: {
         role: WireRole.WORKER,
         cn: nodeId,
-        status: { state: issuanceStates.encode(update.certificate) },
+        status: { state: issuanceStateCodec.encode(update.certificate) },
       },
     },
     managers: update.managers.map((manager) => ({
@@ -62,30 +62,31 @@ export interface SessionNotice {
  * @throws {@link SwarmError} `MESSAGE_MALFORMED` when the session id is missing or a field is invalid.
  */
 export function decodeSessionMessage(message: SessionMessage): SessionNotice {
-  if (message.managers.length > MAX_MANAGERS) throw malformed('manager', 'number of managers')
-  if (message.networkBootstrapKeys.length > MAX_NETWORK_KEYS) throw malformed('manager', 'number of network keys')
+  if (message.managers.length > MAX_MANAGERS) throw malformedFieldError('manager', 'number of managers')
+  if (message.networkBootstrapKeys.length > MAX_NETWORK_KEYS)
+    throw malformedFieldError('manager', 'number of network keys')
   const state = message.node?.certificate?.status?.state
   const availability = message.node?.spec?.availability
   return {
-    sessionId: idField(message.sessionId, 'manager', 'session id'),
+    sessionId: validateIdField(message.sessionId, 'manager', 'session id'),
     // State 0 is "unknown" in the protocol, and requires no action from the node.
-    certificate: state === undefined || state === 0 ? null : issuanceStates.decode(state, 'manager'),
-    availability: availability === undefined ? null : availabilities.decode(availability, 'manager'),
+    certificate: state === undefined || state === 0 ? null : issuanceStateCodec.decode(state, 'manager'),
+    availability: availability === undefined ? null : availabilityCodec.decode(availability, 'manager'),
     managers: message.managers.flatMap(({ peer, weight }) =>
       peer === undefined || peer.addr === ''
         ? []
         : [
             {
-              nodeId: textField(peer.nodeId, 'manager', 'manager id'),
-              address: textField(peer.addr, 'manager', 'manager address'),
-              weight: safeNumber(weight, 'manager', 'manager weight'),
+              nodeId: validateTextField(peer.nodeId, 'manager', 'manager id'),
+              address: validateTextField(peer.addr, 'manager', 'manager address'),
+              weight: toSafeNumber(weight, 'manager', 'manager weight'),
             },
           ],
     ),
     trustBundle: message.rootCa.length === 0 ? null : message.rootCa.slice(),
     ...(message.formerRootsDrain === true ? { formerRootsDrain: true } : {}),
     networkKeys: message.networkBootstrapKeys.map(({ subsystem, key, lamportTime }) => ({
-      subsystem: textField(subsystem, 'manager', 'subsystem of a network key'),
+      subsystem: validateTextField(subsystem, 'manager', 'subsystem of a network key'),
       key: key.slice(),
       lamportTime,
     })),

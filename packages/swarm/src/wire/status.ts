@@ -14,40 +14,43 @@ export interface WireStatus {
 
 // These two messages must match Docker's wording. Docker engines show them to operators unchanged, and tools search for
 // them.
-const TOKEN_TEXT = 'A valid join token is necessary to join this cluster'
-const roleText = (detail: string): string =>
+const INVALID_TOKEN_MESSAGE = 'A valid join token is necessary to join this cluster'
+const wrongRoleMessage = (detail: string): string =>
   `Permission denied: unauthorized peer role: rpc error: code = PermissionDenied desc = ${detail}`
 
-const denied = (message: string): readonly [Code, string] => [Code.PermissionDenied, `Permission denied: ${message}`]
-const badCsr = [Code.InvalidArgument, 'certificate request is not usable'] as const
+const permissionDeniedStatus = (message: string): readonly [Code, string] => [
+  Code.PermissionDenied,
+  `Permission denied: ${message}`,
+]
+const INVALID_CSR_STATUS = [Code.InvalidArgument, 'certificate request is not usable'] as const
 
 /** The gRPC status and message that a caller receives for each error code. */
-const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
-  JOIN_TOKEN_REJECTED: [Code.InvalidArgument, TOKEN_TEXT],
-  ROLE_NOT_GRANTED: denied('the join token does not grant the requested role'),
-  CSR_MALFORMED: badCsr,
-  CSR_TOO_LARGE: badCsr,
-  CSR_KEY_UNSUPPORTED: badCsr,
-  CSR_SIGNATURE_INVALID: badCsr,
+const STATUS_BY_ERROR_CODE: Readonly<Record<string, readonly [Code, string]>> = {
+  JOIN_TOKEN_REJECTED: [Code.InvalidArgument, INVALID_TOKEN_MESSAGE],
+  ROLE_NOT_GRANTED: permissionDeniedStatus('the join token does not grant the requested role'),
+  CSR_MALFORMED: INVALID_CSR_STATUS,
+  CSR_TOO_LARGE: INVALID_CSR_STATUS,
+  CSR_KEY_UNSUPPORTED: INVALID_CSR_STATUS,
+  CSR_SIGNATURE_INVALID: INVALID_CSR_STATUS,
   CSR_SUPERSEDED: [Code.Aborted, 'a newer certificate request took its place'],
-  NODE_KEY_REUSED: badCsr,
+  NODE_KEY_REUSED: INVALID_CSR_STATUS,
   RENEWALS_TOO_MANY: [Code.ResourceExhausted, 'node has renewed too often'],
   MEMBERSHIP_FULL: [Code.ResourceExhausted, 'cluster takes no more nodes'],
-  PEER_EVICTED: denied('node has been removed from this cluster'),
-  PEER_UNKNOWN: denied('node is not a member of this cluster'),
-  PEER_WRONG_CLUSTER: denied('certificate is of another cluster'),
-  PEER_WRONG_ROLE: denied('certificate is of a role that the node no longer has'),
-  PEER_ROLE_STALE: denied('certificate is from before the role was last changed'),
-  PEER_EXPIRED: denied('certificate has expired'),
-  PEER_NOT_YET_VALID: denied('certificate is not valid yet'),
+  PEER_EVICTED: permissionDeniedStatus('node has been removed from this cluster'),
+  PEER_UNKNOWN: permissionDeniedStatus('node is not a member of this cluster'),
+  PEER_WRONG_CLUSTER: permissionDeniedStatus('certificate is of another cluster'),
+  PEER_WRONG_ROLE: permissionDeniedStatus('certificate is of a role that the node no longer has'),
+  PEER_ROLE_STALE: permissionDeniedStatus('certificate is from before the role was last changed'),
+  PEER_EXPIRED: permissionDeniedStatus('certificate has expired'),
+  PEER_NOT_YET_VALID: permissionDeniedStatus('certificate is not valid yet'),
   RECOVERY_CHALLENGE_EXPIRED: [Code.FailedPrecondition, 'challenge is too old, ask for a new one'],
-  RECOVERY_PROOF_INVALID: denied('not signed by the last key'),
-  RECOVERY_KEY_SUPERSEDED: denied('not the last key of the node'),
-  RECOVERY_AWAITS_APPROVAL: denied('an operator has to approve'),
-  CALLER_ANONYMOUS: [Code.PermissionDenied, roleText('no client certificates in request')],
+  RECOVERY_PROOF_INVALID: permissionDeniedStatus('not signed by the last key'),
+  RECOVERY_KEY_SUPERSEDED: permissionDeniedStatus('not the last key of the node'),
+  RECOVERY_AWAITS_APPROVAL: permissionDeniedStatus('an operator has to approve'),
+  CALLER_ANONYMOUS: [Code.PermissionDenied, wrongRoleMessage('no client certificates in request')],
   CALLER_ROLE: [
     Code.PermissionDenied,
-    roleText('Permission denied: remote certificate not part of OUs: [swarm-manager]'),
+    wrongRoleMessage('Permission denied: remote certificate not part of OUs: [swarm-manager]'),
   ],
   NODE_UNKNOWN: [Code.NotFound, 'node not found'],
   SESSION_UNKNOWN: [Code.NotFound, 'node is not registered with this session'],
@@ -62,7 +65,7 @@ const TABLE: Readonly<Record<string, readonly [Code, string]>> = {
 }
 
 /** The error codes that are replaced with another code before they are sent. */
-const SENT_AS: Readonly<Record<string, string>> = {
+const WIRE_CODE_BY_ERROR_CODE: Readonly<Record<string, string>> = {
   // All token errors look the same, so the holder of an invalid token learns nothing about its history.
   TOKEN_MALFORMED: 'JOIN_TOKEN_REJECTED',
   TOKEN_UNSUPPORTED_VERSION: 'JOIN_TOKEN_REJECTED',
@@ -76,30 +79,30 @@ const SENT_AS: Readonly<Record<string, string>> = {
   KEYRING_LOCKED: 'KEY_FILE_LOCKED',
 }
 
-const INTERNAL: WireStatus = {
+const INTERNAL_ERROR_STATUS: WireStatus = {
   status: Code.Internal,
   code: 'INTERNAL',
   message: 'manager could not answer, look into its own log',
 }
 
 /** Returns the `code` of an error, or `null` if it has none. */
-export function codeOf(error: unknown): string | null {
+export function errorCodeOf(error: unknown): string | null {
   if (typeof error !== 'object' || error === null || !('code' in error)) return null
   return typeof error.code === 'string' ? error.code : null
 }
 
 /** Returns the code that an event reports for an error. The error itself is not exposed. */
-export const eventCodeOf = (error: unknown): string => codeOf(error) ?? 'UNEXPECTED'
+export const eventCodeOf = (error: unknown): string => errorCodeOf(error) ?? 'UNEXPECTED'
 
 /**
  * Converts an error of the application to the status for a caller. An error without a code, or with an internal code,
  * becomes `INTERNAL` with a fixed message. No message, path or value of the manager is sent.
  */
 export function wireStatusOf(error: unknown): WireStatus {
-  const own = codeOf(error) ?? ''
-  const code = Object.hasOwn(SENT_AS, own) ? (SENT_AS[own] ?? '') : own
-  const row = Object.hasOwn(TABLE, code) ? TABLE[code] : undefined
-  return row === undefined ? INTERNAL : { status: row[0], code, message: row[1] }
+  const own = errorCodeOf(error) ?? ''
+  const code = Object.hasOwn(WIRE_CODE_BY_ERROR_CODE, own) ? (WIRE_CODE_BY_ERROR_CODE[own] ?? '') : own
+  const row = Object.hasOwn(STATUS_BY_ERROR_CODE, code) ? STATUS_BY_ERROR_CODE[code] : undefined
+  return row === undefined ? INTERNAL_ERROR_STATUS : { status: row[0], code, message: row[1] }
 }
 
 /** Converts an error with {@link wireStatusOf} for the gRPC layer. That layer's own errors are returned unchanged. */

@@ -10,25 +10,25 @@ import {
   SubscriptionMessageSchema,
 } from '../gen/docker/swarmkit/v1/log_broker_pb.ts'
 import type { LogSubscription, OutputRange, PublishedLogs, TaskOutput } from '../task-output.ts'
-import { idField, malformed, present, safeNumber } from './fields.ts'
+import { malformedFieldError, requireField, toSafeNumber, validateIdField } from './fields.ts'
 
 /**
  * The message attribute by which a Leastwise node reports missing output, as in {@link TaskOutput}. Stock Docker
  * engines do not send it, and ignore it.
  */
-const MISSED = 'leastwise-missed'
+const MISSED_OUTPUT_ATTRIBUTE = 'leastwise-missed'
 
 const MICROS_PER_SECOND = 1_000_000
 
-function instantOf(at: number): { readonly seconds: bigint; readonly nanos: number } {
+function toWireTimestamp(at: number): { readonly seconds: bigint; readonly nanos: number } {
   const micros = Math.round(at * 1000)
   const seconds = Math.floor(micros / MICROS_PER_SECOND)
   return { seconds: BigInt(seconds), nanos: (micros - seconds * MICROS_PER_SECOND) * 1000 }
 }
 
-function millisecondsOf(instant: { readonly seconds: bigint; readonly nanos: number } | undefined): number {
+function wireTimestampToMs(instant: { readonly seconds: bigint; readonly nanos: number } | undefined): number {
   if (instant === undefined) return 0
-  const seconds = safeNumber(instant.seconds, 'caller', 'instant')
+  const seconds = toSafeNumber(instant.seconds, 'caller', 'instant')
   return (seconds * MICROS_PER_SECOND + Math.trunc(instant.nanos / 1000)) / 1000
 }
 
@@ -36,10 +36,10 @@ function millisecondsOf(instant: { readonly seconds: bigint; readonly nanos: num
 export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed }: TaskOutput): LogMessage =>
   create(LogMessageSchema, {
     context: { nodeId, taskId },
-    timestamp: instantOf(at),
+    timestamp: toWireTimestamp(at),
     stream: stream === 'stdout' ? LogStream.STDOUT : LogStream.STDERR,
     data,
-    attrs: missed === undefined ? [] : [{ key: MISSED, value: missed }],
+    attrs: missed === undefined ? [] : [{ key: MISSED_OUTPUT_ATTRIBUTE, value: missed }],
   })
 
 /**
@@ -48,14 +48,14 @@ export const encodeOutput = (nodeId: string, { taskId, stream, at, data, missed 
  * @throws {@link SwarmError} `REQUEST_MALFORMED`, also for the output of another node.
  */
 export function decodeOutput(nodeId: string, { context, timestamp, stream, data, attrs }: LogMessage): TaskOutput {
-  const { nodeId: from, taskId } = present(context, 'caller', 'origin of the output')
+  const { nodeId: from, taskId } = requireField(context, 'caller', 'origin of the output')
   // The certificate, not the message, decides which node the output is from.
-  if (from !== nodeId) throw malformed('caller', 'node of the output')
-  const missed = attrs.find(({ key }) => key === MISSED)?.value
+  if (from !== nodeId) throw malformedFieldError('caller', 'node of the output')
+  const missed = attrs.find(({ key }) => key === MISSED_OUTPUT_ATTRIBUTE)?.value
   return {
-    taskId: idField(taskId, 'caller', 'task id'),
+    taskId: validateIdField(taskId, 'caller', 'task id'),
     stream: stream === LogStream.STDERR ? 'stderr' : 'stdout',
-    at: millisecondsOf(timestamp),
+    at: wireTimestampToMs(timestamp),
     data,
     ...(missed === undefined ? {} : { missed: missed === 'all' ? 'all' : 'some' }),
   }
@@ -66,17 +66,17 @@ export function decodeOutput(nodeId: string, { context, timestamp, stream, data,
  *
  * @throws {@link SwarmError} `REQUEST_MALFORMED`, also for the output of another node.
  */
-export const decodePublished = (nodeId: string, message: PublishLogsMessage): PublishedLogs => ({
-  subscriptionId: idField(message.subscriptionId, 'caller', 'subscription id'),
+export const decodePublishedLogs = (nodeId: string, message: PublishLogsMessage): PublishedLogs => ({
+  subscriptionId: validateIdField(message.subscriptionId, 'caller', 'subscription id'),
   outputs: message.messages.map((each) => decodeOutput(nodeId, each)),
   close: message.close,
 })
 
 export const encodeRange = ({ since, follow }: OutputRange): LogSubscriptionOptions =>
-  create(LogSubscriptionOptionsSchema, { follow, ...(since === 0 ? {} : { since: instantOf(since) }) })
+  create(LogSubscriptionOptionsSchema, { follow, ...(since === 0 ? {} : { since: toWireTimestamp(since) }) })
 
 export const decodeRange = (options: LogSubscriptionOptions | undefined): OutputRange => ({
-  since: millisecondsOf(options?.since),
+  since: wireTimestampToMs(options?.since),
   follow: options?.follow === true,
 })
 

@@ -5,9 +5,15 @@ import {
   UpdateTaskStatusRequest_TaskStatusUpdateSchema,
 } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import type { TaskStatusUpdate } from '../task.ts'
-import { taskStates } from './codebook.ts'
-import { idField, malformed, present, readAnyText, writeAnyText } from './fields.ts'
-import { durationMs, durationOf } from './instant.ts'
+import { taskStateCodec } from './codebook.ts'
+import {
+  decodeTruncatedText,
+  encodeTruncatedText,
+  malformedFieldError,
+  requireField,
+  validateIdField,
+} from './fields.ts'
+import { toWireDuration, wireDurationToMs } from './instant.ts'
 import { MAX_REQUEST_BYTES, MAX_STATUS_UPDATES, MAX_TEXT_CHARS } from './limits.ts'
 
 const isInt32 = (value: number): boolean => value === (value | 0)
@@ -23,10 +29,10 @@ export function encodeTaskStatus(update: TaskStatusUpdate): UpdateTaskStatusRequ
   return create(UpdateTaskStatusRequest_TaskStatusUpdateSchema, {
     taskId,
     status: {
-      state: taskStates.encode(state),
-      timestamp: durationOf(at),
-      message: writeAnyText(message),
-      err: writeAnyText(error),
+      state: taskStateCodec.encode(state),
+      timestamp: toWireDuration(at),
+      message: encodeTruncatedText(message),
+      err: encodeTruncatedText(error),
       ...(exitCode === null && pid === 0
         ? {}
         : { runtimeStatus: { case: 'container' as const, value: { pid, exitCode: exitCode ?? 0 } } }),
@@ -39,7 +45,7 @@ const STATUSES_PER_CALL = 1000
 const TEXT_CHARS_PER_CALL = MAX_REQUEST_BYTES / 8
 
 /** Splits status updates into batches that each fit into one call. */
-export function* statusBatches(
+export function* splitStatusesIntoBatches(
   updates: readonly TaskStatusUpdate[],
 ): Generator<readonly TaskStatusUpdate[], void, void> {
   let batch: TaskStatusUpdate[] = []
@@ -56,19 +62,19 @@ export function* statusBatches(
 }
 
 /** The states of a task that has ended. Only in these states is the exit code meaningful. */
-const ENDED: ReadonlySet<string> = new Set(['complete', 'failed', 'shutdown'])
+const ENDED_STATES: ReadonlySet<string> = new Set(['complete', 'failed', 'shutdown'])
 
 function decodeTaskStatus(update: UpdateTaskStatusRequest_TaskStatusUpdate): TaskStatusUpdate {
-  const status = present(update.status, 'caller', 'task status')
-  const state = taskStates.decode(status.state, 'caller')
+  const status = requireField(update.status, 'caller', 'task status')
+  const state = taskStateCodec.decode(status.state, 'caller')
   const container = status.runtimeStatus.case === 'container' ? status.runtimeStatus.value : undefined
   return {
-    taskId: idField(update.taskId, 'caller', 'task id'),
+    taskId: validateIdField(update.taskId, 'caller', 'task id'),
     state,
-    at: durationMs(status.timestamp, 'caller'),
-    message: readAnyText(status.message),
-    error: readAnyText(status.err),
-    exitCode: container === undefined || !ENDED.has(state) ? null : container.exitCode,
+    at: wireDurationToMs(status.timestamp, 'caller'),
+    message: decodeTruncatedText(status.message),
+    error: decodeTruncatedText(status.err),
+    exitCode: container === undefined || !ENDED_STATES.has(state) ? null : container.exitCode,
     pid: container?.pid ?? 0,
   }
 }
@@ -80,7 +86,7 @@ function decodeTaskStatus(update: UpdateTaskStatusRequest_TaskStatusUpdate): Tas
  * @throws {@link SwarmError} `REQUEST_MALFORMED` when there are too many.
  */
 export function decodeTaskStatuses(request: UpdateTaskStatusRequest): readonly TaskStatusUpdate[] {
-  if (request.updates.length > MAX_STATUS_UPDATES) throw malformed('caller', 'number of updates')
+  if (request.updates.length > MAX_STATUS_UPDATES) throw malformedFieldError('caller', 'number of updates')
   return request.updates.flatMap((update) => {
     try {
       return [decodeTaskStatus(update)]

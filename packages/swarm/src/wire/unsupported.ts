@@ -4,7 +4,7 @@ import type { UnknownField } from '@bufbuild/protobuf'
  * The field numbers of SwarmKit's ContainerSpec that this package does not support, and that change a task's rights or
  * requirements.
  */
-const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
+const UNSUPPORTED_CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
   [8, 'mounts'],
   [11, 'groups'],
   [13, 'tty'],
@@ -30,36 +30,42 @@ const CONTAINER_FIELDS: ReadonlyMap<number, string> = new Map([
  * The field numbers of SwarmKit's TaskSpec that this package does not support, and that change a task's rights or
  * requirements.
  */
-const TASK_SPEC_FIELDS: ReadonlyMap<number, string> = new Map([[2, 'resources']])
+const UNSUPPORTED_TASK_SPEC_FIELDS: ReadonlyMap<number, string> = new Map([[2, 'resources']])
 
 /** The field numbers that are ignored, because they concern only the manager or the pulling of images. */
-const NOT_FOR_THE_TASK = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
+const IGNORED_FIELD_NUMBERS = { container: new Set([10]), spec: new Set([4, 5, 6, 9, 11]) }
 
 /** The fields whose type is a message. Docker's manager sends them even if they are empty. */
-const MESSAGES: ReadonlySet<string> = new Set(['dns_config', 'healthcheck', 'init', 'privileges', 'resources'])
+const MESSAGE_TYPED_FIELDS: ReadonlySet<string> = new Set([
+  'dns_config',
+  'healthcheck',
+  'init',
+  'privileges',
+  'resources',
+])
 
 /** Whether an encoded message has no fields, or only empty messages as fields. The first byte is its length. */
-const isEmpty = (data: Uint8Array): boolean =>
+const isEmptyMessage = (data: Uint8Array): boolean =>
   data.length % 2 === 1 && data.subarray(1).every((byte, at) => at % 2 === 0 || byte === 0)
 
-function namesOf(
+function unknownFieldNames(
   fields: readonly UnknownField[] | undefined,
   names: ReadonlyMap<number, string>,
   ignored: ReadonlySet<number>,
 ): readonly string[] {
   return (fields ?? []).flatMap(({ no, data }) => {
     const name = names.get(no) ?? `field ${no}`
-    return ignored.has(no) || (MESSAGES.has(name) && isEmpty(data)) ? [] : [name]
+    return ignored.has(no) || (MESSAGE_TYPED_FIELDS.has(name) && isEmptyMessage(data)) ? [] : [name]
   })
 }
 
 /** Returns the names of the fields in a task's specification that this package does not support. */
-export const unsupportedOf = (
+export const findUnsupportedFields = (
   container: readonly UnknownField[] | undefined,
   spec: readonly UnknownField[] | undefined,
 ): readonly string[] => [
   ...new Set([
-    ...namesOf(container, CONTAINER_FIELDS, NOT_FOR_THE_TASK.container),
-    ...namesOf(spec, TASK_SPEC_FIELDS, NOT_FOR_THE_TASK.spec),
+    ...unknownFieldNames(container, UNSUPPORTED_CONTAINER_FIELDS, IGNORED_FIELD_NUMBERS.container),
+    ...unknownFieldNames(spec, UNSUPPORTED_TASK_SPEC_FIELDS, IGNORED_FIELD_NUMBERS.spec),
   ]),
 ]

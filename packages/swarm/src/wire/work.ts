@@ -8,10 +8,10 @@ import {
   type Task as WireTask,
 } from '../gen/docker/swarmkit/v1/task_pb.ts'
 import type { AssignedSecret, ContainerSpec, SecretFile, Task } from '../task.ts'
-import { taskStates } from './codebook.ts'
-import { idField, present, safeNumber, textField } from './fields.ts'
-import { durationMs, durationOf } from './instant.ts'
-import { unsupportedOf } from './unsupported.ts'
+import { taskStateCodec } from './codebook.ts'
+import { requireField, toSafeNumber, validateIdField, validateTextField } from './fields.ts'
+import { toWireDuration, wireDurationToMs } from './instant.ts'
+import { findUnsupportedFields } from './unsupported.ts'
 
 /** Encodes a secret with its value. */
 export function encodeSecret({ id, name, labels, value }: AssignedSecret): WireSecret {
@@ -19,21 +19,21 @@ export function encodeSecret({ id, name, labels, value }: AssignedSecret): WireS
 }
 
 /** The number of the field of SwarmKit's SecretSpec that marks the value as a template. */
-const TEMPLATING = 3
+const TEMPLATING_FIELD_NUMBER = 3
 
 /** Decodes a secret. The returned value is a copy of the received bytes. */
 export function decodeSecret(wire: WireSecret): AssignedSecret {
-  const spec = present(wire.spec, 'manager', 'secret')
+  const spec = requireField(wire.spec, 'manager', 'secret')
   // A templated secret is refused, because this node would deliver it without filling in its placeholders as a Docker
   // engine does.
-  if (spec.$unknown?.some(({ no }) => no === TEMPLATING) === true)
+  if (spec.$unknown?.some(({ no }) => no === TEMPLATING_FIELD_NUMBER) === true)
     throw new SwarmError(
       'MESSAGE_MALFORMED',
       'the secret is a template, which this node does not fill in; give its tasks a plain one',
     )
   return {
-    id: idField(wire.id, 'manager', 'secret id'),
-    name: textField(spec.annotations?.name ?? '', 'manager', 'secret name'),
+    id: validateIdField(wire.id, 'manager', 'secret id'),
+    name: validateTextField(spec.annotations?.name ?? '', 'manager', 'secret name'),
     labels: { ...spec.annotations?.labels },
     value: spec.data.slice(),
   }
@@ -48,7 +48,7 @@ const encodeContainer = (container: ContainerSpec) => ({
   env: [...container.env],
   dir: container.dir,
   user: container.user,
-  stopGracePeriod: durationOf(container.stopGraceMs),
+  stopGracePeriod: toWireDuration(container.stopGraceMs),
   secrets: container.secrets.map(({ secretId, secretName, target, uid, gid, mode }) => ({
     secretId,
     secretName,
@@ -65,8 +65,8 @@ export function encodeTask(task: Task): WireTask {
     slot: BigInt(task.slot),
     annotations: { name: task.id },
     serviceAnnotations: { name: task.serviceName },
-    status: { state: taskStates.encode(task.state) },
-    desiredState: taskStates.encode(task.desiredState),
+    status: { state: taskStateCodec.encode(task.state) },
+    desiredState: taskStateCodec.encode(task.desiredState),
     spec: {
       runtime: { case: 'container', value: encodeContainer(task.container) },
       networks: task.networks.map(({ id }) => ({ target: id })),
@@ -81,19 +81,19 @@ export function encodeTask(task: Task): WireTask {
 const DOCKER_GRACE_MS = 10_000
 
 /** The permission bits: the only part of Go's file mode that this package uses. */
-const PERMISSIONS = 0o7777
+const PERMISSION_BITS = 0o7777
 
-function decodeReference(wire: SecretReference): readonly SecretFile[] {
+function decodeSecretReference(wire: SecretReference): readonly SecretFile[] {
   if (wire.target.case === undefined) return []
   const { name, uid, gid, mode } = wire.target.value
   return [
     {
-      secretId: idField(wire.secretId, 'manager', 'secret id'),
-      secretName: textField(wire.secretName, 'manager', 'secret name'),
-      target: textField(name, 'manager', 'secret target'),
-      uid: textField(uid, 'manager', 'user id'),
-      gid: textField(gid, 'manager', 'group id'),
-      mode: mode & PERMISSIONS,
+      secretId: validateIdField(wire.secretId, 'manager', 'secret id'),
+      secretName: validateTextField(wire.secretName, 'manager', 'secret name'),
+      target: validateTextField(name, 'manager', 'secret target'),
+      uid: validateTextField(uid, 'manager', 'user id'),
+      gid: validateTextField(gid, 'manager', 'group id'),
+      mode: mode & PERMISSION_BITS,
     },
   ]
 }
@@ -111,27 +111,29 @@ export function decodeTask(wire: WireTask): Task {
       'the task has no container, and this node runs nothing else; keep it on stock engines',
     )
   const container = runtime.value
-  const unsupported = unsupportedOf(container.$unknown, wire.spec?.$unknown)
+  const unsupported = findUnsupportedFields(container.$unknown, wire.spec?.$unknown)
   return {
-    id: idField(wire.id, 'manager', 'task id'),
-    nodeId: textField(wire.nodeId, 'manager', 'node id'),
-    serviceId: textField(wire.serviceId, 'manager', 'service id'),
-    serviceName: textField(wire.serviceAnnotations?.name ?? '', 'manager', 'service name'),
-    slot: safeNumber(wire.slot, 'manager', 'slot'),
-    state: taskStates.decode(wire.status?.state ?? 0, 'manager'),
-    desiredState: taskStates.decode(wire.desiredState, 'manager'),
+    id: validateIdField(wire.id, 'manager', 'task id'),
+    nodeId: validateTextField(wire.nodeId, 'manager', 'node id'),
+    serviceId: validateTextField(wire.serviceId, 'manager', 'service id'),
+    serviceName: validateTextField(wire.serviceAnnotations?.name ?? '', 'manager', 'service name'),
+    slot: toSafeNumber(wire.slot, 'manager', 'slot'),
+    state: taskStateCodec.decode(wire.status?.state ?? 0, 'manager'),
+    desiredState: taskStateCodec.decode(wire.desiredState, 'manager'),
     container: {
-      image: textField(container.image, 'manager', 'image'),
+      image: validateTextField(container.image, 'manager', 'image'),
       labels: { ...container.labels },
       command: [...container.command],
       args: [...container.args],
-      hostname: textField(container.hostname, 'manager', 'hostname'),
+      hostname: validateTextField(container.hostname, 'manager', 'hostname'),
       env: [...container.env],
-      dir: textField(container.dir, 'manager', 'directory'),
-      user: textField(container.user, 'manager', 'user'),
+      dir: validateTextField(container.dir, 'manager', 'directory'),
+      user: validateTextField(container.user, 'manager', 'user'),
       stopGraceMs:
-        container.stopGracePeriod === undefined ? DOCKER_GRACE_MS : durationMs(container.stopGracePeriod, 'manager'),
-      secrets: container.secrets.flatMap(decodeReference),
+        container.stopGracePeriod === undefined
+          ? DOCKER_GRACE_MS
+          : wireDurationToMs(container.stopGracePeriod, 'manager'),
+      secrets: container.secrets.flatMap(decodeSecretReference),
       ...(unsupported.length === 0 ? {} : { unsupported }),
     },
     networks: wire.networks.flatMap(({ network }) =>
@@ -139,9 +141,9 @@ export function decodeTask(wire: WireTask): Task {
         ? []
         : [
             {
-              id: textField(network.id, 'manager', 'network id'),
-              name: textField(network.spec?.annotations?.name ?? '', 'manager', 'network name'),
-              driver: textField(
+              id: validateTextField(network.id, 'manager', 'network id'),
+              name: validateTextField(network.spec?.annotations?.name ?? '', 'manager', 'network name'),
+              driver: validateTextField(
                 network.driverState?.name ?? network.spec?.driverConfig?.name ?? '',
                 'manager',
                 'network driver',

@@ -14,10 +14,10 @@ import {
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from '@leastwise/identity/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Given } from '../../../../packages/cluster/src/cli/flags/command.ts'
-import { externalCaSettings } from '../../../../packages/cluster/src/cli/flags/external-ca-flags.ts'
+import type { ParsedArguments } from '../../../../packages/cluster/src/cli/flags/command.ts'
+import { readExternalCaFlags } from '../../../../packages/cluster/src/cli/flags/external-ca-flags.ts'
 import type { CaAnswer, NodeAnswer, OperatorAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
-import { foundOutside } from '../../../../packages/cluster/src/manager/ca/root/external-ca.ts'
+import { foundOnExternalCa } from '../../../../packages/cluster/src/manager/ca/root/external-ca.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, run, Sandbox } from '../../support/cluster-processes.ts'
 import { FakeExternalCa } from '../../support/external-ca-support.ts'
@@ -56,7 +56,7 @@ const kept = async (data: string) => {
     roots: parseTrustBundle(content.trustBundle).roots,
   }
 }
-const givenOf = (...words: readonly string[]): Given => ({
+const givenOf = (...words: readonly string[]): ParsedArguments => ({
   options: Object.fromEntries(words.flatMap((word, at) => (at % 2 === 0 ? [[word.slice(2), words[at + 1]]] : []))),
   positionals: [],
   rest: [],
@@ -64,7 +64,7 @@ const givenOf = (...words: readonly string[]): Given => ({
 const refused = async (data: string, more: readonly string[]): Promise<string> =>
   refusalCode(await run(['manager', '--data', sandbox.path(data), '--listen', '127.0.0.1:0', '--json', ...more]))
 
-describe("a cluster whose root key is held by an external CA", () => {
+describe('a cluster whose root key is held by an external CA', () => {
   it("is founded on the CA's root, and ca info shows where the key is", async () => {
     const answer = await info()
     expect(answer.certificate).toBe(ca.root.pem)
@@ -76,7 +76,7 @@ describe("a cluster whose root key is held by an external CA", () => {
     expect(answerOf(shown, (text) => text)).toContain(`key           outside, with ${ca.address}`)
   })
 
-  it("has the CA sign a test request before the cluster is founded", async () => {
+  it('has the CA sign a test request before the cluster is founded', async () => {
     const [throwAway, own] = ca.asked
     expect(own).toBe(manager.nodeId)
     expect(throwAway).not.toBe(manager.nodeId)
@@ -139,7 +139,7 @@ describe("a cluster whose root key is held by an external CA", () => {
     ['refusing', 'EXTERNAL_CA_REFUSED'],
     ['widening', 'ISSUED_SUBJECT_MISMATCH'],
     ['repeating', 'ISSUED_SERIAL_REPEATED'],
-  ] as const)("admits no node with a certificate from a %s CA, and names the cause: %s", async (mood, code) => {
+  ] as const)('admits no node with a certificate from a %s CA, and names the cause: %s', async (mood, code) => {
     ca.mood = mood
     const { serial } = (await kept(manager.data)).leaf
     const tokenFile = sandbox.tokenFile(manager.workerToken)
@@ -241,12 +241,12 @@ describe('founding with an external CA', () => {
     await using other = await FakeExternalCa.start()
     other.mood = mood
     const root = (ownRoot ? other : ca).rootFile(sandbox.directory)
-    const settings = externalCaSettings(givenOf('--external-ca', other.address, '--external-ca-root', root))!
-    const founding = foundOutside(settings, { now: Date.now(), signal: new AbortController().signal })
+    const settings = readExternalCaFlags(givenOf('--external-ca', other.address, '--external-ca-root', root))!
+    const founding = foundOnExternalCa(settings, { now: Date.now(), signal: new AbortController().signal })
     await expect(founding).rejects.toThrowCode(code)
   })
 
-  it("neither stores nor prints the key that authenticates its requests", async () => {
+  it('neither stores nor prints the key that authenticates its requests', async () => {
     await using authed = await FakeExternalCa.start({ tokenKey: TOKEN_KEY })
     const keyFile = join(sandbox.directory, 'token-key')
     writeFileSync(keyFile, `${TOKEN_KEY}\n`, { mode: 0o600 })
@@ -337,8 +337,8 @@ describe('founding with an external CA', () => {
       word === 'ROOT' ? ca.rootFile(sandbox.directory) : word === 'MARKED' ? marked : word,
     )
     const found = async (): Promise<unknown> => {
-      const settings = externalCaSettings(givenOf(...real))
-      return settings && (await foundOutside(settings, { now: Date.now(), signal: new AbortController().signal }))
+      const settings = readExternalCaFlags(givenOf(...real))
+      return settings && (await foundOnExternalCa(settings, { now: Date.now(), signal: new AbortController().signal }))
     }
     const refusal = await found().catch((error: unknown) => error)
     expect(() => {
@@ -349,10 +349,10 @@ describe('founding with an external CA', () => {
 
   it('uses the full URL of an endpoint unchanged', () => {
     const url = 'https://ca.example:8888/swarm/sign'
-    expect(externalCaSettings(givenOf('--external-ca', `${url},https://ca.example/`))?.urls).toEqual([
+    expect(readExternalCaFlags(givenOf('--external-ca', `${url},https://ca.example/`))?.urls).toEqual([
       url,
       'https://ca.example/api/v1/cfssl/sign',
     ])
-    expect(externalCaSettings(givenOf())).toBeNull()
+    expect(readExternalCaFlags(givenOf())).toBeNull()
   })
 })

@@ -42,8 +42,8 @@ const proven = async (data: string) => {
   return { chain, peer: await verifyPeer(chain, trust) }
 }
 
-describe("a manager that issues from its own intermediate CA", () => {
-  it("gives workers a leaf and the intermediate, and has its own certificate signed by the root", async () => {
+describe('a manager that issues from its own intermediate CA', () => {
+  it('gives workers a leaf and the intermediate, and has its own certificate signed by the root', async () => {
     const { chain, peer } = await proven(worker.data)
     expect(chain).toHaveLength(2)
     expect(managerOfIntermediate(chain[1]!)).toBe(manager.nodeId)

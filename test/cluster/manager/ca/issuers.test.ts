@@ -23,26 +23,29 @@ import {
 import { memoryLog } from '@leastwise/raftlog'
 import { createId, hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { decodeIssuer, ISSUER } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
-import { proveRequest, REQUEST_LIFE_MS } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
+import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../../packages/cluster/src/manager/ca/issuing/issuer-key.ts'
+import {
+  REQUEST_LIFETIME_MS,
+  signIssuerRequest,
+} from '../../../../packages/cluster/src/manager/ca/issuing/issuer-request.ts'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createOwnIssuer } from '../../../../packages/cluster/src/manager/ca/issuing/own-issuer.ts'
-import { renewOwn } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
+import { renewOwnCertificate } from '../../../../packages/cluster/src/manager/ca/issuing/renew-own.ts'
 import { signForManagers } from '../../../../packages/cluster/src/manager/ca/issuing/sign-for-managers.ts'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { decide } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { decideCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
-  issuerList,
-  issuersIn,
+  issuersPart,
+  listActiveIssuers,
   MAX_LIVE_INTERMEDIATES,
 } from '../../../../packages/cluster/src/manager/state/parts/issuer-list.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { requestRenewalsBelow } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { requestRenewalsOfIssuedNodes } from '../../../../packages/cluster/src/manager/state/withdraw-intermediates.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -71,10 +74,10 @@ async function scene() {
   })
   const { signal } = stop
   const store = await openStore(memoryLog())
-  const { orders, clusterId, nodeId, identity } = await newCluster(at)
+  const { orders, clusterId, nodeId, identity } = await createNewCluster(at)
   await store.commit(() => orders)
   const told: Readonly<Record<string, unknown>>[] = []
-  const parts = () => issuingPartsOf(foundedCluster(store.state()), at)
+  const parts = () => issuingPartsOf(requireFoundedAuthority(store.state()), at)
 
   /** The keys of a manager, as its key file holds them. */
   const keysOf = (own: ManagerIdentity) => {
@@ -119,7 +122,7 @@ async function scene() {
   }
   /** One more node, certified by the root. */
   const admit = async (role: Role): Promise<Node> => {
-    const [root] = foundedCluster(store.state()).roots
+    const [root] = requireFoundedAuthority(store.state()).roots
     const authority = await openAuthority(
       { certificate: parseCertificate(root.certificate), signer: openSigner(root.privateKey!) },
       { verifier: systemVerifier },
@@ -157,7 +160,7 @@ async function scene() {
   }
 }
 
-const pendingAt = (store: Store, id: string): number | null => store.state().issuers.get(id)?.pending?.at ?? null
+const pendingAt = (store: ClusterStore, id: string): number | null => store.state().issuers.get(id)?.pending?.at ?? null
 
 describe('the intermediate of a manager', () => {
   it('is requested again with a new key at half its lifetime, while the old one stays in use', async () => {
@@ -195,7 +198,7 @@ describe('the intermediate of a manager', () => {
     // A request of earlier would be too old by now.
     await until(() => pendingAt(store, nodeId) === now())
     const asked = pendingAt(store, nodeId)
-    advance(REQUEST_LIFE_MS / 2 - 1)
+    advance(REQUEST_LIFETIME_MS / 2 - 1)
     for (let turns = 0; turns < 20; turns += 1) await turn()
     expect(pendingAt(store, nodeId)).toBe(asked)
     holder()
@@ -225,7 +228,7 @@ describe('the intermediate of a manager', () => {
     const before = own.start()
     await until(() => pendingAt(store, nodeId) !== null)
     before.abort()
-    const kept = decodeIssuer(own.keys.sealed(ISSUER))
+    const kept = decodeIssuer(own.keys.sealed(ISSUER_ENTRY_NAME))
     expect(kept.pending?.csr).toBe(store.state().issuers.get(nodeId)?.pending?.csr)
     holder()
     await until(() => issued().length === 1)
@@ -276,7 +279,7 @@ describe('the intermediate of a manager', () => {
     await until(() => events('intermediate').length === 1)
   })
 
-  it("is revoked when its manager is removed, and only the nodes below it are told to renew", async () => {
+  it('is revoked when its manager is removed, and only the nodes below it are told to renew', async () => {
     const { issuer, holder, store, events, admit, now, issued, signal, parts } = await scene()
     holder()
     const [second, worker, byRoot] = [await admit('manager'), await admit('worker'), await admit('worker')]
@@ -315,13 +318,13 @@ describe('the intermediate of a manager', () => {
     expect(numbers).toContain(chain[1]!.serial)
     expect(nodeOf(membership, worker.nodeId)?.status).toBe('rotate')
     expect(nodeOf(membership, byRoot.nodeId)?.status).toBe('issued')
-    expect(issuersIn(issuers).map(({ managerId }) => managerId)).not.toContain(second.nodeId)
+    expect(listActiveIssuers(issuers).map(({ managerId }) => managerId)).not.toContain(second.nodeId)
     await expect(own.authority(parts())).rejects.toThrowCode('INTERMEDIATE_MISSING')
     // It may have written that itself, to be removed later with an intermediate that nobody remembers.
     expect(issued(second.nodeId)).toHaveLength(1)
   })
 
-  it("is revoked by one small log entry, however many nodes are below it", async () => {
+  it('is revoked by one small log entry, however many nodes are below it', async () => {
     const { issuer, holder, store, events, admit, now, issued } = await scene()
     holder()
     const second = await admit('manager')
@@ -344,9 +347,9 @@ describe('the intermediate of a manager', () => {
           },
         },
       ])
-    await requestRenewalsBelow(store, second.nodeId, now())
+    await requestRenewalsOfIssuedNodes(store, second.nodeId, now())
     const orders = evictionCommands(store.state(), second.nodeId, 'gone', now())
-    expect(encodePlain(decide(store.state(), orders)).length).toBeLessThan(200_000)
+    expect(encodePlainData(decideCluster(store.state(), orders)).length).toBeLessThan(200_000)
     await store.commit(() => orders)
     const left = nodes.filter((id) => nodeOf(store.state().membership, id)?.status !== 'rotate')
     expect(left).toEqual([])
@@ -355,11 +358,11 @@ describe('the intermediate of a manager', () => {
 
 describe('a request for an intermediate', () => {
   /** What a manager that does as it likes writes into the log. */
-  const write = async (store: Store, command: ClusterCommand): Promise<void> => {
+  const write = async (store: ClusterStore, command: ClusterCommand): Promise<void> => {
     await store.commit(() => [command])
   }
 
-  it("is refused if it comes from another manager, or from a node that is not a manager", async () => {
+  it('is refused if it comes from another manager, or from a node that is not a manager', async () => {
     const { store, clusterId, nodeId, admit, holder, events, issued, now } = await scene()
     const [thief, worker, gone] = [await admit('manager'), await admit('worker'), await admit('manager')]
     await store.commit((state) => evictionCommands(state, gone.nodeId, 'gone', now()))
@@ -367,7 +370,7 @@ describe('a request for an intermediate', () => {
     let refusals = 0
     const refused = async (managerId: string, by: ManagerIdentity, changes: Record<string, unknown>): Promise<void> => {
       const { pem: csr } = await createCsr(createNodeKey())
-      const proof = proveRequest({ clusterId, nodeId: managerId, csr, at: now(), ...changes }, by)
+      const proof = signIssuerRequest({ clusterId, nodeId: managerId, csr, at: now(), ...changes }, by)
       await write(store, { part: 'issuers', command: { type: 'request', managerId, csr, proof, now: now() } })
       refusals += 1
       await until(() => events('intermediate-refused').length === refusals)
@@ -377,8 +380,8 @@ describe('a request for an intermediate', () => {
     await refused(nodeId, thief.identity, { nodeId: thief.nodeId })
     await refused(worker.nodeId, worker.identity, {})
     await refused(gone.nodeId, gone.identity, {})
-    await refused(thief.nodeId, thief.identity, { at: now() - REQUEST_LIFE_MS - 1 })
-    await refused(thief.nodeId, thief.identity, { at: now() + REQUEST_LIFE_MS + 1 })
+    await refused(thief.nodeId, thief.identity, { at: now() - REQUEST_LIFETIME_MS - 1 })
+    await refused(thief.nodeId, thief.identity, { at: now() + REQUEST_LIFETIME_MS + 1 })
     await refused(thief.nodeId, thief.identity, { csr: 'another one' })
     await refused(thief.nodeId, thief.identity, { clusterId: 'z'.repeat(25) })
     const { pem: csr } = await createCsr(createNodeKey())
@@ -399,7 +402,7 @@ describe('a request for an intermediate', () => {
     holder()
     for (const csr of [(await createCsr(openSigner(identity.privateKey))).pem, 'no request']) {
       const before = events('intermediate-delayed').length
-      const proof = proveRequest({ clusterId, nodeId, csr, at: now() }, identity)
+      const proof = signIssuerRequest({ clusterId, nodeId, csr, at: now() }, identity)
       await write(store, {
         part: 'issuers',
         command: { type: 'request', managerId: nodeId, csr, proof, now: now() },
@@ -419,20 +422,20 @@ describe('a request for an intermediate', () => {
     const request = (csr: string) => ({ type: 'request', managerId: 'm', csr, proof: PROOF, now: 1 }) as const
     const record = (csr: string, notAfter = 9) =>
       ({ type: 'record', managerId: 'm', csr, certificate: csr, serial: '0a', notAfter }) as const
-    const after = (list: typeof issuerList.initial, command: Parameters<typeof issuerList.decide>[1]) =>
-      issuerList.decide(list, command).reduce(issuerList.evolve, list)
-    let list = after(issuerList.initial, request('a'))
+    const after = (list: typeof issuersPart.initial, command: Parameters<typeof issuersPart.decide>[1]) =>
+      issuersPart.decide(list, command).reduce(issuersPart.evolve, list)
+    let list = after(issuersPart.initial, request('a'))
     list = after(list, request('b'))
-    expect(issuerList.decide(list, record('a'))).toEqual([])
+    expect(issuersPart.decide(list, record('a'))).toEqual([])
     list = after(list, record('b'))
     expect(list.get('m')).toMatchObject({ pending: null, issued: [{ csr: 'b' }] })
-    expect(issuerList.decide(list, record('b'))).toEqual([])
-    expect(issuerList.decide(list, request('b'))).toEqual([])
+    expect(issuersPart.decide(list, record('b'))).toEqual([])
+    expect(issuersPart.decide(list, request('b'))).toEqual([])
     for (let number = 1; number < MAX_LIVE_INTERMEDIATES; number += 1) {
       list = after(list, request(`n${number}`))
       list = after(list, record(`n${number}`, 99))
     }
-    expect(() => issuerList.decide(list, request('more'))).toThrowCode('TOO_MANY_INTERMEDIATES')
+    expect(() => issuersPart.decide(list, request('more'))).toThrowCode('TOO_MANY_INTERMEDIATES')
     list = after(list, { type: 'forget-ended', now: 50 })
     expect(list.get('m')?.issued).toHaveLength(MAX_LIVE_INTERMEDIATES - 1)
     expect(after(list, { type: 'forget-ended', now: 100 }).size).toBe(0)
@@ -452,7 +455,14 @@ describe('a manager without the key of the root', () => {
     const second = await admit('manager')
     const { trustBundle } = identity
     const renew = async (waitMs: number) =>
-      await renewOwn({ nodeId: second.nodeId, store, issueNow: without.issueNow, trustBundle, waitMs, signal })
+      await renewOwnCertificate({
+        nodeId: second.nodeId,
+        store,
+        issueNow: without.issueNow,
+        trustBundle,
+        waitMs,
+        signal,
+      })
     await expect(renew(50)).rejects.toThrowCode('ROOT_KEY_OUTSIDE')
     await expect(without.issueNow(second.nodeId)).rejects.toThrowCode('ROOT_KEY_OUTSIDE')
     await without.issueOrRetry(second.nodeId)
@@ -466,8 +476,8 @@ describe('a manager without the key of the root', () => {
   })
 })
 
-function withoutKey(store: Store) {
+function withoutKey(store: ClusterStore) {
   const state = store.state()
-  const authority = foundedCluster(state)
+  const authority = requireFoundedAuthority(state)
   return { ...state, authority: { ...authority, roots: [{ ...authority.roots[0], privateKey: null }] as const } }
 }

@@ -14,8 +14,8 @@ import { describe, expect, it } from 'vitest'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { DAY, issuingManager } from '../../../identity/intermediate-support.ts'
 import { crossed, rootOfCluster, start, testRoot } from '../../../identity/rotation-support.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../../../support/test-authority.ts'
@@ -43,7 +43,7 @@ const admitted = ({ nodeId, role, csr, certificate, certificateChain }: TestNode
 ]
 
 /** A cluster in memory with these managers, and a worker whose first certificate waits to be signed. */
-async function storeOf({ clusterId, root, rootKey, now }: TestCluster, ...managers: TestNode[]): Promise<Store> {
+async function storeOf({ clusterId, root, rootKey, now }: TestCluster, ...managers: TestNode[]): Promise<ClusterStore> {
   const store = await openStore(memoryLog())
   const csr = await createCsr(createNodeKey())
   const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
@@ -65,15 +65,15 @@ async function storeOf({ clusterId, root, rootKey, now }: TestCluster, ...manage
 }
 
 /** Whatever issues in the cluster, with its key from the log. */
-async function fromTheLog(store: Store, now: number): Promise<SigningAuthority> {
-  const { certificate, privateKey, intermediates } = issuingPartsOf(foundedCluster(store.state()), now)
+async function fromTheLog(store: ClusterStore, now: number): Promise<SigningAuthority> {
+  const { certificate, privateKey, intermediates } = issuingPartsOf(requireFoundedAuthority(store.state()), now)
   const parts = { certificate, signer: openSigner(privateKey!), intermediates }
   return localAuthority(await openAuthority(parts, tools), tools)
 }
 
 /** Has the worker's certificate signed, by `first` and then by what the log has; `meanwhile` comes while the first one is being signed. */
 async function issue(
-  store: Store,
+  store: ClusterStore,
   {
     first,
     now,

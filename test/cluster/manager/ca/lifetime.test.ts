@@ -25,7 +25,7 @@ const operate = async (...args: readonly string[]) => await manager.operate(args
 const settings = async (): Promise<ClusterSettingsAnswer> => await answerOf(await operate('cluster', 'settings'))
 
 describe('the settings of a cluster', () => {
-  it("a shorter certificate lifetime makes every node and the manager renew once, immediately", async () => {
+  it('a shorter certificate lifetime makes every node and the manager renew once, immediately', async () => {
     const worker = await sandbox.worker(manager, 'one')
     const from = Date.now()
     expect(await settings()).toEqual({
@@ -83,7 +83,7 @@ describe('the settings of a cluster', () => {
   })
 })
 
-it("nodes that keep their sessions and never renew do not delay the renewal of other nodes", async () => {
+it('nodes that keep their sessions and never renew do not delay the renewal of other nodes', async () => {
   const own = await sandbox.manager('idle')
   const honest = await sandbox.worker(own, 'honest')
   const links: ManagerLink[] = []

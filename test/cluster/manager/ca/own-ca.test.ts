@@ -5,8 +5,8 @@ import { type Certificate, crossSignRoot, parseCertificateChain, parseTrustBundl
 import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Given } from '../../../../packages/cluster/src/cli/flags/command.ts'
-import { ownCaOf } from '../../../../packages/cluster/src/cli/flags/own-ca-flags.ts'
+import type { ParsedArguments } from '../../../../packages/cluster/src/cli/flags/command.ts'
+import { readOwnCaFlags } from '../../../../packages/cluster/src/cli/flags/own-ca-flags.ts'
 import type { CaAnswer, CrlAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
 import { createIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
 import { until } from '../../../support/until.ts'
@@ -50,7 +50,7 @@ const kept = async (file: string) => {
     roots: parseTrustBundle(content.trustBundle).roots.map(({ pem }) => pem),
   }
 }
-const given = (...words: readonly string[]): Given => ({
+const given = (...words: readonly string[]): ParsedArguments => ({
   options: Object.fromEntries(words.flatMap((word, at) => (at % 2 === 0 ? [[word.slice(2), words[at + 1]]] : []))),
   positionals: [],
   rest: [],
@@ -81,14 +81,14 @@ describe('the key of an imported CA', () => {
     const home = sandbox.path('')
     chmodSync(key, 0o644)
     chmodSync(home, 0o711)
-    expect(() => ownCaOf(given(...options))).toThrowCode('USAGE')
+    expect(() => readOwnCaFlags(given(...options))).toThrowCode('USAGE')
     for (const [mode, above] of [
       [0o640, 0o711],
       [0o644, 0o700],
     ] as const) {
       chmodSync(key, mode)
       chmodSync(home, above)
-      expect(ownCaOf(given(...options))?.privateKey).not.toBeNull()
+      expect(readOwnCaFlags(given(...options))?.privateKey).not.toBeNull()
     }
   })
 
@@ -172,7 +172,7 @@ describe('an imported CA', () => {
     writeFileSync(key, `-----BEGIN PRIVATE KEY-----\n${marked}\n-----END PRIVATE KEY-----\n`)
     let refusal: unknown
     try {
-      ownCaOf(given('--ca-cert', cert, '--ca-key', key))
+      readOwnCaFlags(given('--ca-cert', cert, '--ca-key', key))
     } catch (error) {
       refusal = error
     }

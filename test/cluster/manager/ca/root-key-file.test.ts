@@ -56,7 +56,7 @@ describe('a cluster whose root key is in a file', () => {
       expect(readFileSync(join(parentPath, name)).includes(secret), name).toBe(false)
   })
 
-  it("keeps running after the key file is removed", async () => {
+  it('keeps running after the key file is removed', async () => {
     const safe = sandbox.path('safe.pem')
     await manager.process.kill('SIGTERM')
     renameSync(file(), safe)

@@ -1,12 +1,16 @@
 import { expect, it } from 'vitest'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { testNodeId } from '../../../support/test-authority.ts'
 
 const NOW = Date.UTC(2026, 10, 21)
 const [node, other] = [testNodeId(1), testNodeId(2)]
 
-it("a node and an operator never share a serial number, since an eviction would revoke both", () => {
+it('a node and an operator never share a serial number, since an eviction would revoke both', () => {
   const ofNode = (nodeId: typeof node, serial: string): readonly ClusterCommand[] => [
     {
       part: 'membership',
@@ -24,14 +28,21 @@ it("a node and an operator never share a serial number, since an eviction would 
       command: { type: 'record-certificate', operatorId: testNodeId(9), serial, notAfter: NOW + 1 },
     },
   ]
-  expect(() => decide(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0a')])).toThrowCode('ISSUED_SERIAL_REPEATED')
-  expect(() => decide(emptyCluster, [...ofOperator('0a'), ...ofNode(node, '0a')])).toThrowCode('ISSUED_SERIAL_REPEATED')
-  const state = decide(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0b')]).reduce(evolve, emptyCluster)
+  expect(() => decideCluster(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0a')])).toThrowCode(
+    'ISSUED_SERIAL_REPEATED',
+  )
+  expect(() => decideCluster(emptyCluster, [...ofOperator('0a'), ...ofNode(node, '0a')])).toThrowCode(
+    'ISSUED_SERIAL_REPEATED',
+  )
+  const state = decideCluster(emptyCluster, [...ofNode(node, '0a'), ...ofOperator('0b')]).reduce(
+    evolveCluster,
+    emptyCluster,
+  )
   const evict: ClusterCommand = {
     part: 'operators',
     command: { type: 'evict', operatorId: testNodeId(9), reason: '', now: NOW },
   }
-  const without = decide(state, [evict]).reduce(evolve, state)
-  expect(() => decide(without, ofNode(other, '0b'))).toThrowCode('ISSUED_SERIAL_REPEATED')
-  expect(decide(without, ofNode(other, '0c'))).toHaveLength(2)
+  const without = decideCluster(state, [evict]).reduce(evolveCluster, state)
+  expect(() => decideCluster(without, ofNode(other, '0b'))).toThrowCode('ISSUED_SERIAL_REPEATED')
+  expect(decideCluster(without, ofNode(other, '0c'))).toHaveLength(2)
 })

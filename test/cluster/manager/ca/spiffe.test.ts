@@ -81,7 +81,7 @@ describe('a cluster that becomes a trust domain', () => {
     )
   })
 
-  it("refuses a peer with the SPIFFE ID of another workload, or of another trust domain", async () => {
+  it('refuses a peer with the SPIFFE ID of another workload, or of another trust domain', async () => {
     const thief = await stealIssuer(manager.data)
     const names = ['swarm-worker', `${worker.nodeId}.${thief.clusterId}`]
     const as = async (id: string): Promise<string | null> => {

@@ -4,10 +4,10 @@ import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/ident
 import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import {
+  createManagerKeys,
   type ManagerIdentity,
   type ManagerKeys,
-  managerKeys,
-  openSealed,
+  unwrapSealedValues,
 } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -33,7 +33,7 @@ async function open(): Promise<{
   const content = { ...first, companion: {} }
   await file.save(content, clearWrapper)
   return {
-    keys: managerKeys({ file, wrapper: clearWrapper, content }),
+    keys: createManagerKeys({ file, wrapper: clearWrapper, content }),
     stored: async (wrapper) => await (await openKeyFile(path)).load(wrapper),
   }
 }
@@ -133,14 +133,14 @@ describe("the manager's key file", () => {
       Object.values(companion ?? {}).some((bytes) => Buffer.from(bytes).includes(Buffer.from(secret)))
     await keys.saveSealed('issuer', secret)
     expect(keys.sealed('issuer')).toEqual(secret)
-    expect(await openSealed((await stored(clearWrapper))!, clearWrapper)).toEqual(new Map([['issuer', secret]]))
+    expect(await unwrapSealedValues((await stored(clearWrapper))!, clearWrapper)).toEqual(new Map([['issuer', secret]]))
     // The very write that locks the file also locks this.
     await keys.keyStore.save(RING, locked)
     const content = (await stored(locked))!
     expect(holds(content.companion)).toBe(false)
-    expect(await openSealed(content, locked)).toEqual(new Map([['issuer', secret]]))
+    expect(await unwrapSealedValues(content, locked)).toEqual(new Map([['issuer', secret]]))
     await expect(
-      openSealed(content, unlockKeyWrapper(new Uint8Array(32).fill(8), seededRandom(2))),
+      unwrapSealedValues(content, unlockKeyWrapper(new Uint8Array(32).fill(8), seededRandom(2))),
     ).rejects.toThrowCode('JOURNAL_UNREADABLE')
     await keys.saveIdentity(second)
     expect(keys.sealed('issuer')).toEqual(secret)

@@ -31,7 +31,7 @@ function memoryHolds(pid: number, needle: Buffer): boolean {
 }
 
 describe.skipIf(process.platform !== 'linux')('the memory of an unlocked manager', () => {
-  it("does not hold the unlock key, neither after autolock is turned on nor after the next start", async () => {
+  it('does not hold the unlock key, neither after autolock is turned on nor after the next start', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()
     const { data } = manager

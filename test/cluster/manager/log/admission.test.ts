@@ -3,20 +3,20 @@ import { createMemberKey, type EtcdClient, EtcdLogError, MAX_MEMBERS, type Share
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { managerBehind, signed } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
+import { signStatement, verifySigningManager } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
 import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
 import {
-  decodeAnswer,
-  decodeRequest,
-  decodeSigned,
-  encodeAnswer,
-  encodeRequest,
-  encodeSigned,
-  REQUEST_AGE_MS,
+  decodeAdmissionAnswer,
+  decodeAdmissionRequest,
+  decodeSignedStatement,
+  encodeAdmissionAnswer,
+  encodeAdmissionRequest,
+  encodeSignedStatement,
+  MAX_REQUEST_AGE_MS,
 } from '../../../../packages/cluster/src/manager/log/etcd/admission-statement.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { CLUSTER, testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { useNativeX25519 } from '../../../raftlog-etcd/native-x25519.ts'
 
@@ -26,7 +26,7 @@ const WAIT_MS = 400
 interface Setting {
   readonly etcd: EtcdClient
   readonly log: SharedLog
-  readonly store: Store
+  readonly store: ClusterStore
   readonly identity: ManagerIdentity
   readonly clusterId: string
   readonly nodeId: string
@@ -40,7 +40,7 @@ async function setting(): Promise<Setting> {
   const log = await cluster.create('m1')
   const stop = new AbortController()
   const store = await openSharedStore(log, { signal: stop.signal, fail: () => undefined })
-  const { orders, identity, clusterId, nodeId } = await newCluster(NOW)
+  const { orders, identity, clusterId, nodeId } = await createNewCluster(NOW)
   await store.commit(() => orders)
   const admitted: string[] = []
   const etcd = cluster.etcd.connect()
@@ -86,7 +86,7 @@ const ask = async (
   })
 
 describe('admission of a manager to the shared log', () => {
-  it("wraps the data key for a known manager, and gives it the pin that identifies the log", async () => {
+  it('wraps the data key for a known manager, and gives it the pin that identifies the log', async () => {
     const here = await setting()
     const pin = await ask(here)
     expect(pin).toEqual(here.log.membership.pin)
@@ -121,17 +121,17 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it("refuses an unknown node, another node’s name, another cluster, an old request and another node’s member id", async () => {
+  it('refuses an unknown node, another node’s name, another cluster, an old request and another node’s member id', async () => {
     const here = await setting()
-    const stranger = await newCluster(NOW)
+    const stranger = await createNewCluster(NOW)
     const other = parseNodeId('a'.repeat(25))
     const refused = [
       ask(here, { identity: stranger.identity }),
       ask(here, { identity: stranger.identity, nodeId: stranger.nodeId }),
       ask(here, { nodeId: other }),
       ask(here, { clusterId: stranger.clusterId }),
-      ask(here, { at: NOW - REQUEST_AGE_MS - 1 }),
-      ask(here, { at: NOW + REQUEST_AGE_MS + 1 }),
+      ask(here, { at: NOW - MAX_REQUEST_AGE_MS - 1 }),
+      ask(here, { at: NOW + MAX_REQUEST_AGE_MS + 1 }),
       ask(here, { memberId: `${other}.1` }),
       ask(here, { memberId: here.nodeId }),
     ]
@@ -141,12 +141,12 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it("refuses a manager certificate that was issued before the node was demoted", async () => {
+  it('refuses a manager certificate that was issued before the node was demoted', async () => {
     const here = await setting()
     const nodeId = parseNodeId(here.nodeId)
     const setRole = (role: 'manager' | 'worker') =>
       ({ part: 'membership', command: { type: 'set-role', nodeId, role, now: NOW } }) as const
-    const other = await newCluster(NOW)
+    const other = await createNewCluster(NOW)
     await here.store.commit(() => other.orders.filter(({ part }) => part === 'membership'))
     await here.store.commit(() => [setRole('worker')])
     await expect(ask(here)).rejects.toThrowCode('ADMISSION_REFUSED')
@@ -169,7 +169,7 @@ describe('admission of a manager to the shared log', () => {
     here.stop.abort()
   })
 
-  it("gives an admitted manager the current pin, even if other keys were admitted with its node id", async () => {
+  it('gives an admitted manager the current pin, even if other keys were admitted with its node id', async () => {
     const here = await setting()
     const own = { memberId: `${here.nodeId}.1`, boxKey: boxKey() }
     await ask(here, own)
@@ -193,7 +193,7 @@ describe('admission of a manager to the shared log', () => {
 
   it('trusts only an answer that a manager of the cluster has signed for this request', async () => {
     const here = await setting()
-    const stranger = await newCluster(NOW)
+    const stranger = await createNewCluster(NOW)
     const key = boxKey()
     const request = {
       clusterId: here.clusterId,
@@ -203,20 +203,20 @@ describe('admission of a manager to the shared log', () => {
       at: NOW,
     }
     const answer = { ...request, generation: 1, mark: 'f'.repeat(64) }
-    const forged = signed(encodeAnswer(answer), stranger.identity)
+    const forged = signStatement(encodeAdmissionAnswer(answer), stranger.identity)
     const trust = { trustBundle: here.identity.trustBundle, clusterId: here.clusterId as never, now: NOW }
-    expect(await managerBehind(forged, trust)).toBeNull()
-    const genuine = signed(encodeAnswer(answer), here.identity)
-    expect((await managerBehind(genuine, trust))?.nodeId).toBe(here.nodeId)
+    expect(await verifySigningManager(forged, trust)).toBeNull()
+    const genuine = signStatement(encodeAdmissionAnswer(answer), here.identity)
+    expect((await verifySigningManager(genuine, trust))?.nodeId).toBe(here.nodeId)
     for (let bit = 0; bit < 8 * 16; bit += 1) {
       const statement = Uint8Array.from(genuine.statement)
       statement[bit >> 3]! ^= 1 << (bit & 7)
-      expect(await managerBehind({ ...genuine, statement }, trust)).toBeNull()
+      expect(await verifySigningManager({ ...genuine, statement }, trust)).toBeNull()
     }
-    expect(await managerBehind({ ...genuine, chain: 'garbage' }, trust)).toBeNull()
+    expect(await verifySigningManager({ ...genuine, chain: 'garbage' }, trust)).toBeNull()
     // A request does not pass for an answer, nor the other way round.
-    expect(decodeAnswer(encodeRequest(request))).toBeNull()
-    expect(decodeRequest(encodeAnswer(answer))).toBeNull()
+    expect(decodeAdmissionAnswer(encodeAdmissionRequest(request))).toBeNull()
+    expect(decodeAdmissionRequest(encodeAdmissionAnswer(answer))).toBeNull()
     here.stop.abort()
   })
 })
@@ -225,19 +225,24 @@ describe('admission statements', () => {
   const request = { clusterId: CLUSTER, nodeId: 'n', memberId: 'n.1', boxKey: new Uint8Array(32).fill(3), at: NOW }
 
   it('decode to the values that were encoded', () => {
-    expect(decodeRequest(encodeRequest(request))).toEqual(request)
-    const record = { statement: encodeRequest(request), signature: new Uint8Array([1, 2]), chain: 'pem' }
-    expect(decodeSigned(encodeSigned(record))).toEqual(record)
+    expect(decodeAdmissionRequest(encodeAdmissionRequest(request))).toEqual(request)
+    const record = { statement: encodeAdmissionRequest(request), signature: new Uint8Array([1, 2]), chain: 'pem' }
+    expect(decodeSignedStatement(encodeSignedStatement(record))).toEqual(record)
   })
 
   it('decode to null if they are truncated, malformed or too large, and never throw', () => {
-    const bytes = encodeRequest(request)
-    for (let length = 0; length < bytes.length; length += 1) expect(decodeRequest(bytes.subarray(0, length))).toBeNull()
+    const bytes = encodeAdmissionRequest(request)
+    for (let length = 0; length < bytes.length; length += 1)
+      expect(decodeAdmissionRequest(bytes.subarray(0, length))).toBeNull()
     for (const text of ['', 'null', '[]', '{}', '7', '["x",{}]', '{"statement":1}', '\u0000']) {
       const other = new TextEncoder().encode(text)
-      expect([decodeRequest(other), decodeAnswer(other), decodeSigned(other)]).toEqual([null, null, null])
+      expect([decodeAdmissionRequest(other), decodeAdmissionAnswer(other), decodeSignedStatement(other)]).toEqual([
+        null,
+        null,
+        null,
+      ])
     }
-    expect(decodeSigned(new TextEncoder().encode(`{"chain":"${'x'.repeat(70_000)}"}`))).toBeNull()
-    expect(decodeRequest(encodeRequest({ ...request, boxKey: new Uint8Array(31) }))).toBeNull()
+    expect(decodeSignedStatement(new TextEncoder().encode(`{"chain":"${'x'.repeat(70_000)}"}`))).toBeNull()
+    expect(decodeAdmissionRequest(encodeAdmissionRequest({ ...request, boxKey: new Uint8Array(31) }))).toBeNull()
   })
 })

@@ -53,7 +53,7 @@ describe('a manager with an anchor', () => {
     expect((await run([...start, '--accept-rolled-back-log', epoch])).stderr).toContain('ROLLED_BACK')
   })
 
-  it("refuses the unlocked data directory of another cluster in place of its own locked one", {
+  it('refuses the unlocked data directory of another cluster in place of its own locked one', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

@@ -4,11 +4,14 @@ import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { managerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { etcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
-import { decodeMembership, MEMBERSHIP } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import { createManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
+import {
+  decodeMembership,
+  MEMBERSHIP_ENTRY_NAME,
+} from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
 import { removeMembers } from '../../../../packages/cluster/src/manager/log/etcd/remove-members.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster, utf8 } from '../../../raftlog-etcd/etcd-support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
@@ -26,18 +29,18 @@ async function setting() {
       },
     }),
   )
-  const { identity, nodeId, orders } = await newCluster(Date.now())
+  const { identity, nodeId, orders } = await createNewCluster(Date.now())
   const key = createMemberKey(systemRandom)
   cluster.keys.set(`${nodeId}.1`, key)
   const log = await cluster.create(`${nodeId}.1`)
   const path = join(tempDir(), 'node.key')
-  const keys = managerKeys({
+  const keys = createManagerKeys({
     file: await openKeyFile(path),
     wrapper: clearWrapper,
     content: { ...identity, companion: {} },
   })
   const own = { number: 1, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
-  const engine = etcdEngine({ nodeId, etcd: cluster.etcd.connect(), log, keys }, own)
+  const engine = createEtcdEngine({ nodeId, etcd: cluster.etcd.connect(), log, keys }, own)
   const stop = new AbortController()
   const failures: unknown[] = []
   const store = await engine.openStore({ signal: stop.signal, fail: (error) => failures.push(error) })
@@ -49,7 +52,7 @@ async function setting() {
     })
   const kept = async () => {
     const content = await (await openKeyFile(path)).load(unlockKeyWrapper(new Uint8Array(32).fill(5), systemRandom))
-    const bytes = content?.companion[MEMBERSHIP] ?? new Uint8Array(0)
+    const bytes = content?.companion[MEMBERSHIP_ENTRY_NAME] ?? new Uint8Array(0)
     return await decodeMembership(bytes, unlockKeyWrapper(new Uint8Array(32).fill(5), systemRandom))
   }
   return { cluster, nodeId, log, engine, stop, store, fault, failures, lock, kept, keys }
@@ -130,7 +133,7 @@ describe('a manager that is removed', () => {
   it("leaves no key in the log that it admitted with another manager's node id", async () => {
     const here = await setting()
     const { cluster, log, store, nodeId, engine } = here
-    const other = await newCluster(Date.now())
+    const other = await createNewCluster(Date.now())
     await log.membership.admit({
       id: `${other.nodeId}.1`,
       publicKey: cluster.parts(`${other.nodeId}.1`).member.key.publicKey,
@@ -204,7 +207,7 @@ describe('a manager whose disk is full', () => {
     )
     await until('somebody is told', () => events.includes('background-failed KEY_FILE_WRITE_FAILED'))
     isFull = false
-    const kept = async () => (await decodeMembership(keys.companion(MEMBERSHIP)!, clearWrapper)).pin
+    const kept = async () => (await decodeMembership(keys.companion(MEMBERSHIP_ENTRY_NAME)!, clearWrapper)).pin
     await until('it is kept', async () => (await kept())?.generation === log.membership.pin.generation)
     expect(here.failures).toEqual([])
     here.stop.abort()
@@ -224,7 +227,7 @@ describe('the leading manager', () => {
       { signal: here.stop.signal },
     )
     // It has seen the ghost, and waits a moment for whoever is about to remove it. Meanwhile another manager joins.
-    const other = await newCluster(Date.now())
+    const other = await createNewCluster(Date.now())
     await new Promise((done) => setImmediate(done))
     await store.commit(() =>
       other.orders.filter((order) => order.part === 'membership' && order.command.type === 'admit'),

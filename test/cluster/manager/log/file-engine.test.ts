@@ -24,11 +24,11 @@ import {
   writeBackupFile,
 } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
-import { managerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
-import type { BackgroundWork } from '../../../../packages/cluster/src/manager/ports/engine.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { createManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import type { BackgroundDependencies } from '../../../../packages/cluster/src/manager/ports/engine.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createSecretWithId } from '../../support/cluster-support.ts'
 
@@ -38,16 +38,16 @@ const full = (): never => {
 
 /** A manager with its key file and its log, as it is before anybody locks it. */
 async function setting(files?: LogFiles) {
-  const { identity, orders } = await newCluster(Date.now())
+  const { identity, orders } = await createNewCluster(Date.now())
   const root = tempDir()
   const file = await openKeyFile(join(root, 'node.key'))
   const content = { ...identity, companion: {} }
   await file.save(content, clearWrapper)
-  const keys = managerKeys({ file, wrapper: clearWrapper, content })
+  const keys = createManagerKeys({ file, wrapper: clearWrapper, content })
   const place = { directory: join(root, 'log'), clusterId: 'cluster-1', logId: 'node-1' }
   const own = files === undefined ? {} : { files }
   const log = await createLog({ ...place, ...own, keys: keys.keyStore, wrapper: clearWrapper })
-  const engine = fileEngine(log, keys)
+  const engine = createFileEngine(log, keys)
   const stop = new AbortController()
   const store = await engine.openStore({ signal: stop.signal, fail: () => undefined })
   await store.commit(() => orders)
@@ -55,17 +55,17 @@ async function setting(files?: LogFiles) {
 }
 
 /** What the background needs, and the codes that it announces. */
-function work(store: Store) {
+function work(store: ClusterStore) {
   const codes: unknown[] = []
-  const announce: BackgroundWork['announce'] = (event) => {
+  const announce: BackgroundDependencies['announce'] = (event) => {
     codes.push('code' in event ? event.code : null)
   }
   const issuing = {
     issueAll: async () => {
       await Promise.resolve()
     },
-  } as unknown as BackgroundWork['issuing']
-  return { codes, work: { store, announce, issuing, now: () => 0 } satisfies BackgroundWork }
+  } as unknown as BackgroundDependencies['issuing']
+  return { codes, work: { store, announce, issuing, now: () => 0 } satisfies BackgroundDependencies }
 }
 
 /** Everything that a log holds, as text. */
@@ -137,9 +137,9 @@ describe('a manager with a log of its own', () => {
 
     const kept = await file.load(wrapper)
     expect(kept?.certificateChain).toEqual(identity.certificateChain)
-    const again = managerKeys({ file, wrapper, content: kept! })
+    const again = createManagerKeys({ file, wrapper, content: kept! })
     const log = await openLog({ ...place, files, keys: again.keyStore, wrapper })
-    const opened = await fileEngine(log, again).openStore({ signal: stop.signal, fail: () => undefined })
+    const opened = await createFileEngine(log, again).openStore({ signal: stop.signal, fail: () => undefined })
     expect(opened.state()).toEqual(store.state())
     expect((await files.list()).filter((name) => name.endsWith('.next'))).toEqual([])
     await log.close()
@@ -167,7 +167,7 @@ describe('a manager with a log of its own', () => {
 
     const log = await openLog({ ...place, keys: keys.keyStore, wrapper: clearWrapper })
     expect(log.rotating).toBe(true)
-    const started = fileEngine(log, keys)
+    const started = createFileEngine(log, keys)
     const stopNext = new AbortController()
     const opened = await started.openStore({ signal: stopNext.signal, fail: () => undefined })
     const { codes, work: parts } = work(opened)

@@ -5,13 +5,16 @@ import { createMemberKey, type EtcdClient, memoryEtcd, type SharedLog } from '@l
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { listSecrets } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
-import { type ManagerKeys, managerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
+import { createManagerKeys, type ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { memberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
-import { LOG_ID, openMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
-import { encodeMembership, MEMBERSHIP } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
-import type { Engine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { LOG_ID, openLogAsMember } from '../../../../packages/cluster/src/manager/log/etcd/open-member.ts'
+import {
+  encodeMembership,
+  MEMBERSHIP_ENTRY_NAME,
+} from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
+import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { stillClock } from '../../../raftlog-etcd/etcd-support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { createSecret } from '../../support/cluster-support.ts'
@@ -20,8 +23,8 @@ const call = { signal: new AbortController().signal }
 const all = { key: '/leastwise/', end: '/leastwise0' }
 
 interface Running {
-  readonly engine: Engine
-  readonly store: Store
+  readonly engine: LogEngine
+  readonly store: ClusterStore
   /** Ends what it does in the background. */
   readonly crash: () => void
 }
@@ -29,25 +32,34 @@ interface Running {
 /** The first manager of a cluster, whose key file outlives it. */
 async function setting() {
   const etcd = memoryEtcd({ clock: stillClock() })
-  const { identity, nodeId, clusterId, orders } = await newCluster(Date.now())
+  const { identity, nodeId, clusterId, orders } = await createNewCluster(Date.now())
   const key = createMemberKey(systemRandom)
   const member = { id: memberIdOf(nodeId, 1), key }
   const log = await createEtcdLog({ etcd: etcd.connect(), clusterId, logId: LOG_ID, member }, call)
   const own = { number: 1, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
-  const companion = { [MEMBERSHIP]: await encodeMembership(own, clearWrapper) }
+  const companion = { [MEMBERSHIP_ENTRY_NAME]: await encodeMembership(own, clearWrapper) }
   await log.close()
   const path = join(tempDir(), 'node.key')
-  const keys: ManagerKeys = managerKeys({
+  const keys: ManagerKeys = createManagerKeys({
     file: await openKeyFile(path),
     wrapper: clearWrapper,
     content: { ...identity, companion },
   })
   const start = async (accepted: number | null = null): Promise<Running> => {
-    const bytes = keys.companion(MEMBERSHIP)!
+    const bytes = keys.companion(MEMBERSHIP_ENTRY_NAME)!
     const stop = new AbortController()
     const { signal } = stop
     const now = Date.now
-    const engine = await openMember({ etcd: etcd.connect(), clusterId, nodeId, keys, bytes, accepted, now, signal })
+    const engine = await openLogAsMember({
+      etcd: etcd.connect(),
+      clusterId,
+      nodeId,
+      keys,
+      bytes,
+      accepted,
+      now,
+      signal,
+    })
     const store = await engine.openStore({ signal, fail: () => undefined })
     return { engine, store, crash: stop.abort.bind(stop) }
   }
@@ -64,7 +76,7 @@ async function setting() {
 
 const names = ({ store }: Running): readonly string[] => listSecrets(store.state().secrets).map(({ name }) => name)
 
-it("a manager refuses an etcd that was rolled back, until its operator accepts that log once", async () => {
+it('a manager refuses an etcd that was rolled back, until its operator accepts that log once', async () => {
   const { first, start, everything, putBack } = await setting()
   const older = await everything()
   await first.store.commit(() => [createSecret('kept')])
@@ -98,10 +110,10 @@ it("a manager refuses an etcd that was rolled back, until its operator accepts t
 
 it('a manager that crashed while it changed the data key restarts without help', async () => {
   const { first, start, keys } = await setting()
-  const before = keys.companion(MEMBERSHIP)!
+  const before = keys.companion(MEMBERSHIP_ENTRY_NAME)!
   await (first.engine.source as SharedLog).rotateDek({ snapshot: first.store.snapshot })
   first.crash()
-  await keys.saveCompanion(MEMBERSHIP, before)
+  await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, before)
   const again = await start()
   await again.store.commit(() => [createSecret('after')])
   expect(names(again)).toEqual(['after'])

@@ -3,7 +3,7 @@ import { systemRandom } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { isMemberOf, memberIdOf } from '../../../../packages/cluster/src/manager/log/etcd/member-id.ts'
 import { decodeMembership, encodeMembership } from '../../../../packages/cluster/src/manager/log/etcd/own-membership.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 
 const full = {
   number: 3,
@@ -44,7 +44,7 @@ describe("a manager's stored membership in the shared log", () => {
       { number: 1, wrappedKey: full.secretKey },
     ]
     for (const value of wrong)
-      await expect(decodeMembership(encodePlain(value), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+      await expect(decodeMembership(encodePlainData(value), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')
     const bytes = await encodeMembership(full, clearWrapper)
     for (let length = 0; length < bytes.length; length += 1)
       await expect(decodeMembership(bytes.subarray(0, length), clearWrapper)).rejects.toThrowCode('JOURNAL_UNREADABLE')

@@ -20,8 +20,8 @@ import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { createId, hashPublicKey } from '@leastwise/tokens'
 import { expect, it } from 'vitest'
 import type { ManagerIdentity } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { signed } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
-import { encodeSigned } from '../../../../packages/cluster/src/manager/log/etcd/admission-statement.ts'
+import { signStatement } from '../../../../packages/cluster/src/manager/keys/signed-statements.ts'
+import { encodeSignedStatement } from '../../../../packages/cluster/src/manager/log/etcd/admission-statement.ts'
 import {
   decodePresence,
   encodePresence,
@@ -29,18 +29,18 @@ import {
   type PresenceStatement,
 } from '../../../../packages/cluster/src/manager/log/etcd/presence-statement.ts'
 import {
-  hearPresence,
   PRESENCE_TTL_MS,
-  tellPresence,
+  publishPresence,
+  receivePresence,
 } from '../../../../packages/cluster/src/manager/log/etcd/shared-presence.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import {
-  createPresenceBoard,
-  type PresenceBoard,
+  createPresenceTracker,
+  type PresenceTracker,
 } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
-import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { VERSION } from '../../../../packages/cluster/src/system/version.ts'
 import { stillClock, testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 
@@ -53,11 +53,11 @@ interface Setting {
   readonly clusterId: string
   readonly first: Node
   readonly etcd: EtcdClient
-  readonly store: Store
+  readonly store: ClusterStore
   readonly clock: ReturnType<typeof stillClock>
   readonly stop: AbortController
   /** Hears as the first manager. */
-  readonly board: PresenceBoard
+  readonly board: PresenceTracker
   /** One more node of the cluster. */
   readonly admit: (role: Role) => Promise<Node>
   readonly put: (managerId: string, value: Uint8Array) => Promise<void>
@@ -72,18 +72,18 @@ async function setting(): Promise<Setting> {
   const stop = new AbortController()
   const { signal } = stop
   const store = await openSharedStore(log, { signal, fail: () => undefined })
-  const { orders, identity, clusterId, nodeId } = await newCluster(clock.now())
+  const { orders, identity, clusterId, nodeId } = await createNewCluster(clock.now())
   await store.commit(() => orders)
   const etcd = cluster.etcd.connect()
-  const board = createPresenceBoard()
+  const board = createPresenceTracker()
   const heardAs = { etcd, nodeId, store, identity: () => identity, presence: board, clock, signal }
-  void hearPresence({ ...heardAs, holder: '1', onRival: () => undefined }).catch(() => undefined)
+  void receivePresence({ ...heardAs, holder: '1', onRival: () => undefined }).catch(() => undefined)
   const put = async (managerId: string, value: Uint8Array): Promise<void> => {
     const key = `/leastwise-orchestrator/${clusterId}/present/${managerId}`
     await etcd.txn({ compare: [], success: [{ kind: 'put', key, value }] }, { signal })
   }
   const admit = async (role: Role): Promise<Node> => {
-    const [root] = foundedCluster(store.state()).roots
+    const [root] = requireFoundedAuthority(store.state()).roots
     const now = clock.now()
     const tools = { now, random: systemRandom, verifier: systemVerifier, digest: systemDigest }
     const parts = { certificate: parseCertificate(root.certificate), signer: openSigner(root.privateKey!) }
@@ -109,7 +109,7 @@ async function setting(): Promise<Setting> {
     marks += 1
     const mark = `mark-${marks}`
     const statement = { clusterId, managerId: last.nodeId, nodes: [mark], at: clock.now() + marks }
-    await put(last.nodeId, encodeSigned(signed(encodePresence(statement), last.identity)))
+    await put(last.nodeId, encodeSignedStatement(signStatement(encodePresence(statement), last.identity)))
     while (board.get(mark) !== 'ready') await new Promise<void>((resolve) => setImmediate(resolve))
   }
   return { clusterId, first: { nodeId, identity }, etcd, store, clock, stop, board, admit, put, heard }
@@ -118,9 +118,9 @@ async function setting(): Promise<Setting> {
 it('managers learn which nodes are connected to the others, and forget the nodes of a manager that has gone', async () => {
   const { etcd, store, clock, stop, board, admit, heard } = await setting()
   const second = await admit('manager')
-  const there = createPresenceBoard()
+  const there = createPresenceTracker()
   const goes = new AbortController()
-  const telling = tellPresence({
+  const telling = publishPresence({
     ...{ etcd, nodeId: second.nodeId, store, clock },
     identity: () => second.identity,
     presence: there,
@@ -161,16 +161,16 @@ it('a statement without a valid version still reports its nodes', () => {
     expect(decodePresence(encodePresence({ ...statement, version } as PresenceStatement))).toStrictEqual(statement)
 })
 
-it("a presence statement counts only if it is recent, not replayed, and signed by the manager that it names", async () => {
+it('a presence statement counts only if it is recent, not replayed, and signed by the manager that it names', async () => {
   const { clusterId, clock, stop, board, admit, put, heard, first } = await setting()
   const second = await admit('manager')
   const worker = await admit('worker')
-  const stranger = await newCluster(clock.now())
+  const stranger = await createNewCluster(clock.now())
   const evil = 'an evil claim'
   const now = clock.now()
   const claim = { clusterId, managerId: second.nodeId, nodes: [evil], at: now }
   const by = (identity: ManagerIdentity, statement: PresenceStatement = claim): Uint8Array =>
-    encodeSigned(signed(encodePresence(statement), identity))
+    encodeSignedStatement(signStatement(encodePresence(statement), identity))
   const DAY_MS = 86_400_000
   for (const [at, value] of [
     [second.nodeId, by(worker.identity)],
@@ -208,9 +208,9 @@ it("two processes with one manager's identity detect each other, and agree on wh
       said.push(`${holder} hears of one that came ${wasFirst ? 'before' : 'after'} it`)
     }
     const parts = { etcd, nodeId, store, clock, signal, holder, onRival }
-    const both = { ...parts, identity: () => identity, presence: createPresenceBoard() }
-    void hearPresence(both).catch(() => undefined)
-    void tellPresence(both).catch(() => undefined)
+    const both = { ...parts, identity: () => identity, presence: createPresenceTracker() }
+    void receivePresence(both).catch(() => undefined)
+    void publishPresence(both).catch(() => undefined)
   }
   begin('first')
   for (let turn = 0; turn < 3; turn += 1) await heard()
@@ -237,17 +237,17 @@ it('a presence statement decodes to the value that was encoded, and other bytes 
 it('after losing etcd, a manager distrusts its view of nodes until the other managers had time to report again', async () => {
   const { first, etcd, store, clock, stop } = await setting()
   let aheadMs = 0
-  const presence = createPresenceBoard(() => clock.now() + aheadMs)
+  const presence = createPresenceTracker(() => clock.now() + aheadMs)
   const hearing = {
     ...{ nodeId: first.nodeId, identity: () => first.identity, store, presence, clock, signal: stop.signal },
     ...{ holder: '1', onRival: () => undefined },
   }
   const away = { ...etcd, range: async () => await Promise.reject(new Error('etcd is away')) }
   expect(presence.isCurrent()).toBe(true)
-  await expect(hearPresence({ ...hearing, etcd: away })).rejects.toThrow('etcd is away')
+  await expect(receivePresence({ ...hearing, etcd: away })).rejects.toThrow('etcd is away')
   aheadMs = PRESENCE_TTL_MS
   expect(presence.isCurrent()).toBe(false)
-  void hearPresence({ ...hearing, etcd }).catch(() => undefined)
+  void receivePresence({ ...hearing, etcd }).catch(() => undefined)
   await expect.poll(presence.isCurrent, { timeout: 30_000 }).toBe(true)
   aheadMs = PRESENCE_TTL_MS - 1
   expect(presence.isCurrent()).toBe(false)

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import type { Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import type { ClusterStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { createSecret, mintToken } from '../../support/cluster-support.ts'
 
@@ -13,7 +13,7 @@ const names = (state: ClusterState): readonly string[] => listSecrets(state.secr
 const ends = new AbortController()
 
 interface Managers {
-  readonly stores: readonly Store[]
+  readonly stores: readonly ClusterStore[]
   readonly logs: readonly Awaited<ReturnType<ReturnType<typeof testCluster>['create']>>[]
   readonly failures: unknown[]
 }
@@ -135,7 +135,7 @@ describe('a store that managers share', () => {
     expect(names(one.state())).toEqual(['a', 'b'])
   })
 
-  it("acknowledges a revocation only after the head of the log is saved, and rejects it if the save fails", async () => {
+  it('acknowledges a revocation only after the head of the log is saved, and rejects it if the save fails', async () => {
     const log = await testCluster().create('m1')
     const kept: bigint[] = []
     let isFull = false

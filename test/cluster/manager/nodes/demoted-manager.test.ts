@@ -9,11 +9,11 @@ import { demoteNode } from '../../../../packages/cluster/src/contract/operations
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
 import { admitManagers, askForAdmission } from '../../../../packages/cluster/src/manager/log/etcd/admission.ts'
-import { etcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
+import { createEtcdEngine } from '../../../../packages/cluster/src/manager/log/etcd/etcd-engine.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { roleOperations } from '../../../../packages/cluster/src/manager/operations/role-operations.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { callerOf } from '../../support/handler-caller.ts'
 
@@ -28,7 +28,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
   const cluster = testCluster()
   const log = await cluster.create('m1')
   const store = await openSharedStore(log, { signal, fail: () => undefined })
-  const { orders, identity, clusterId, nodeId } = await newCluster(at)
+  const { orders, identity, clusterId, nodeId } = await createNewCluster(at)
   await store.commit(() => orders)
 
   // Another manager, certified by the root.
@@ -62,7 +62,7 @@ it('a demoted manager loses access to the shared log, and is not readmitted with
   } as unknown as ManagerKeys
   const { secretKey } = createMemberKey(systemRandom)
   const member = { nodeId, etcd, log, keys }
-  const engine = etcdEngine(member, { number: 1, secretKey, pin: log.membership.pin, head: null })
+  const engine = createEtcdEngine(member, { number: 1, secretKey, pin: log.membership.pin, head: null })
   const context = {
     nodeId,
     store,

@@ -73,15 +73,15 @@ const refusedTimes = async (count: number): Promise<void> => {
   await until(`${count} refusals are told`, () => Promise.resolve(refusals().length >= count))
 }
 
-describe("workers that connect to each other", () => {
-  it("know the evictions of their cluster from the start", async () => {
+describe('workers that connect to each other', () => {
+  it('know the evictions of their cluster from the start', async () => {
     const { sequence, validUntil } = await service.process.wait('evictions')
     expect(sequence).toBe(0)
     expect(Number(validUntil) - Date.now()).toBeGreaterThan(DAY_MS - 60_000)
     expect(await ask(await reach(keyOf(leaving)))).toEqual({ nodeId: leaving.nodeId, role: 'worker' })
   })
 
-  it("disconnect an evicted worker at once, and refuse its new connections", async () => {
+  it('disconnect an evicted worker at once, and refuse its new connections', async () => {
     const kept = sandbox.path('kept.key')
     copyFileSync(keyOf(leaving), kept)
     const open = await reach(kept)
@@ -123,7 +123,7 @@ describe("workers that connect to each other", () => {
     await service.process.wait('evictions', ({ sequence }) => sequence === 3)
   })
 
-  it("remember an eviction after a restart, while no manager can be reached", async () => {
+  it('remember an eviction after a restart, while no manager can be reached', async () => {
     await service.process.kill('SIGTERM')
     await manager.process.kill('SIGTERM')
     // Not over its session, which there is none of.

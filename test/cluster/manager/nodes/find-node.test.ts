@@ -1,13 +1,13 @@
 import { parseNodeId } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
 import { findNode } from '../../../../packages/cluster/src/manager/nodes/find-node.ts'
-import { emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { emptyCluster, evolveCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 
 const idOf = (beginning: string): string => beginning.padEnd(25, '0')
 
 const admitted = (state: ClusterState, beginning: string, role: 'manager' | 'worker'): ClusterState =>
-  evolve(state, {
+  evolveCluster(state, {
     part: 'membership',
     event: {
       type: 'node-admitted',

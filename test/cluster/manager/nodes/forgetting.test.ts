@@ -2,9 +2,12 @@ import { setMaxListeners } from 'node:events'
 import { isSerialEvicted, parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { FORGET_EVERY_MS, forgetEnded } from '../../../../packages/cluster/src/manager/nodes/eviction/forgetting.ts'
+import {
+  CLEANUP_INTERVAL_MS,
+  removeExpiredEntries,
+} from '../../../../packages/cluster/src/manager/nodes/eviction/forgetting.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { nodeId } from '../../support/cluster-support.ts'
 
@@ -31,7 +34,10 @@ describe('expired evictions', () => {
     const stop = new AbortController()
     // The clock of tests forgets none of them.
     setMaxListeners(0, stop.signal)
-    const running = forgetEnded({ store, now: clock.now, sleep: clock.sleep, announce: () => undefined }, stop.signal)
+    const running = removeExpiredEntries(
+      { store, now: clock.now, sleep: clock.sleep, announce: () => undefined },
+      stop.signal,
+    )
     const sizes = () => {
       const { membership, evictions } = store.state()
       return { nodes: membership.evictions.size, book: evictions.size, set: evictions.set.size }
@@ -40,7 +46,7 @@ describe('expired evictions', () => {
     expect(sizes()).toEqual({ nodes: 2, book: 4, set: 4 })
     expect(log.lastIndex).toBe(2n)
     // Seven days after the last certificate of the first one; the other one has a day left.
-    await clock.advance(6 * DAY_MS + 2 * FORGET_EVERY_MS)
+    await clock.advance(6 * DAY_MS + 2 * CLEANUP_INTERVAL_MS)
     expect(sizes()).toEqual({ nodes: 1, book: 2, set: 2 })
     await clock.advance(DAY_MS)
     expect(sizes()).toEqual({ nodes: 0, book: 0, set: 0 })
@@ -50,20 +56,20 @@ describe('expired evictions', () => {
     await expect(running).rejects.toThrow('enough')
   })
 
-  it("are not removed early by a clock that is ahead, at the start or later", async () => {
+  it('are not removed early by a clock that is ahead, at the start or later', async () => {
     const right = manualClock()
     const log = memoryLog()
     const evictedAt = right.now()
     await (await openStore(log)).commit(() => admitted(1, evictedAt))
     /** One run of a manager whose clock goes ahead after `hours`. */
-    const run = async (hours: number): Promise<Store> => {
+    const run = async (hours: number): Promise<ClusterStore> => {
       const store = await openStore(log)
       const stop = new AbortController()
       setMaxListeners(0, stop.signal)
       const since = right.now()
-      const now = () => right.now() + (right.now() - since >= hours * FORGET_EVERY_MS ? 200 * DAY_MS : 0)
-      const running = forgetEnded({ store, now, sleep: right.sleep, announce: () => undefined }, stop.signal)
-      await right.advance(3 * FORGET_EVERY_MS)
+      const now = () => right.now() + (right.now() - since >= hours * CLEANUP_INTERVAL_MS ? 200 * DAY_MS : 0)
+      const running = removeExpiredEntries({ store, now, sleep: right.sleep, announce: () => undefined }, stop.signal)
+      await right.advance(3 * CLEANUP_INTERVAL_MS)
       stop.abort(new Error('enough'))
       await expect(running).rejects.toThrow('enough')
       return store
@@ -90,13 +96,13 @@ describe('expired evictions', () => {
         tries += 1
         await Promise.reject(Object.assign(new Error('no leader'), { code: 'ETCD_UNREACHABLE' }))
       },
-    } as unknown as Store
+    } as unknown as ClusterStore
     const stop = new AbortController()
     const announce = ({ event, code }: { readonly event: string; readonly [fact: string]: unknown }): void => {
       told.push(`${event} ${String(code)}`)
     }
-    const running = forgetEnded({ store, now: clock.now, sleep: clock.sleep, announce }, stop.signal)
-    await clock.advance(FORGET_EVERY_MS)
+    const running = removeExpiredEntries({ store, now: clock.now, sleep: clock.sleep, announce }, stop.signal)
+    await clock.advance(CLEANUP_INTERVAL_MS)
     expect(tries).toBe(2)
     expect(told).toEqual(Array<string>(2).fill('forgetting-delayed ETCD_UNREACHABLE'))
     stop.abort(new Error('enough'))

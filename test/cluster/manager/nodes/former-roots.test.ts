@@ -1,10 +1,13 @@
 import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { formerRootsDrain, rootExposedBy } from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
+import {
+  exposedRootCommands,
+  shouldDrainFormerRoots,
+} from '../../../../packages/cluster/src/manager/ca/root/exposed-root.ts'
 import { startRotation } from '../../../../packages/cluster/src/manager/ca/root/start-rotation.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 
 type Step = 'finish' | 'planned' | 'remove a manager' | 'unplanned'
@@ -23,7 +26,7 @@ it.each<[readonly Step[], boolean]>([
 ])('after %j, connections under former roots drain: %s', async (steps, drains) => {
   const now = Date.now()
   const store = await openStore(memoryLog())
-  const { orders } = await newCluster(now)
+  const { orders } = await createNewCluster(now)
   await store.commit(() => orders)
   const parts = { store, rootSigner: null, now: () => now, signal: new AbortController().signal }
   for (const step of steps)
@@ -33,9 +36,11 @@ it.each<[readonly Step[], boolean]>([
         { part: 'authority', command: { type: 'finish-rotation', members: [], now } },
       ])
     else if (step === 'remove a manager')
-      await store.commit((state) => rootExposedBy(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now))
+      await store.commit((state) =>
+        exposedRootCommands(state, listNodes(state.membership)[0]!.nodeId, { kind: 'etcd' }, now),
+      )
     // Release 0.2.0 plans without `drains`.
     else
       await startRotation(null, { ...DEFAULT_ROTATION_POLICY, ...(step === 'planned' ? { drains: true } : {}) }, parts)
-  expect(formerRootsDrain(foundedCluster(store.state()))).toBe(drains)
+  expect(shouldDrainFormerRoots(requireFoundedAuthority(store.state()))).toBe(drains)
 })

@@ -15,9 +15,13 @@ import {
   type TlsIdentity,
 } from '@leastwise/identity/node'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { createIdentifying } from '../../../../packages/cluster/src/manager/nodes/identify.ts'
-import { createStanding } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { createPeerIdentifier } from '../../../../packages/cluster/src/manager/nodes/identify.ts'
+import { createPeerAuthorization } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { DAY, deps, type IssuingManager, issuingManager, leafNamed } from '../../../identity/intermediate-support.ts'
@@ -101,7 +105,7 @@ async function scene() {
   const other = await cluster.issue({ role: 'manager' })
   let state: ClusterState = emptyCluster
   const order = (...orders: readonly ClusterCommand[]): void => {
-    state = decide(state, orders).reduce(evolve, state)
+    state = decideCluster(state, orders).reduce(evolveCluster, state)
   }
   for (const { nodeId, csr, certificateChain, certificate } of [issuer.manager, other])
     order(...managerOrders(nodeId, csr.pem, certificateChain, certificate.serial))
@@ -113,8 +117,8 @@ async function scene() {
   order(...first.orders)
   const roots = [cluster.root]
   const { clusterId } = cluster
-  const door = createIdentifying({ state: () => state, clusterId, trustedRoots: () => roots, now: Date.now })
-  const standing = createStanding(clusterId, () => state.membership, door.issuerCounts)
+  const door = createPeerIdentifier({ state: () => state, clusterId, trustedRoots: () => roots, now: Date.now })
+  const standing = createPeerAuthorization(clusterId, () => state.membership, door.issuerCounts)
   const server: TestServer = await listen({
     ...serverContextOptions(identityOf(other)),
     requestCert: true,
@@ -142,8 +146,8 @@ async function scene() {
   }
 }
 
-describe("a node whose issuer was revoked", () => {
-  it("loses its connection, and may reconnect only to renew", async () => {
+describe('a node whose issuer was revoked', () => {
+  it('loses its connection, and may reconnect only to renew', async () => {
     const { first, enter, standing, evict } = await scene()
     const before = (await enter(first.identity))!
     standing.authorize(before)
@@ -179,7 +183,7 @@ describe("a node whose issuer was revoked", () => {
     expect(await enter(first.identity)).toBeNull()
   })
 
-  it("is not identified by a certificate that has its serial number but is not in the log", async () => {
+  it('is not identified by a certificate that has its serial number but is not in the log', async () => {
     const { first, enter, evict } = await scene()
     const thief = await leaf('renew', 'c'.repeat(64))
     const signer = createNodeKey()

@@ -142,7 +142,7 @@ describe.concurrent('a joining worker', () => {
   })
 })
 
-describe("the tokens of a role after a rotation", () => {
+describe('the tokens of a role after a rotation', () => {
   it('stay valid for the overlap after a rotation, and no longer', async () => {
     const old = await tokenOf('create', 'worker')
     const fresh = await tokenOf('rotate', 'worker', '--overlap', '1h')
@@ -170,7 +170,7 @@ describe('a worker that has joined', () => {
     expect(again.process.events.some(({ event }) => event === 'joined')).toBe(false)
   })
 
-  it("removes the files that it left on tmpfs when it was killed", async () => {
+  it('removes the files that it left on tmpfs when it was killed', async () => {
     const { token } = await tokenOf('create', 'worker')
     const worker = await sandbox.worker(manager, 'killed', { token })
     await manager.call('secret/create', new TextEncoder().encode('left behind'), { name: 'left-behind' })

@@ -7,7 +7,7 @@ import { createPendingKey } from '@leastwise/swarm/node'
 import { hashPublicKey } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
-import { createRecovering } from '../../../../packages/cluster/src/manager/nodes/recovering.ts'
+import { createRecoveryPort } from '../../../../packages/cluster/src/manager/nodes/recovering.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { loadRecoveryKey, saveRecoveryKey } from '../../../../packages/cluster/src/system/credentials.ts'
@@ -57,7 +57,7 @@ async function scene(sinceMs: number) {
       },
     },
   ])
-  const recovering = createRecovering({ store, issuing, now: () => now })
+  const recovering = createRecoveryPort({ store, issuing, now: () => now })
   const request = async ({ privateKey }: Pick<TestNode, 'privateKey'> = node): Promise<RecoverRequest> => {
     const fresh = await createCsr(createNodeKey())
     const challenge = recovering.challenge()

@@ -3,11 +3,15 @@ import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, nodeOf, parseNodeId } fr
 import { listTokens } from '@leastwise/tokens'
 import { describe, expect, it } from 'vitest'
 import { checkRoomForRemoval } from '../../../../packages/cluster/src/manager/nodes/temporary/departure.ts'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { absenceOf } from '../../../../packages/cluster/src/manager/state/parts/absences.ts'
-import { snapshotOf } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { applyEntry, inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { encodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { createFleetRig, idOf, joinCommands, serialOf } from '../../support/fleet-support.ts'
 
 const MINUTE_MS = 60_000
@@ -17,7 +21,7 @@ const AWAY_MS = 5 * MINUTE_MS
 
 const noteTime = (past: number): ClusterCommand => ({ part: 'absences', command: { type: 'note-time', past } })
 
-describe("the absence of a temporary node", () => {
+describe('the absence of a temporary node', () => {
   it('counts from its join if it never opens a session, and begins again after a short session', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
@@ -62,7 +66,7 @@ describe("the absence of a temporary node", () => {
     expect(isMember(node)).toBe(false)
   })
 
-  it("does not count while the node is connected to another manager, or while that manager is silent", async () => {
+  it('does not count while the node is connected to another manager, or while that manager is silent', async () => {
     const { startManager, join, run, isMember } = await createFleetRig()
     using manager = startManager()
     const [node, other] = [await join(1, AWAY_MS), idOf(99)]
@@ -85,7 +89,7 @@ describe("the absence of a temporary node", () => {
       manager.close()
       await run(DAY_MS, DAY_MS)
       expect(isMember(node)).toBe(stays)
-      const kept = inSnapshot((await snapshotOf(store.state(), 1n, 1n)).data)
+      const kept = decodeClusterSnapshot((await encodeClusterSnapshot(store.state(), 1n, 1n)).data)
       expect(kept.absences.nodes.size).toBe(Number(stays))
     }
   })
@@ -145,7 +149,7 @@ describe('the state of a cluster with temporary nodes', () => {
       expect(isNodeEvicted(evictions.set, idOf(valid), now())).toBe(true)
       expect(isSerialEvicted(evictions.set, serialOf(valid), now())).toBe(true)
       expect(evictions.size).toBeLessThanOrEqual(2 * 5 * perWave)
-      sizes.push((await snapshotOf(store.state(), 1n, 1n)).data.length)
+      sizes.push((await encodeClusterSnapshot(store.state(), 1n, 1n)).data.length)
     }
     expect(Math.max(...sizes.slice(10))).toBeLessThan(1.02 * Math.max(...sizes.slice(0, 10)))
   })
@@ -170,7 +174,7 @@ describe('the state of a cluster with temporary nodes', () => {
     const file = new URL('../../../vectors/cluster/temporary-nodes.json', import.meta.url)
     const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
     const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
-    for (const { tokens, membership, absences } of [replayed, inSnapshot(Buffer.from(stored.snapshot))]) {
+    for (const { tokens, membership, absences } of [replayed, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
       expect(listTokens(tokens, 0)).toMatchObject([{ id: idOf(7), removeAfterMs: DAY_MS }])
       expect(nodeOf(membership, idOf(1))).toMatchObject({ tokenId: idOf(7), removeAfterMs: DAY_MS })
       expect([1, 2].map((number) => absenceOf(absences, idOf(number))?.awayMs)).toEqual([HOUR_MS, undefined])
@@ -178,7 +182,7 @@ describe('the state of a cluster with temporary nodes', () => {
     }
   })
 
-  it("refuses further temporary nodes when their evictions could fill the list", () => {
+  it('refuses further temporary nodes when their evictions could fill the list', () => {
     const withSize = (size: number) => (): void => {
       checkRoomForRemoval({ evictions: { ...emptyCluster.evictions, size } })
     }
@@ -188,11 +192,11 @@ describe('the state of a cluster with temporary nodes', () => {
 
   it('takes no temporary token or node beside a manager of release 0.2', () => {
     const event = { type: 'manager-announced', nodeId: idOf(9), address: 'a:1', reads: 2 } as const
-    const mixed = evolve(emptyCluster, { part: 'managers', event })
+    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
     const terms = { id: idOf(1), role: 'worker', secretHash: 'a'.repeat(64), now: 1, ttlMs: null, maxUses: null }
     const mint = (more: object) => [{ part: 'tokens', command: { type: 'mint', ...terms, ...more } } as ClusterCommand]
-    expect(() => decide(mixed, mint({ removeAfterMs: AWAY_MS }))).toThrowCode('MANAGER_TOO_OLD')
-    expect(() => decide(mixed, joinCommands(1, 1, AWAY_MS))).toThrowCode('MANAGER_TOO_OLD')
-    expect(decide(mixed, [...mint({}), noteTime(1)]).map(({ part }) => part)).toEqual(['tokens'])
+    expect(() => decideCluster(mixed, mint({ removeAfterMs: AWAY_MS }))).toThrowCode('MANAGER_TOO_OLD')
+    expect(() => decideCluster(mixed, joinCommands(1, 1, AWAY_MS))).toThrowCode('MANAGER_TOO_OLD')
+    expect(decideCluster(mixed, [...mint({}), noteTime(1)]).map(({ part }) => part)).toEqual(['tokens'])
   })
 })

@@ -100,7 +100,7 @@ describe('a change of role', () => {
     expect(refusalCode(await manager.operate(task))).toBe('NOT_FOUND')
   })
 
-  it("can be reverted at once, which invalidates the manager certificate", async () => {
+  it('can be reverted at once, which invalidates the manager certificate', async () => {
     const before = await change('demote', 'worker')
     const old = sandbox.path('before-demote')
     expect(await answerTo(old, 'Dispatcher/Assignments')).toBe('PEER_WRONG_ROLE')
@@ -128,7 +128,7 @@ describe('a change of role', () => {
 })
 
 describe('the certificate revocation list', () => {
-  it("lists the evictions, has a unique CRL number, and is the same after a restart", async () => {
+  it('lists the evictions, has a unique CRL number, and is the same after a restart', async () => {
     const { certificates } = await evictions()
     const crl = await manager.call<CrlAnswer>('cluster/crl')
     expect(crl.entries).toBe(certificates.length)

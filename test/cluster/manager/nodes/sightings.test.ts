@@ -4,15 +4,15 @@ import { nodeOf, parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { ManagerAnnouncement } from '../../../../packages/cluster/src/contract/events.ts'
-import { loadSightings } from '../../../../packages/cluster/src/manager/nodes/keep-sightings.ts'
+import { loadLastSeenRecords } from '../../../../packages/cluster/src/manager/nodes/keep-sightings.ts'
 import {
-  openSightings,
-  sealSightings,
-  sightingsFileAt,
+  decryptLastSeenRecords,
+  encryptLastSeenRecords,
+  openLastSeenFile,
 } from '../../../../packages/cluster/src/manager/nodes/sightings-file.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -26,13 +26,13 @@ const SIGHTINGS = [{ nodeId: WORKER, host: 'db-1', heardAt: 1_795_262_400_000 }]
 async function setUp(stored: Uint8Array | null = null) {
   const clock = manualClock()
   const store = await openStore(memoryLog())
-  const { orders, identity, nodeId: self } = await newCluster(clock.now())
+  const { orders, identity, nodeId: self } = await createNewCluster(clock.now())
   const admission = { nodeId: WORKER, role: 'worker', csr: 'csr', publicKeyHash: WORKER, now: clock.now() } as const
   await store.commit(() => [...orders, { part: 'membership', command: { type: 'admit', ...admission } }])
   const disk = { bytes: stored, writes: 0, isFull: false, privateKey: KEY }
   const announced: ManagerAnnouncement[] = []
-  const presence = createPresenceBoard(clock.now, (id) => nodeOf(store.state().membership, id) !== null)
-  const keeper = await loadSightings({
+  const presence = createPresenceTracker(clock.now, (id) => nodeOf(store.state().membership, id) !== null)
+  const keeper = await loadLastSeenRecords({
     ...{ nodeId: self, store, presence, now: clock.now, sleep: clock.sleep },
     announce: (announcement) => announced.push(announcement),
     keys: { identity: () => ({ ...identity, privateKey: disk.privateKey }) },
@@ -52,11 +52,11 @@ async function setUp(stored: Uint8Array | null = null) {
     await running
   }
   onTestFinished(close)
-  const onDisk = (key = KEY) => openSightings(disk.bytes ?? new Uint8Array(0), key)
+  const onDisk = (key = KEY) => decryptLastSeenRecords(disk.bytes ?? new Uint8Array(0), key)
   return { clock, store, presence, keeper, disk, announced, identity, onDisk, close }
 }
 
-describe("the host names and last-heard times that a manager stores", () => {
+describe('the host names and last-heard times that a manager stores', () => {
   it('are saved within a second of a change, once a minute while a node is connected, and at the end', async () => {
     const { clock, presence, disk, onDisk, close } = await setUp()
     await clock.advance(120_000)
@@ -82,9 +82,9 @@ describe("the host names and last-heard times that a manager stores", () => {
     expect(disk.writes).toBeLessThanOrEqual(5)
   })
 
-  it("are loaded at a start, only for members, and without a connection state", async () => {
+  it('are loaded at a start, only for members, and without a connection state', async () => {
     const stranger = { nodeId: nodeId(2), host: 'gone', heardAt: 5 }
-    const { clock, presence, disk, onDisk } = await setUp(sealSightings([...SIGHTINGS, stranger], [KEY]))
+    const { clock, presence, disk, onDisk } = await setUp(encryptLastSeenRecords([...SIGHTINGS, stranger], [KEY]))
     expect([{ nodeId: WORKER, ...presence.seen(WORKER) }]).toEqual(SIGHTINGS)
     expect(presence.get(WORKER)).toBeUndefined()
     expect(presence.seen(stranger.nodeId)).toEqual({ host: null, heardAt: null })
@@ -92,8 +92,8 @@ describe("the host names and last-heard times that a manager stores", () => {
     expect([onDisk(), disk.writes]).toEqual([SIGHTINGS, 1])
   })
 
-  it("drop a removed node, also if another manager still reports it", async () => {
-    const { clock, store, presence, disk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
+  it('drop a removed node, also if another manager still reports it', async () => {
+    const { clock, store, presence, disk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     presence.elsewhere('other', { nodes: [WORKER], hosts: ['db-1'] })
     await store.commit((state) => evictionCommands(state, WORKER, 'gone', clock.now()))
     presence.forget(WORKER)
@@ -103,7 +103,7 @@ describe("the host names and last-heard times that a manager stores", () => {
   })
 
   it('open with both node keys while the key is replaced, and then only with the new one', async () => {
-    const { keeper, disk, identity, onDisk } = await setUp(sealSightings(SIGHTINGS, [KEY]))
+    const { keeper, disk, identity, onDisk } = await setUp(encryptLastSeenRecords(SIGHTINGS, [KEY]))
     await keeper.save({ ...identity, privateKey: NEXT_KEY })
     await keeper.save()
     expect([onDisk(KEY), onDisk(NEXT_KEY)]).toEqual([SIGHTINGS, SIGHTINGS])
@@ -124,25 +124,25 @@ describe("the host names and last-heard times that a manager stores", () => {
   })
 })
 
-describe("the file of host names and last-heard times", () => {
-  it("shows no host name in clear text, and is ignored if it is truncated or changed", () => {
-    const bytes = sealSightings(SIGHTINGS, [KEY])
+describe('the file of host names and last-heard times', () => {
+  it('shows no host name in clear text, and is ignored if it is truncated or changed', () => {
+    const bytes = encryptLastSeenRecords(SIGHTINGS, [KEY])
     expect(Buffer.from(bytes).toString()).not.toMatch(new RegExp(`db-1|${WORKER}`))
     for (const [at, byte] of bytes.entries()) {
-      expect(openSightings(bytes.subarray(0, at), KEY)).toEqual([])
-      expect(openSightings(bytes.with(at, byte ^ (1 << (at % 8))), KEY)).toEqual([])
+      expect(decryptLastSeenRecords(bytes.subarray(0, at), KEY)).toEqual([])
+      expect(decryptLastSeenRecords(bytes.with(at, byte ^ (1 << (at % 8))), KEY)).toEqual([])
     }
   })
 
   it('opens as release 0.3 wrote it', () => {
     const bytes = readFileSync(join(import.meta.dirname, '../../../vectors/cluster/sightings-v1'))
-    expect(openSightings(bytes, KEY)).toEqual(SIGHTINGS)
+    expect(decryptLastSeenRecords(bytes, KEY)).toEqual(SIGHTINGS)
   })
 
-  it("has mode 0600, and replaces a temporary file that a crash has left", async () => {
+  it('has mode 0600, and replaces a temporary file that a crash has left', async () => {
     const directory = tempDir()
     const path = join(directory, 'sightings')
-    const file = sightingsFileAt(path)
+    const file = openLastSeenFile(path)
     expect(await file.read()).toBeNull()
     writeFileSync(`${path}.new`, 'unfinished')
     await file.write(KEY)

@@ -3,9 +3,9 @@ import { memoryLog } from '@leastwise/raftlog'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { createStanding } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
+import { createPeerAuthorization } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
 import { watchMembership } from '../../../../packages/cluster/src/manager/nodes/watch-membership.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
@@ -14,7 +14,7 @@ async function start() {
   const clock = manualClock(Date.now())
   const now = clock.now()
   const store = await openStore(memoryLog())
-  const { orders } = await newCluster(now)
+  const { orders } = await createNewCluster(now)
   await store.commit(() => orders)
   const members = () => store.state().membership
   const commit = async (command: MembershipCommand): Promise<void> => {
@@ -22,7 +22,7 @@ async function start() {
     await clock.advance(0)
   }
   const clusterId = parseClusterId(createId(systemRandom))
-  const standing = createStanding(clusterId, members)
+  const standing = createPeerAuthorization(clusterId, members)
   const open = new Set<PeerIdentity>()
   const recheck = (): number => {
     for (const peer of open)

@@ -29,7 +29,7 @@ async function fleet(bed: Testbed, more: Partial<NewToken> = {}) {
 }
 
 describe('a token', () => {
-  it("without limits is listed as unlimited, works after two years, and appears in the records of its nodes", async () => {
+  it('without limits is listed as unlimited, works after two years, and appears in the records of its nodes', async () => {
     await using bed = createTestbed()
     const { manager, made, open } = await fleet(bed)
     const terms = { id: made.id, expiresAt: null, maxUses: null, removeAfterMs: AWAY_MS }
@@ -43,7 +43,7 @@ describe('a token', () => {
     expect(manager.nodes.list({ role: 'worker' }).filter((one) => 'removeAfterMs' in one)).toHaveLength(1)
   })
 
-  it("is refused for temporary managers or a time out of range, and its nodes cannot be promoted", async () => {
+  it('is refused for temporary managers or a time out of range, and its nodes cannot be promoted', async () => {
     await using bed = createTestbed()
     const { manager, open } = await fleet(bed)
     await expect(manager.tokens.create({ role: 'manager', removeAfterMs: AWAY_MS })).rejects.toThrowCode('USAGE')

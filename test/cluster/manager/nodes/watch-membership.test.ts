@@ -5,7 +5,7 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { watchMembership } from '../../../../packages/cluster/src/manager/nodes/watch-membership.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId } from '../../support/cluster-support.ts'
 
@@ -13,7 +13,7 @@ it('a manager checks its connections again when a member is removed, and stops w
   const now = Date.now()
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db')])
-  const { orders } = await newCluster(now)
+  const { orders } = await createNewCluster(now)
   await store.commit(() => orders)
   const admitted = async (role: 'manager' | 'worker') => {
     const nodeId = parseNodeId(createId(systemRandom))

@@ -1,13 +1,17 @@
 import { expect, it } from 'vitest'
 import { stepsAfterTheft } from '../../../../packages/cluster/src/manager/operations/reach/blast-radius.ts'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const START = Date.UTC(2026, 11, 1)
 const END = START + 20
 const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
-  decide(state, orders).reduce(evolve, state)
+  decideCluster(state, orders).reduce(evolveCluster, state)
 const update = (text: string, now: number): ClusterCommand => ({
   part: 'secrets',
   command: { type: 'update', id: 's1', value: Buffer.from(text), now },

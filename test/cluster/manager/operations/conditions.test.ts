@@ -4,31 +4,31 @@ import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterError } from '../../../../packages/cluster/src/errors.ts'
 import { createConditionBoard } from '../../../../packages/cluster/src/manager/operations/health/condition-board.ts'
-import { heldBackTasks } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
-import type { Engine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
+import { heldBackTaskConditions } from '../../../../packages/cluster/src/manager/operations/health/find-conditions.ts'
+import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import type { StaleSecret } from '../../../../packages/cluster/src/manager/secrets/sources/staleness.ts'
-import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 /** A manager with the secret db, and the events that it announces by itself. */
-async function scene(kind: Engine['kind'] = 'file') {
+async function scene(kind: LogEngine['kind'] = 'file') {
   const stop = new AbortController()
   onTestFinished(() => {
     stop.abort()
   })
   const [clock, store] = [manualClock(), await openStore(memoryLog())]
-  const cluster = await newCluster(clock.now())
+  const cluster = await createNewCluster(clock.now())
   await store.commit(() => [...cluster.orders, createSecretWithId('s1', 'db')])
-  const presence = createPresenceBoard(clock.now)
+  const presence = createPresenceTracker(clock.now)
   const outer = { stale: [] as readonly StaleSecret[], upToDate: store.upToDate }
   const events: object[] = []
   const board = createConditionBoard({
-    ...{ ...clock, nodeId: cluster.nodeId, presence, engine: { kind } as Engine },
+    ...{ ...clock, nodeId: cluster.nodeId, presence, engine: { kind } as LogEngine },
     store: {
       ...store,
       upToDate: async () => {
@@ -64,7 +64,7 @@ async function scene(kind: Engine['kind'] = 'file') {
 
 const db = { secretId: 's1', secret: 'db' }
 
-describe("a condition causes one event when it begins and one when it ends", () => {
+describe('a condition causes one event when it begins and one when it ends', () => {
   it('for a secret whose value expires', async () => {
     const { clock, news, update } = await scene()
     await update(2, { expiresAt: clock.now() + 60_000 })
@@ -91,7 +91,12 @@ describe("a condition causes one event when it begins and one when it ends", () 
     await store.commit(() => runTask('t1', 's1'))
     const report = async (state: SecretReport['state'], version: number) =>
       await store.commit((now) =>
-        reportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }], 1),
+        secretReportCommands(
+          now,
+          nodeId(1),
+          [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason: 'unfit' }],
+          1,
+        ),
       )
     const subject = { kind: 'task-held-back', ...db, taskId: 't1' }
     await update(2)
@@ -99,7 +104,7 @@ describe("a condition causes one event when it begins and one when it ends", () 
     expect(await news()).toEqual([
       { event: 'condition-began', ...subject, version: 2, nodeId: nodeId(1), reason: 'unfit' },
     ])
-    expect(heldBackTasks(inSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
+    expect(heldBackTaskConditions(decodeClusterSnapshot((await store.snapshot(0n)).data))).toMatchObject([subject])
     await report('held', 2)
     expect(await news()).toEqual([{ event: 'condition-ended', ...subject }])
     await update(3)
@@ -128,7 +133,7 @@ describe("a condition causes one event when it begins and one when it ends", () 
     ])
   })
 
-  it("for a shared log that refuses requests or does not answer", async () => {
+  it('for a shared log that refuses requests or does not answer', async () => {
     const { store, outer, news } = await scene('etcd')
     outer.upToDate = async () => {
       await Promise.reject(new ClusterError('LOCKED', 'refused'))

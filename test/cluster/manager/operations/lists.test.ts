@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest'
 import type { ListPage } from '../../../../packages/cluster/src/contract/answers.ts'
 import { listNodes } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
 import { decodeRequest } from '../../../../packages/cluster/src/contract/wire-form.ts'
-import { answerList, type Listing, placeInTime } from '../../../../packages/cluster/src/manager/operations/lists.ts'
+import {
+  answerListRequest,
+  type ListDefinition,
+  timeSortKey,
+} from '../../../../packages/cluster/src/manager/operations/lists.ts'
 
 interface Item {
   readonly id: string
@@ -12,9 +16,9 @@ interface Item {
 }
 const MIB = 1024 * 1024
 
-const listOf = (items: readonly Item[]): Listing<Item, Item> => ({
+const listOf = (items: readonly Item[]): ListDefinition<Item, Item> => ({
   items,
-  keyOf: ({ at, id }) => placeInTime(at, id),
+  keyOf: ({ at, id }) => timeSortKey(at, id),
   answerOf: (item) => item,
   filters: { id: ({ id }, value) => id === value, early: ({ at }, value) => at < Number(value) },
 })
@@ -23,16 +27,16 @@ const sorted = (items: readonly Item[]): readonly Item[] =>
 const itemOf = (id: string, at: number, size = 1): Item => ({ id, at, text: 'x'.repeat(size) })
 
 describe('a list for an operator', () => {
-  it("comes in pages of about 4 MiB, which together are the whole list", () => {
+  it('comes in pages of about 4 MiB, which together are the whole list', () => {
     const items = Array.from({ length: 30 }, (_, at) => itemOf(`i${at}`, at % 7, MIB))
     const pages: ListPage<Item>[] = []
     for (let after: string | null = ''; after !== null; after = pages.at(-1)?.next ?? null)
-      pages.push(answerList({ after }, listOf(items)) as ListPage<Item>)
+      pages.push(answerListRequest({ after }, listOf(items)) as ListPage<Item>)
     expect(pages.map((page) => page.items.length)).toEqual([4, 4, 4, 4, 4, 4, 4, 2])
     expect(pages.flatMap((page) => page.items)).toEqual(sorted(items))
   })
 
-  it("neither misses nor repeats an item while other items are added and removed", () => {
+  it('neither misses nor repeats an item while other items are added and removed', () => {
     const entry = fc.tuple(fc.nat(300), fc.nat(9)).map(([id, at]) => itemOf(`i${id}`, at, MIB))
     const items = fc.uniqueArray(entry, { maxLength: 12, selector: ({ id }) => id })
     fc.assert(
@@ -42,7 +46,7 @@ describe('a list for an operator', () => {
         let turn = 0
         for (let after: string | null = ''; after !== null; turn += 1) {
           const now = turn % 2 === 0 ? stay : [...stay, ...passing]
-          const page = answerList({ after }, listOf(now)) as ListPage<Item>
+          const page = answerListRequest({ after }, listOf(now)) as ListPage<Item>
           seen.push(...page.items.map(({ id }) => id))
           after = page.next
         }
@@ -55,13 +59,13 @@ describe('a list for an operator', () => {
 
   it('comes whole if the request asks for no page, as commands of release 0.1 do', () => {
     const items = [itemOf('b', 2, 5 * MIB), itemOf('a', 1, 5 * MIB)]
-    expect(answerList({}, listOf(items))).toEqual(sorted(items))
+    expect(answerListRequest({}, listOf(items))).toEqual(sorted(items))
   })
 
   it('has the items that match any value of a filter, and all filters', () => {
     const items = [itemOf('a', 1), itemOf('b', 2), itemOf('c', 3)]
     const idsFor = (...filters: readonly string[]): readonly string[] =>
-      (answerList({ filters }, listOf(items)) as readonly Item[]).map(({ id }) => id)
+      (answerListRequest({ filters }, listOf(items)) as readonly Item[]).map(({ id }) => id)
     expect(idsFor('id=a', 'id=c')).toEqual(['a', 'c'])
     expect(idsFor('id=a', 'id=c', 'early=3')).toEqual(['a'])
     expect(idsFor('id=')).toEqual([])
@@ -75,6 +79,6 @@ describe('a list for an operator', () => {
     ['a place that is no string', { after: 7 }],
   ])('is refused for %s', (_what, body) => {
     const request = { query: new URLSearchParams(), bytes: Buffer.from(JSON.stringify(body)), isLocal: true }
-    expect(() => answerList(decodeRequest(listNodes, request), listOf([]))).toThrowCode('USAGE')
+    expect(() => answerListRequest(decodeRequest(listNodes, request), listOf([]))).toThrowCode('USAGE')
   })
 })

@@ -32,7 +32,7 @@ describe('the access to secrets', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it("is explained for a secret: the managers, the tasks, and the workers that could get it", async () => {
+  it('is explained for a secret: the managers, the tasks, and the workers that could get it', async () => {
     await using inner = await joined('inner', 'inner')
     await using outer = await joined('outer', 'outer')
     const create = { zone: 'inner', service: 'billing', spec: 'wait', secrets: { key: 'card-key' } }

@@ -57,7 +57,7 @@ it('a replaced secret keeps each limit that is not given again, and the command 
   expect(manager.secrets.inspect('db')).toMatchObject({ sizeBytes: 5, zones: ['us'], services: ['shop'] })
 })
 
-it("a backup does not contain a former value that an update has just dropped", async () => {
+it('a backup does not contain a former value that an update has just dropped', async () => {
   await using here = await scene()
   const { manager, run, directory } = here
   await manager.autolock.on({ unlockKey: createUnlockKey() })

@@ -1,15 +1,15 @@
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
-import { dropEntries } from '../../../../packages/cluster/src/manager/log/etcd/drop-entries.ts'
+import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import { replaceEntriesWithSnapshot } from '../../../../packages/cluster/src/manager/log/etcd/drop-entries.ts'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { dispatch } from '../../../../packages/cluster/src/manager/operations/dispatch.ts'
+import { createDispatcher } from '../../../../packages/cluster/src/manager/operations/dispatch.ts'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
-import type { Engine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
+import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { createEraser, ERASE_AFTER_MS } from '../../../../packages/cluster/src/manager/secrets/eraser.ts'
-import { createOutside } from '../../../../packages/cluster/src/manager/secrets/sources/outside.ts'
+import { createExternalSources } from '../../../../packages/cluster/src/manager/secrets/sources/outside.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
@@ -31,11 +31,11 @@ function stopping(): AbortSignal {
 
 /** The operations on secrets of a manager that has just opened the log. */
 async function start(log: SealedLog = memoryLog()) {
-  const [store, clock, real] = [await openStore(log), manualClock(), fileEngine(log, {} as ManagerKeys)]
+  const [store, clock, real] = [await openStore(log), manualClock(), createFileEngine(log, {} as ManagerKeys)]
   const seen = { erasures: 0, isFull: false, events: [] as string[] }
   let spentMs = 0
   const now = (): number => clock.now() + spentMs
-  const engine: Engine = {
+  const engine: LogEngine = {
     ...real,
     erase: async (options) => {
       if (seen.isFull) throw Object.assign(new Error('full'), { code: 'DISK_FULL' })
@@ -46,9 +46,9 @@ async function start(log: SealedLog = memoryLog()) {
   }
   const eraser = createEraser({ store, engine, ...clock, now, announce: ({ event }) => void seen.events.push(event) })
   eraser.run(stopping()).catch(() => undefined)
-  const outside = createOutside({}, { store, ...clock, announce: () => undefined }, stopping())
+  const outside = createExternalSources({}, { store, ...clock, announce: () => undefined }, stopping())
   const handlers = secretOperations({ store, eraser, outside, now: clock.now } as unknown as OperationContext)
-  const { find } = dispatch(handlers, () => Promise.resolve())
+  const { find } = createDispatcher(handlers, () => Promise.resolve())
   const write = async (path: string, value: string, query: Record<string, string>) =>
     await find(path)!({ query: new URLSearchParams(query), bytes: Uint8Array.from(Buffer.from(value)), isLocal: true })
   const remove = async (secret: string) => await write('secret/rm', JSON.stringify({ secret }), {})
@@ -56,7 +56,7 @@ async function start(log: SealedLog = memoryLog()) {
 }
 
 describe('a dropped value of a secret', () => {
-  it("is erased from the log before rm, create --replace or update --keep answers", async () => {
+  it('is erased from the log before rm, create --replace or update --keep answers', async () => {
     const { log, write, remove } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     expect(await holds(log, 'first-value')).toBe(true)
@@ -68,7 +68,7 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'third-value')).toBe(false)
   })
 
-  it("is erased from the log in the background when an update drops it", async () => {
+  it('is erased from the log in the background when an update drops it', async () => {
     const { log, clock, seen, write } = await start()
     await write('secret/create', 'first-value', { name: 'db' })
     for (const value of ['b', 'c', 'd', 'e']) await write('secret/update', value, { secret: 'db' })
@@ -76,15 +76,18 @@ describe('a dropped value of a secret', () => {
     expect([await holds(log, 'first-value'), seen.erasures]).toEqual([false, 1])
   })
 
-  it.each(['time', 'flush', 'close'] as const)("is erased together with others in a long series, at the latest by %s", async (by) => {
-    const { log, store, clock, eraser, seen, remove } = await start()
-    const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)
-    await store.commit(() => names.map((name, at) => createSecretWithId(`s${at}`, name)))
-    for (const name of names) await remove(name)
-    expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([true, 5])
-    await (by === 'time' ? clock.advance(2 * ERASE_AFTER_MS) : eraser[by]())
-    expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([false, 6])
-  })
+  it.each(['time', 'flush', 'close'] as const)(
+    'is erased together with others in a long series, at the latest by %s',
+    async (by) => {
+      const { log, store, clock, eraser, seen, remove } = await start()
+      const names = Array.from({ length: 20 }, (_, at) => `value-number-${at}`)
+      await store.commit(() => names.map((name, at) => createSecretWithId(`s${at}`, name)))
+      for (const name of names) await remove(name)
+      expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([true, 5])
+      await (by === 'time' ? clock.advance(2 * ERASE_AFTER_MS) : eraser[by]())
+      expect([await holds(log, 'value-number-19'), seen.erasures]).toEqual([false, 6])
+    },
+  )
 
   it('is reported while it cannot be erased, and is erased later', async () => {
     const { log, clock, seen, write, remove } = await start()
@@ -108,7 +111,7 @@ describe('a dropped value of a secret', () => {
     expect(await holds(log, 'first-value')).toBe(false)
   })
 
-  it("is erased from a shared log, even when two managers erase at once", async () => {
+  it('is erased from a shared log, even when two managers erase at once', async () => {
     const [cluster, signal] = [testCluster(), stopping()]
     const first = await cluster.create('a')
     const managers = await Promise.all(
@@ -125,7 +128,7 @@ describe('a dropped value of a secret', () => {
     await Promise.all(
       managers.map(async ({ log, store }, at) => {
         await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id: `s${at}` } }])
-        await dropEntries(log, store.snapshot, signal)
+        await replaceEntriesWithSnapshot(log, store.snapshot, signal)
       }),
     )
     await first.refresh()

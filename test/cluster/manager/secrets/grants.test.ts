@@ -97,7 +97,7 @@ describe('grants to zones and nodes', () => {
     await manager.secrets.remove('smtp')
   })
 
-  it("cannot exceed the zones and services of the secret, and name exactly one zone or node", async () => {
+  it('cannot exceed the zones and services of the secret, and name exactly one zone or node', async () => {
     const { manager, join } = await cluster()
     const node = await join('a')
     await manager.secrets.create({ name: 'zoned', value: 'x', zone: 'web' })
@@ -120,7 +120,7 @@ describe('grants to zones and nodes', () => {
     await manager.secrets.grant('zoned', { zone: 'web' })
   })
 
-  it("refuse an expired value to a new reader, while a current reader keeps it", async () => {
+  it('refuse an expired value to a new reader, while a current reader keeps it', async () => {
     const { testbed, manager, join } = await cluster()
     const [early, late] = [await join('a'), await join('b')]
     await manager.secrets.update('smtp', 'value two', { expiresInMs: 60_000 })
@@ -200,7 +200,7 @@ describe('a node that reads a granted secret', () => {
     })
   })
 
-  it("ends a watch when its signal fires or the node closes, and then holds no value", async () => {
+  it('ends a watch when its signal fires or the node closes, and then holds no value', async () => {
     const { join, receiptsOf } = await cluster()
     const node = await join('a')
     const stop = new AbortController()
@@ -243,7 +243,7 @@ describe('a node that reads a granted secret', () => {
     await expect(drive(values.next())).rejects.toMatchObject({ code: 'SECRET_NOT_GRANTED' })
   })
 
-  it("does not give the secret to its tasks", async () => {
+  it('does not give the secret to its tasks', async () => {
     const { manager, join, events } = await cluster()
     const node = await join('a')
     await read(node)

@@ -2,21 +2,28 @@ import { parseNodeId, parseZone } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import type { AssignmentSet } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { READER_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
-import { answerRequest, endEarlierReaders } from '../../../../packages/cluster/src/manager/secrets/node-readers.ts'
-import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
-import { assignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import { decide, evolve, historyOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { READER_ID_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
+import {
+  answerSecretRequest,
+  endEarlierReaders,
+} from '../../../../packages/cluster/src/manager/secrets/node-readers.ts'
+import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
+import {
+  decideCluster,
+  evolveCluster,
+  snapshotEventsOf,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { readersOf } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
-import { openStore, snapshotOf } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { activeReadersOf } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
+import { encodeClusterSnapshot, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId } from '../../support/cluster-support.ts'
 
 const NOW = 1_800_000_000_000
-const READER = `${READER_PREFIX}one`
+const READER = `${READER_ID_PREFIX}one`
 const ZONE = { zone: parseZone('agents') }
 const GRANT: ClusterCommand = { part: 'grants', command: { type: 'secret-granted', secretId: 's1', to: ZONE } }
 const REVOKE: ClusterCommand = {
@@ -34,16 +41,16 @@ async function zoneOf(count: number) {
   })
   await store.commit(() => [createSecretWithId('s1', 'db'), GRANT, ...ids.map(admit)])
   const parts = { store, now: () => NOW }
-  const ask = async (id: string, names = ['db']) => await answerRequest(parts, id, { readerId: READER, names })
+  const ask = async (id: string, names = ['db']) => await answerSecretRequest(parts, id, { readerId: READER, names })
   const firstSet = async (id: string): Promise<AssignmentSet['changes']> => {
-    for await (const { changes } of assignmentSets(store, id)) return changes
+    for await (const { changes } of followAssignmentSets(store, id)) return changes
     throw new Error('the stream has ended')
   }
   return { store, parts, ids, ask, firstSet }
 }
 
 describe('the readers of a granted secret', () => {
-  it("are the only nodes that get its value, until another process opens the same node", async () => {
+  it('are the only nodes that get its value, until another process opens the same node', async () => {
     const { parts, ask, firstSet } = await zoneOf(2)
     expect(await ask(nodeId(1), ['db', 'missing', 'no name'])).toEqual(['', 'SECRET_NOT_GRANTED', 'SECRET_NOT_GRANTED'])
     expect(await ask(nodeId(3))).toEqual(['SECRET_NOT_GRANTED'])
@@ -60,9 +67,9 @@ describe('the readers of a granted secret', () => {
     await ask(nodeId(1))
     const id = `${READER}.s1`
     const report = { taskId: id, secretId: id, version: 1, state: 'taken', at: 1, reason: '' } as const
-    expect(reportCommands(store.state(), nodeId(2), [report], NOW)).toEqual([])
-    expect(reportCommands(store.state(), nodeId(1), [{ ...report, version: 2 }], NOW)).toEqual([])
-    expect(reportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
+    expect(secretReportCommands(store.state(), nodeId(2), [report], NOW)).toEqual([])
+    expect(secretReportCommands(store.state(), nodeId(1), [{ ...report, version: 2 }], NOW)).toEqual([])
+    expect(secretReportCommands(store.state(), nodeId(1), [report, report], NOW)).toHaveLength(2)
   })
 
   it('are kept by a snapshot, count against the stored size, and leave nothing behind', async () => {
@@ -70,12 +77,12 @@ describe('the readers of a granted secret', () => {
     const before = store.state().storedBytes
     await Promise.all([ask(nodeId(1)), ask(nodeId(2))])
     const state = store.state()
-    const stored = [...historyOf(state)].filter(({ part }) => part === 'grants')
-    expect(state.storedBytes - before).toBeGreaterThan(encodePlain(stored).length)
-    const restored = inSnapshot((await snapshotOf(state, 1n, 1n)).data)
+    const stored = [...snapshotEventsOf(state)].filter(({ part }) => part === 'grants')
+    expect(state.storedBytes - before).toBeGreaterThan(encodePlainData(stored).length)
+    const restored = decodeClusterSnapshot((await encodeClusterSnapshot(state, 1n, 1n)).data)
     expect([restored.grants, restored.storedBytes]).toEqual([state.grants, state.storedBytes])
     await store.commit((latest) => evictionCommands(latest, nodeId(1), 'removed', NOW))
-    expect(readersOf(store.state().grants, 's1')).toMatchObject([{ nodeId: nodeId(2) }])
+    expect(activeReadersOf(store.state().grants, 's1')).toMatchObject([{ nodeId: nodeId(2) }])
     const { grants, storedBytes } = await store.commit(() => [
       REVOKE,
       { part: 'secrets', command: { type: 'remove', id: 's1' } },
@@ -85,20 +92,20 @@ describe('the readers of a granted secret', () => {
     ])
   })
 
-  it("lose the secret by a single log event, even in a zone of 2,000 nodes", async () => {
+  it('lose the secret by a single log event, even in a zone of 2,000 nodes', async () => {
     const { store, ids, ask } = await zoneOf(2000)
     await Promise.all(ids.map(async (id) => await ask(id)))
-    expect(readersOf(store.state().grants, 's1')).toHaveLength(2000)
-    const events = decide(store.state(), [REVOKE])
-    expect(encodePlain(events).length).toBeLessThan(200)
-    expect(readersOf(events.reduce(evolve, store.state()).grants, 's1')).toEqual([])
+    expect(activeReadersOf(store.state().grants, 's1')).toHaveLength(2000)
+    const events = decideCluster(store.state(), [REVOKE])
+    expect(encodePlainData(events).length).toBeLessThan(200)
+    expect(activeReadersOf(events.reduce(evolveCluster, store.state()).grants, 's1')).toEqual([])
   })
 
   it('get no grant beside an older manager, which cannot block a revocation', async () => {
     const { store } = await zoneOf(1)
     const event = { type: 'manager-announced', nodeId: nodeId(9), address: 'old:4242', reads: 2 } as const
-    const mixed = evolve(store.state(), { part: 'managers', event })
-    const revoked = decide(mixed, [REVOKE]).reduce(evolve, mixed)
-    expect(() => decide(revoked, [GRANT])).toThrowCode('MANAGER_TOO_OLD')
+    const mixed = evolveCluster(store.state(), { part: 'managers', event })
+    const revoked = decideCluster(mixed, [REVOKE]).reduce(evolveCluster, mixed)
+    expect(() => decideCluster(revoked, [GRANT])).toThrowCode('MANAGER_TOO_OLD')
   })
 })

@@ -1,36 +1,39 @@
 import type { SecretReport } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { checkReceipts, signedReceipts } from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
-import { reportCommands, singleReports } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { checkReceipts, signedReceiptLines } from '../../../../packages/cluster/src/manager/secrets/receipts-file.ts'
 import {
-  decide,
+  expandAllSecretsReports,
+  secretReportCommands,
+} from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import {
+  decideCluster,
   emptyCluster,
-  evolve,
-  historyOf,
+  evolveCluster,
+  snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { eventsIn } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
+import { decodeEvents } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
 import {
+  listStoredReceipts,
   MAX_RECEIPTS,
-  receiptBook,
-  receiptsIn,
+  receiptsPart,
 } from '../../../../packages/cluster/src/manager/state/parts/receipt-book.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const NODE = nodeId(1)
 const after = (state: ClusterState, ...orders: readonly ClusterCommand[]): ClusterState =>
-  decide(state, orders).reduce(evolve, state)
+  decideCluster(state, orders).reduce(evolveCluster, state)
 const reportOf = (state: SecretReport['state'], more: Partial<SecretReport> = {}): SecretReport => ({
   ...{ taskId: 't1', secretId: 's1', version: 1, state, at: 5, reason: '' },
   ...more,
 })
 const told = (state: ClusterState, reports: readonly SecretReport[], node = NODE): ClusterState =>
-  after(state, ...reportCommands(state, node, reports, 9))
+  after(state, ...secretReportCommands(state, node, reports, 9))
 const linesOf = ({ receipts }: ClusterState) =>
-  [...receiptsIn(receipts)].map(({ state, taskId = '-', version }) => `${state} ${taskId} ${version}`)
+  [...listStoredReceipts(receipts)].map(({ state, taskId = '-', version }) => `${state} ${taskId} ${version}`)
 
 const running = after(emptyCluster, createSecretWithId('s1', 'db'), ...runTask('t1', 's1', NODE))
 
@@ -41,7 +44,7 @@ describe('the receipts of secrets', () => {
     expect(linesOf(held)).toEqual(['granted t1 1', 'held t1 1', 'taken t1 1'])
     const wiped = told(held, [reportOf('wiped'), ...steps, reportOf('wiped')])
     expect(linesOf(wiped)).toEqual(['granted t1 1', 'held t1 1', 'taken t1 1', 'wiped t1 1'])
-    expect([...receiptsIn(wiped.receipts)][1]).toEqual({
+    expect([...listStoredReceipts(wiped.receipts)][1]).toEqual({
       ...{ number: 2, at: 9, state: 'held', secretId: 's1', secret: 'x', version: 1 },
       ...{ taskId: 't1', nodeId: NODE, nodeAt: 5 },
     })
@@ -57,7 +60,7 @@ describe('the receipts of secrets', () => {
     for (const state of others) expect(linesOf(state)).toEqual(['granted t1 1'])
   })
 
-  it("accept only reports of wiped versions for a removed task", () => {
+  it('accept only reports of wiped versions for a removed task', () => {
     const removed = after(told(running, [reportOf('held')]), {
       part: 'tasks',
       command: { type: 'remove', id: 't1' },
@@ -75,13 +78,13 @@ describe('the receipts of secrets', () => {
   it("mark every version of a task as wiped when the next worker reports that, also after the task's removal", () => {
     const held = told(running, [reportOf('held'), reportOf('held', { secretId: 's1.t1' })])
     for (const state of [held, after(held, { part: 'tasks', command: { type: 'remove', id: 't1' } })]) {
-      const reports = singleReports(state, [reportOf('wiped', { secretId: 'all' })])
+      const reports = expandAllSecretsReports(state, [reportOf('wiped', { secretId: 'all' })])
       expect(linesOf(told(state, reports)).slice(3)).toEqual(['wiped t1 1', 'wiped t1 1'])
       expect(linesOf(told(state, reports, nodeId(2)))).toHaveLength(3)
     }
   })
 
-  it("record each new version for every task that has the secret", () => {
+  it('record each new version for every task that has the secret', () => {
     const update = { type: 'update', id: 's1', value: new Uint8Array([9]), now: 8 } as const
     const updated = after(told(running, [reportOf('held'), reportOf('taken')]), { part: 'secrets', command: update })
     const two = { version: 2 }
@@ -90,10 +93,10 @@ describe('the receipts of secrets', () => {
     // What was given up once does not come back, and there is no third version.
     expect(linesOf(told(taken, [reportOf('held'), reportOf('held', { version: 3 })]))).toHaveLength(7)
     const own = told(taken, [reportOf('held', { secretId: 's1.t1' })])
-    expect([...receiptsIn(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
+    expect([...listStoredReceipts(own.receipts)].at(-1)).toMatchObject({ secretId: 's1', version: 1, pinned: true })
   })
 
-  it("cannot be flooded by one node", () => {
+  it('cannot be flooded by one node', () => {
     const report = fc.record({
       taskId: fc.constantFrom('t1', 't2', 't3'),
       secretId: fc.constantFrom('s1', 's1.t1', 's1.t2', 's2'),
@@ -107,7 +110,7 @@ describe('the receipts of secrets', () => {
         const state = told(after(running, ...runTask('t2', 's1', NODE)), reports)
         // Two tasks that have one version, pinned or not, and four things to say of each.
         expect(state.receipts.next - 1).toBeLessThanOrEqual(2 + 2 * 2 * 4)
-        const restored = eventsIn(encodePlain([...historyOf(state)])).reduce(evolve, emptyCluster)
+        const restored = decodeEvents(encodePlainData([...snapshotEventsOf(state)])).reduce(evolveCluster, emptyCluster)
         expect(restored.receipts).toEqual(state.receipts)
       }),
       { numRuns: 40 },
@@ -116,10 +119,10 @@ describe('the receipts of secrets', () => {
 })
 
 describe('a file of receipts', async () => {
-  const { clusterId, identity, nodeId: managerId } = await newCluster(Date.now())
+  const { clusterId, identity, nodeId: managerId } = await createNewCluster(Date.now())
   const signer = { clusterId, identity, now: Date.now() }
   const fileOf = ({ receipts }: Pick<ClusterState, 'receipts'>): string =>
-    [...signedReceipts(receipts, signer)].map((line) => `${JSON.stringify(line)}\n`).join('')
+    [...signedReceiptLines(receipts, signer)].map((line) => `${JSON.stringify(line)}\n`).join('')
   const full = told(running, [reportOf('held'), reportOf('taken'), reportOf('wiped')])
   const good = fileOf(full)
 
@@ -157,7 +160,7 @@ describe('a file of receipts', async () => {
     ]
     for (const text of changes)
       await expect(checkReceipts(text, identity.trustBundle), text).rejects.toThrowCode('RECEIPTS_ALTERED')
-    const other = await newCluster(Date.now())
+    const other = await createNewCluster(Date.now())
     await expect(checkReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
   })
 
@@ -167,11 +170,11 @@ describe('a file of receipts', async () => {
         type: 'receipt-noted',
         receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
       }) as const
-    const two = [0, 1].map(note).reduce(receiptBook.evolve, receiptBook.initial)
+    const two = [0, 1].map(note).reduce(receiptsPart.evolve, receiptsPart.initial)
     const { hash } = await checkReceipts(fileOf({ receipts: two }), identity.trustBundle)
     // As if all numbers up to the limit had been used.
     const full = { ...two, next: MAX_RECEIPTS + 1 }
-    const later = [2, 3].map(note).reduce(receiptBook.evolve, full)
+    const later = [2, 3].map(note).reduce(receiptsPart.evolve, full)
     expect(later).toMatchObject({ first: 3, next: MAX_RECEIPTS + 3, before: hash })
     expect(later.receipts.size).toBe(2)
   })

@@ -9,7 +9,7 @@ import type { SecretAnswer } from '../../../../packages/cluster/src/contract/ans
 import { until } from '../../../support/until.ts'
 import { answerOf, operate, refusalCode } from '../../support/operator-command.ts'
 
-describe("secret rotate, with a database that accepts two passwords at once", () => {
+describe('secret rotate, with a database that accepts two passwords at once', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const [data, source] = [join(directory, 'manager'), join(directory, 'source')]
   const valid = (): readonly string[] => readFileSync(source, 'utf8').trim().split('\n')

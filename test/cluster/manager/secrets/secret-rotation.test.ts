@@ -3,19 +3,22 @@ import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secret
 import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
-import { readersOf } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
+import { listSecretReaders } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { findSecret, secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { ManagerParts } from '../../../../packages/cluster/src/manager/ports/parts.ts'
-import { rotationOf, versionHolders } from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
-import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import {
+  listVersionHolders,
+  secretRotationProgress,
+} from '../../../../packages/cluster/src/manager/secrets/secret-holders.ts'
+import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import {
+  createRotationCalls,
   type RotateOptions,
   type RotationCalls,
   rotateSecret,
-  rotationCalls,
 } from '../../../../packages/cluster/src/operator/rotate-secret.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
@@ -34,7 +37,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   await store.commit(() => [createSecretWithId('s1', 'db'), ...runTask('t1', 's1'), ...runTask('t2', 's1', nodeId(2))])
   const eraser = { erase: async () => undefined }
   const context = { store, now: Date.now, eraser } as unknown as Pick<ManagerParts, 'sleep'> & OperationContext
-  const calls = rotationCalls('db', callerOf(secretOperations(context), rotationOperations(context)))
+  const calls = createRotationCalls('db', callerOf(secretOperations(context), rotationOperations(context)))
   const work = (async () => {
     for await (const { secrets } of store.watch({ signal })) {
       const reports = secretVersions(secrets, 's1').flatMap(({ state, valueVersion: version }) =>
@@ -44,7 +47,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
             : ['t1', 't2'].map((taskId) => ({ taskId, secretId: 's1', version, state: told, at: 1, reason: '' })),
         ),
       )
-      for (const node of [1, 2]) await store.commit((state) => reportCommands(state, nodeId(node), reports, 1))
+      for (const node of [1, 2]) await store.commit((state) => secretReportCommands(state, nodeId(node), reports, 1))
     }
   })()
   work.catch(() => undefined)
@@ -65,7 +68,7 @@ async function scene(does: { held: boolean; taken: boolean } = { held: true, tak
   /** Reports for the task t1. */
   const report = async (state: SecretReport['state'], version: number, reason = '') =>
     await store.commit((now) =>
-      reportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
+      secretReportCommands(now, nodeId(1), [{ taskId: 't1', secretId: 's1', version, state, at: 1, reason }], 1),
     )
   const states = () => secretVersions(store.state().secrets, 's1').map(({ state }) => state)
   const has = (value: string) => secretHasValue(store.state().secrets, 's1', bytes(value))
@@ -78,7 +81,7 @@ describe('a rotation', () => {
     let between: readonly unknown[] = []
     await rotate({
       change: async () => {
-        between = versionHolders(store.state(), 's1').map(({ state, granted, held }) => [state, granted, held])
+        between = listVersionHolders(store.state(), 's1').map(({ state, granted, held }) => [state, granted, held])
         expect(has('db')).toBe(true)
         await Promise.resolve()
       },
@@ -90,8 +93,8 @@ describe('a rotation', () => {
     ])
     expect(states()).toEqual(['current', 'retired'])
     expect(has('new')).toBe(true)
-    expect(rotationOf(store.state(), 's1')).toBeNull()
-    expect(versionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
+    expect(secretRotationProgress(store.state(), 's1')).toBeNull()
+    expect(listVersionHolders(store.state(), 's1')[0]).toMatchObject({ valueVersion: 2, taken: both })
   })
 
   it('stops with both values valid when the source does not change, and can continue or go back', async () => {
@@ -109,7 +112,7 @@ describe('a rotation', () => {
     expect([states(), has('newer')]).toEqual([['current', 'retired', 'retired', 'retired'], true])
   })
 
-  it("can be run by only one operator at a time, so that the source and the tasks have the same value", async () => {
+  it('can be run by only one operator at a time, so that the source and the tasks have the same value', async () => {
     const { rotate, states, has } = await scene()
     const changed: string[] = []
     const one = (name: string, unfinished: RotateOptions['unfinished'] = null) =>
@@ -136,7 +139,7 @@ describe('a rotation', () => {
     const { store, rotate, has } = await scene({ held: true, taken: false })
     const begun = expect(rotate()).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
-      expect(rotationOf(store.state(), 's1')?.step).toBe('switched')
+      expect(secretRotationProgress(store.state(), 's1')?.step).toBe('switched')
     })
     const stop = new AbortController()
     const back = expect(rotate({ unfinished: 'back', signal: stop.signal })).rejects.toThrow('enough')
@@ -155,7 +158,7 @@ describe('a rotation', () => {
       message: expect.stringContaining(`t1 on node ${nodeId(1)}, t2 on node ${nodeId(2)}`) as string,
     })
     await vi.waitFor(() => {
-      expect(rotationOf(store.state(), 's1')?.waitsFor).toHaveLength(2)
+      expect(secretRotationProgress(store.state(), 's1')?.waitsFor).toHaveLength(2)
     })
     await clock.advance(61_000)
     await waiting
@@ -165,7 +168,7 @@ describe('a rotation', () => {
     does.held = true
     const using = expect(rotate({ change, unfinished: 'continue' })).rejects.toThrowCode('ROTATION_STOPPED')
     await vi.waitFor(() => {
-      expect(rotationOf(store.state(), 's1')?.step).toBe('switched')
+      expect(secretRotationProgress(store.state(), 's1')?.step).toBe('switched')
     })
     await clock.advance(61_000)
     await using
@@ -175,7 +178,7 @@ describe('a rotation', () => {
     expect(states()).toEqual(['current', 'retired', 'retired'])
   })
 
-  it("can be rolled back after tasks have switched to the new value", async () => {
+  it('can be rolled back after tasks have switched to the new value', async () => {
     const does = { held: true, taken: false }
     const { rotate, states, has } = await scene(does)
     const stop = new AbortController()
@@ -190,7 +193,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it("still returns to the old value when the rollback is repeated or continued", async () => {
+  it('still returns to the old value when the rollback is repeated or continued', async () => {
     const { clock, rotate, states, has } = await scene({ held: true, taken: false })
     const stops = async (unfinished: RotateOptions['unfinished'], words: string) => {
       const over = expect(rotate({ unfinished })).rejects.toThrow(words)
@@ -206,7 +209,7 @@ describe('a rotation', () => {
     expect([states(), has('db')]).toEqual([['current', 'retired', 'former'], true])
   })
 
-  it("cannot be rolled back after it has ended with the new value", async () => {
+  it('cannot be rolled back after it has ended with the new value', async () => {
     const { rotate, has } = await scene()
     expect(await rotate()).toEqual({ value: 'new', unconfirmed: [] })
     await expect(rotate({ unfinished: 'back' })).rejects.toThrowCode('NOT_FOUND')
@@ -242,7 +245,7 @@ describe('a rotation', () => {
     },
   )
 
-  it("does not continue while a node withholds the new value from a task", async () => {
+  it('does not continue while a node withholds the new value from a task', async () => {
     const { store, clock, calls, report, rotate, states } = await scene({ held: false, taken: false })
     await store.commit(() => [{ part: 'secrets', command: { type: 'release', taskId: 't2' } }])
     await calls.offer(bytes('new'), null)
@@ -259,7 +262,7 @@ describe('a rotation', () => {
     expect(await rotate({ unfinished: 'continue' })).toEqual({ value: 'new', unconfirmed: ['t1'] })
   })
 
-  it("does not continue while a task has the old value in a variable, and a rollback does not wait for that task", async () => {
+  it('does not continue while a task has the old value in a variable, and a rollback does not wait for that task', async () => {
     const { store, clock, calls, report, rotate, has } = await scene({ held: false, taken: false })
     const [grant, run] = runTask('t1', 's1') as [ClusterCommand, Extract<ClusterCommand, { part: 'tasks' }>]
     const env = { PASSWORD: await parseTemplate('{{ file }}', 'none') }
@@ -276,7 +279,7 @@ describe('a rotation', () => {
     const over = expect(rotate({ unfinished: 'continue' })).rejects.toThrow('have the former value in a variable: t1')
     await clock.advance(61_000)
     await over
-    expect(readersOf(store.state(), findSecret(store.state(), 'db'), [])).toMatchObject([
+    expect(listSecretReaders(store.state(), findSecret(store.state(), 'db'), [])).toMatchObject([
       { id: 't1', why: 'it has the secret as file file, in the variable PASSWORD' },
     ])
     await report('held', await calls.backTo(1))

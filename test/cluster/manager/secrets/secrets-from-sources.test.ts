@@ -60,7 +60,7 @@ async function cluster() {
   return { bed, manager, node, kept: kept.state, leased, events, options, seen, ends, run, names }
 }
 
-describe("a secret that follows an external source", () => {
+describe('a secret that follows an external source', () => {
   it("has the source's value, and is unchanged when a program creates it again", async () => {
     const { bed, manager, kept, seen, run } = await cluster()
     await using _ = bed
@@ -141,7 +141,7 @@ describe('a manager without the source of a secret', () => {
   })
 })
 
-describe("a value that a source creates for one task", () => {
+describe('a value that a source creates for one task', () => {
   it('is created for the task, renewed while the task runs, and revoked after its end', async () => {
     const { bed, manager, leased, seen, ends, run, names } = await cluster()
     await using _ = bed

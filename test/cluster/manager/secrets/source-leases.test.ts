@@ -91,7 +91,7 @@ describe('a lease', () => {
     expect(alive()).toEqual([])
   })
 
-  it("is revoked if the source returns it after the deadline", async () => {
+  it('is revoked if the source returns it after the deadline', async () => {
     const { clock, source, manager, create, change } = await leased(0, 3_600_000)
     const { lease } = source
     change({

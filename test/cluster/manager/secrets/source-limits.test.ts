@@ -60,7 +60,7 @@ async function cluster() {
 }
 
 describe('the limits of a secret', () => {
-  it("apply to each spelling of its path, also through another source", async () => {
+  it('apply to each spelling of its path, also through another source', async () => {
     const { manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'kept', from: 'kept:db', zone: 'api' })
@@ -72,7 +72,7 @@ describe('the limits of a secret', () => {
     await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
   })
 
-  it("apply to services and to leases, and no lease is created for a refused task", async () => {
+  it('apply to services and to leases, and no lease is created for a refused task', async () => {
     const { manager, leased, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'app', from: 'leased:app', service: 'shop' })
     await expect(run('web', { db: 'leased:app' })).rejects.toThrow(/limits of the secret app hold for its source/)
@@ -81,7 +81,7 @@ describe('the limits of a secret', () => {
     expect(leased.leases.size).toBe(2)
   })
 
-  it("apply when a task names the copy that was made for another task", async () => {
+  it('apply when a task names the copy that was made for another task', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
     const { id } = await run('api', { db: 'kept:db' })
@@ -108,7 +108,7 @@ describe('the limits of a secret', () => {
     expect(second.asked).toEqual(['db'])
   })
 
-  it("are widened by a second limited secret with the same path, but not by an unlimited one, and explain shows both", async () => {
+  it('are widened by a second limited secret with the same path, but not by an unlimited one, and explain shows both', async () => {
     const { manager, run } = await cluster()
     await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
     await manager.secrets.create({ name: 'open', from: 'k8s:alias' })
@@ -121,7 +121,7 @@ describe('the limits of a secret', () => {
     expect((await run('web', { db: 'k8s:db' })).secrets).toEqual([{ name: 'k8s:db', target: 'db' }])
   })
 
-  it("withhold new values from a task that named the source earlier, and explain names that task", async () => {
+  it('withhold new values from a task that named the source earlier, and explain names that task', async () => {
     const { bed, manager, kept, run, setsOf } = await cluster()
     const early = await run('web', { db: 'kept:db' })
     await manager.secrets.create({ name: 'db', from: 'kept:db', zone: 'api' })
@@ -137,7 +137,7 @@ describe('the limits of a secret', () => {
 })
 
 describe('files of one volume', () => {
-  it("reach a task as one consistent set, at its start and after the volume is swapped", async () => {
+  it('reach a task as one consistent set, at its start and after the volume is swapped', async () => {
     const { bed, manager, volume, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'k8s:cert' })
     await manager.secrets.create({ name: 'key', from: 'k8s:key' })
@@ -156,7 +156,7 @@ describe('files of one volume', () => {
   })
 })
 
-describe("a task that gets one value of a group as a secret, and another directly from the source", () => {
+describe('a task that gets one value of a group as a secret, and another directly from the source', () => {
   it('starts with the new pair if the named secret changes while its own value is read', async () => {
     const { manager, pair, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'cert', from: 'pair:cert' })

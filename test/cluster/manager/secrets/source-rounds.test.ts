@@ -20,7 +20,7 @@ async function following(names: readonly string[]) {
   return { ...bench, source, manager, setAll, stale }
 }
 
-describe("one poll of a source", () => {
+describe('one poll of a source', () => {
   it('reads each path once and commits all changes in one step', async () => {
     const { clock, source, manager, create, setAll, steps } = await following(['cert', 'key'])
     await create(manager, 'copy', 'kept:cert')
@@ -30,7 +30,7 @@ describe("one poll of a source", () => {
     expect([source.asked.sort(), steps]).toEqual([['cert', 'cert', 'key', 'key'], [['cert', 'copy', 'key']]])
   })
 
-  it("updates the other paths when some fail, and names each failure without a value", async () => {
+  it('updates the other paths when some fail, and names each failure without a value', async () => {
     const { clock, source, manager, setAll, steps, stale } = await following(['a', 'b', 'c', 'd', 'e', 'f'])
     setAll('new')
     source.values['a'] = async () => await Promise.reject(new Error('heron'))
@@ -82,7 +82,7 @@ describe("one poll of a source", () => {
     expect(steps.map(String).sort()).toEqual(['a1,a2', 'b1,b2', 'c1,c2'])
   })
 
-  it("reports a read-only log as the cause of a failure, and continues afterwards", async () => {
+  it('reports a read-only log as the cause of a failure, and continues afterwards', async () => {
     const { clock, faults, setAll, stale, has } = await following(['db'])
     setAll('new')
     faults.commit = async () => await Promise.reject(Object.assign(new Error('full'), { code: 'DISK_FULL' }))
@@ -105,7 +105,7 @@ describe("one poll of a source", () => {
   })
 })
 
-describe("a source that asks for a pause", () => {
+describe('a source that asks for a pause', () => {
   it('gets one request, none during its pause, and the rest right after it', async () => {
     const { clock, source, setAll, steps, stale } = await following(['a', 'b', 'c'])
     setAll(busy(5000))
@@ -116,7 +116,7 @@ describe("a source that asks for a pause", () => {
     expect([steps, stale()]).toEqual([[['a', 'b', 'c']], []])
   })
 
-  it("is not asked for a new secret during a long pause, and its secrets are reported as stale", async () => {
+  it('is not asked for a new secret during a long pause, and its secrets are reported as stale', async () => {
     const { clock, source, manager, create, setAll, stale, has } = await following(['a', 'b'])
     setAll(busy(100_000))
     await clock.advance(ROUND_MS)
@@ -128,13 +128,16 @@ describe("a source that asks for a pause", () => {
     expect([has('a', 'new'), has('b', 'new'), stale()]).toEqual([true, true, []])
   })
 
-  it.each([0, 1000, 45_000])("is still polled for its other paths while one path asks for pauses of %i ms", async (ms) => {
-    const { clock, source, has } = await following(['a', 'b'])
-    Object.assign(source.values, { a: busy(ms), b: 'new' })
-    await clock.advance(3 * ROUND_MS)
-    expect(has('b', 'new')).toBe(true)
-    expect(source.asked.length).toBeLessThan(30)
-  })
+  it.each([0, 1000, 45_000])(
+    'is still polled for its other paths while one path asks for pauses of %i ms',
+    async (ms) => {
+      const { clock, source, has } = await following(['a', 'b'])
+      Object.assign(source.values, { a: busy(ms), b: 'new' })
+      await clock.advance(3 * ROUND_MS)
+      expect(has('b', 'new')).toBe(true)
+      expect(source.asked.length).toBeLessThan(30)
+    },
+  )
 })
 
 describe('the list of stale secrets', () => {
@@ -167,7 +170,7 @@ describe('the list of stale secrets', () => {
     expect([other.stale(), other.stale().length]).toEqual([manager.stale(), 1])
   })
 
-  it("writes nothing more to the log while one manager fails to read a source and another succeeds", async () => {
+  it('writes nothing more to the log while one manager fails to read a source and another succeeds', async () => {
     const { clock, manager, start, inspect } = await following(['db'])
     await clock.advance(ROUND_MS / 2)
     const without = start({})

@@ -1,6 +1,6 @@
 import type { networkInterfaces } from 'node:os'
 import { expect, it } from 'vitest'
-import { advertisedAt } from '../../../../packages/cluster/src/manager/server/advertised.ts'
+import { chooseAdvertisedAddresses } from '../../../../packages/cluster/src/manager/server/advertised.ts'
 
 type Interfaces = ReturnType<typeof networkInterfaces>
 
@@ -15,8 +15,8 @@ const interfaces: Interfaces = {
 
 it('a manager that listens on one address advertises that address and its actual port', () => {
   const address = { here: '10.0.0.5:4242', elsewhere: '10.0.0.5:4242' }
-  expect(advertisedAt({ host: '10.0.0.5', port: 0 }, 4242, interfaces)).toEqual(address)
-  expect(advertisedAt({ host: '10.0.0.5', port: 4242 }, 1, interfaces)).toEqual(address)
+  expect(chooseAdvertisedAddresses({ host: '10.0.0.5', port: 0 }, 4242, interfaces)).toEqual(address)
+  expect(chooseAdvertisedAddresses({ host: '10.0.0.5', port: 4242 }, 1, interfaces)).toEqual(address)
 })
 
 it.each([
@@ -27,6 +27,6 @@ it.each([
 ] as const)(
   'a manager that listens on all addresses (%s) advertises an address that other machines can dial',
   (host, known, expected) => {
-    expect(advertisedAt({ host, port: 0 }, 4242, known as unknown as Interfaces).elsewhere).toBe(expected)
+    expect(chooseAdvertisedAddresses({ host, port: 0 }, 4242, known as unknown as Interfaces).elsewhere).toBe(expected)
   },
 )

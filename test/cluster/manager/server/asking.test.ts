@@ -1,9 +1,9 @@
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { askedBy, judging } from '../../../../packages/cluster/src/manager/server/asking.ts'
+import { runWithCallerCheck, withCallerChecks } from '../../../../packages/cluster/src/manager/server/asking.ts'
 import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecret } from '../../support/cluster-support.ts'
 
 /** Has no right any more once somebody has made a secret. */
@@ -12,11 +12,11 @@ const judge = ({ secrets }: ClusterState): void => {
 }
 
 describe('a remote operator', () => {
-  it("is authorized against the state that the commit changes, not the state at the time of the request", async () => {
+  it('is authorized against the state that the commit changes, not the state at the time of the request', async () => {
     const store = await openStore(memoryLog())
     const before = store.state()
     /** Another manager is faster each time, and this one has not heard of it. */
-    const lagging: Store = {
+    const lagging: ClusterStore = {
       ...store,
       state: () => before,
       commit: async (plan) => {
@@ -24,28 +24,30 @@ describe('a remote operator', () => {
         return await store.commit(plan)
       },
     }
-    const { commit } = judging(lagging)
-    await expect(askedBy(judge, async () => await commit(() => [createSecret('his')]))).rejects.toThrow('removed')
+    const { commit } = withCallerChecks(lagging)
+    await expect(runWithCallerCheck(judge, async () => await commit(() => [createSecret('his')]))).rejects.toThrow(
+      'removed',
+    )
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
-  it("is authorized again before a read, after the manager has caught up with the log", async () => {
+  it('is authorized again before a read, after the manager has caught up with the log', async () => {
     const store = await openStore(memoryLog())
     let caughtUp = store.state()
-    const lagging: Store = {
+    const lagging: ClusterStore = {
       ...store,
       state: () => caughtUp,
       upToDate: async () => {
         caughtUp = await store.commit(() => [createSecret('of-another-manager')])
       },
     }
-    const { upToDate } = judging(lagging)
-    await expect(askedBy(judge, upToDate)).rejects.toThrow('removed')
+    const { upToDate } = withCallerChecks(lagging)
+    await expect(runWithCallerCheck(judge, upToDate)).rejects.toThrow('removed')
   })
 
   it("is not required for the manager's own commits", async () => {
     const store = await openStore(memoryLog())
-    const { commit, upToDate } = judging(store)
+    const { commit, upToDate } = withCallerChecks(store)
     await commit(() => [createSecret('one')])
     await upToDate()
     expect(listSecrets((await commit(() => [createSecret('two')])).secrets)).toHaveLength(2)

@@ -2,10 +2,14 @@ import { assignmentsOf } from '@leastwise/secrets'
 import type { AssignmentSet } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { assignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { hasEnded, listTasks } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { hasTaskEnded, listTasks } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { createSecretWithId, goingThrough, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const NODE = nodeId(1)
@@ -75,15 +79,15 @@ function apply(
 }
 
 describe('the assignments of a node', () => {
-  it("are its unfinished tasks and exactly their secrets, after each change and after skipped states", async () => {
+  it('are its unfinished tasks and exactly their secrets, after each change and after skipped states', async () => {
     const secrets = Array.from({ length: 5 }, (_, at) => createSecretWithId(`s${at + 1}`, `name-${at + 1}`))
-    const initial = decide(emptyCluster, secrets).reduce(evolve, emptyCluster)
+    const initial = decideCluster(emptyCluster, secrets).reduce(evolveCluster, emptyCluster)
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(step, fc.boolean()), { maxLength: 25 }), async (steps) => {
         let state = initial
         const has = { tasks: new Map<string, readonly string[]>(), secrets: new Map<string, string>() }
         const check = (): void => {
-          const mine = listTasks(state.tasks).filter((task) => task.nodeId === NODE && !hasEnded(task))
+          const mine = listTasks(state.tasks).filter((task) => task.nodeId === NODE && !hasTaskEnded(task))
           expect([...has.tasks.keys()].sort()).toEqual(mine.map(({ id }) => id).sort())
           const granted = assignmentsOf(
             state.secrets,
@@ -100,14 +104,14 @@ describe('the assignments of a node', () => {
           yield state
           for (const [orders, isSeen] of steps) {
             try {
-              state = decide(state, orders).reduce(evolve, state)
+              state = decideCluster(state, orders).reduce(evolveCluster, state)
             } catch {
               // A task that is there already, or is not: nothing has changed.
             }
             if (isSeen) yield state
           }
         }
-        for await (const set of assignmentSets(goingThrough(states(), check), NODE)) {
+        for await (const set of followAssignmentSets(goingThrough(states(), check), NODE)) {
           expect(set.kind).toBe(isFirst ? 'complete' : 'incremental')
           isFirst = false
           apply(has, set)

@@ -7,7 +7,7 @@ import { clientContextOptions } from '@leastwise/identity/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { OperatorIdentityAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
 import { createIdentityFile, readIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
-import { operatorSocket } from '../../../../packages/cluster/src/system/socket-paths.ts'
+import { operatorSocketPath } from '../../../../packages/cluster/src/system/socket-paths.ts'
 import { brokenConversation, brokenRequests } from '../../../support/broken-frames.ts'
 import { type SeededRandom, seededRandom } from '../../../support/seeded-random.ts'
 import { type Manager, Sandbox, type WorkerProcess } from '../../support/cluster-processes.ts'
@@ -49,7 +49,7 @@ async function converse(open: () => Socket, speech: Speech, seed: number): Promi
   clearTimeout(late)
 }
 
-it("no server crashes or stops answering, whatever frames an anonymous caller, a node or an operator sends", async () => {
+it('no server crashes or stops answering, whatever frames an anonymous caller, a node or an operator sends', async () => {
   const { privateKey, certificateChain, trustBundle } = await contentOfKeyFile(join(worker.data, 'node.key'))
   const node = clientContextOptions({ privateKey, certificateChain: certificateChain ?? '', trustBundle })
   const stranger = { ALPNProtocols: ['h2'] }
@@ -66,7 +66,7 @@ it("no server crashes or stops answering, whatever frames an anonymous caller, a
     [overTls(operators, {}), brokenConversation],
     [overTls(operators, { ...asOperator, ALPNProtocols: ['http/1.1'] }), brokenRequests],
     [overTls(service, { ...node, ALPNProtocols: ['http/1.1'] }), brokenRequests],
-    [() => connectTo(operatorSocket(manager.data)), brokenRequests],
+    [() => connectTo(operatorSocketPath(manager.data)), brokenRequests],
   ]
   for (let seed = 0; seed < CONVERSATIONS; seed += 10)
     await Promise.all(

@@ -2,18 +2,22 @@ import { createCsr, parseNodeId } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
 import { listSecrets } from '@leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { livingOn } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { countActiveTasksOnNode } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const NOW = Date.UTC(2026, 10, 21, 12)
 const TASKS = 2_000
 
 const after = (state: ClusterState, orders: readonly ClusterCommand[]): ClusterState =>
-  decide(state, orders).reduce(evolve, state)
+  decideCluster(state, orders).reduce(evolveCluster, state)
 
 describe('a node with two thousand tasks', () => {
   let full: ClusterState
@@ -33,12 +37,14 @@ describe('a node with two thousand tasks', () => {
   })
 
   it('is evicted by one small log entry, after which its tasks hold no secret', () => {
-    const events = decide(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
-    expect(encodePlain(events).length).toBeLessThan(2_000)
-    const left = events.reduce(evolve, full)
-    expect([livingOn(left.tasks, nodeId(1)), livingOn(left.tasks, nodeId(2))]).toEqual([0, 1])
+    const events = decideCluster(full, evictionCommands(full, nodeId(1), 'removed by the operator', NOW))
+    expect(encodePlainData(events).length).toBeLessThan(2_000)
+    const left = events.reduce(evolveCluster, full)
+    expect([countActiveTasksOnNode(left.tasks, nodeId(1)), countActiveTasksOnNode(left.tasks, nodeId(2))]).toEqual([
+      0, 1,
+    ])
     expect(left.tasks.ended.places.size).toBe(TASKS)
-    expect(() => decide(left, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
+    expect(() => decideCluster(left, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
       'SECRET_IN_USE',
     )
     const none = after(left, [

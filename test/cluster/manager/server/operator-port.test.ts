@@ -70,7 +70,7 @@ describe('the port for operators', () => {
     expect([Reflect.get(server, symbol), server.requestTimeout]).toEqual([10_000, 60_000])
   })
 
-  it("closes a connection whose handshake is silent, stalled or very slow", async () => {
+  it('closes a connection whose handshake is silent, stalled or very slow', async () => {
     const { port } = await openPort({ handshakeMs: 100 })
     const hello = await clientHello()
     const [silent, stalled, slow] = [0, 1, 2].map(() => connect(port, '127.0.0.1'))

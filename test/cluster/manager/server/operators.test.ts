@@ -19,7 +19,7 @@ import { evictionBook, parseClusterId, parseNodeId } from '@leastwise/identity'
 import { clearWrapper, clientContextOptions } from '@leastwise/identity/node'
 import { createPublisher } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { targetOf } from '../../../../packages/cluster/src/cli/flags/target.ts'
+import { readTargetManager } from '../../../../packages/cluster/src/cli/flags/target.ts'
 import type {
   CaAnswer,
   NodeAnswer,
@@ -27,10 +27,10 @@ import type {
   OperatorIdentityAnswer,
   SecretAnswer,
 } from '../../../../packages/cluster/src/contract/answers.ts'
-import { callManager, followManager } from '../../../../packages/cluster/src/operator/client.ts'
+import { callManager, streamFromManager } from '../../../../packages/cluster/src/operator/client.ts'
 import { createIdentityFile, readIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
 import { formatEvictions } from '../../../../packages/cluster/src/operator/known-evictions.ts'
-import { remoteOptions } from '../../../../packages/cluster/src/operator/remote-manager.ts'
+import { remoteRequestOptions } from '../../../../packages/cluster/src/operator/remote-manager.ts'
 import { parseAddress } from '../../../../packages/cluster/src/system/address.ts'
 import { bookWith, ofNode as evictionOf } from '../../../identity/eviction-support.ts'
 import { rawHttp2 } from '../../../support/swarm-raw.ts'
@@ -125,7 +125,7 @@ describe('a remote operator', () => {
     expect(told['operator']).toBe(listed?.id)
   })
 
-  it("cannot write a file on the machine of the manager", async () => {
+  it('cannot write a file on the machine of the manager', async () => {
     const file = sandbox.path('from-afar.backup')
     expect(refusalCode(await afar(alice, ['backup', file]))).toBe('OPERATOR_REFUSED')
     expect(existsSync(file)).toBe(false)
@@ -148,7 +148,7 @@ describe('a remote operator', () => {
     expect(answerOf<readonly NodeAnswer[]>(await afar(identity, list))).toHaveLength(2)
   })
 
-  it("cannot act as a node, and workers and managers cannot act as operators", async () => {
+  it('cannot act as a node, and workers and managers cannot act as operators', async () => {
     const nodes = [
       await ofNode(join(worker.data, 'node.key'), 'of-worker'),
       await ofNode(join(manager.data, 'state', 'node.key'), 'of-manager'),
@@ -209,7 +209,7 @@ describe('a remote operator', () => {
   it("receives the manager's events live, and none after its removal", async () => {
     const identity = readIdentityFile(await operator('ivy'), Date.now())
     const target = { address: parseAddress(endpoint), identity }
-    const events = followManager<Announced>(target, { path: 'events', query: { follow: '' } })
+    const events = streamFromManager<Announced>(target, { path: 'events', query: { follow: '' } })
     const seen: string[] = []
     const reading = (async () => {
       for await (const { event, path } of events) seen.push(`${event} ${String(path)}`)
@@ -229,7 +229,7 @@ describe('a remote operator', () => {
     const gus = readIdentityFile(await operator('gus'), Date.now())
     const body = JSON.stringify({ name: 'another-name', csr: (await request('another')).csr })
     const asked = requestOverTls({
-      ...{ ...remoteOptions({ address: parseAddress(endpoint), identity: gus }), method: 'POST' },
+      ...{ ...remoteRequestOptions({ address: parseAddress(endpoint), identity: gus }), method: 'POST' },
       ...{ path: '/operator/issue', headers: { 'content-length': Buffer.byteLength(body) } },
     })
     const answered = once(asked, 'response')
@@ -243,7 +243,7 @@ describe('a remote operator', () => {
     expect(operators.map(({ name }) => name)).not.toContain('another-name')
   })
 
-  it("trusts only a manager of its cluster, and is refused by managers of other clusters", async () => {
+  it('trusts only a manager of its cluster, and is refused by managers of other clusters', async () => {
     const carol = await operator('carol')
     const other = await start('other')
     const theirs = await operator('dave', other)
@@ -346,7 +346,7 @@ describe('the endpoint for operators', () => {
     ['an identity without a manager', { identity: 'file' }],
     ['two managers', { manager: '127.0.0.1:1', identity: 'file', data: 'x' }],
   ])('is not contacted by a command that names %s', async (_name, options) => {
-    await expect(targetOf({ options, positionals: [], rest: [] })).rejects.toThrowCode('USAGE')
+    await expect(readTargetManager({ options, positionals: [], rest: [] })).rejects.toThrowCode('USAGE')
   })
 
   it('issues no identity for longer than a day, without a name, or for an invalid request', async () => {

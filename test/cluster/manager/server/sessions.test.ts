@@ -6,16 +6,16 @@ import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { DESCRIPTION } from '../../../support/swarm-probe.ts'
 import { mintToken } from '../../support/cluster-support.ts'
 
-it("a session is notified of a new manager, but not of changes that concern other nodes", async () => {
+it('a session is notified of a new manager, but not of changes that concern other nodes', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
-  const { orders, nodeId } = await newCluster(now)
+  const { orders, nodeId } = await createNewCluster(now)
   await store.commit(() => orders)
   const stop = new AbortController()
   const { signal } = stop
@@ -23,7 +23,7 @@ it("a session is notified of a new manager, but not of changes that concern othe
   const managers = () => [...store.state().managers].map(([id, { address }]) => ({ nodeId: id, address, weight: 1 }))
   await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: '127.0.0.1:1' } }])
   const manager = createSwarmManager({
-    ...{ store, issuing, presence: createPresenceBoard(), now: () => now, announce: () => undefined },
+    ...{ store, issuing, presence: createPresenceTracker(), now: () => now, announce: () => undefined },
     managers: managers as never,
   })
 

@@ -50,7 +50,7 @@ function silence(address: string): Disposable {
   }
 }
 
-it("idle anonymous connections that fill the server block neither an operator nor a joining node", async () => {
+it('idle anonymous connections that fill the server block neither an operator nor a joining node', async () => {
   using _toOperators = silence(operators)
   using _toNodes = silence(manager.address)
   const asked = ['node', 'ls', '--manager', operators, '--identity', identity, '--json']

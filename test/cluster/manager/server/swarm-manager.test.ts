@@ -5,13 +5,13 @@ import { createPendingKey } from '@leastwise/swarm/node'
 import { listTokens } from '@leastwise/tokens'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createIssuing } from '../../../../packages/cluster/src/manager/ca/issuing/issuing.ts'
-import { newToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
+import { prepareJoinToken } from '../../../../packages/cluster/src/manager/nodes/tokens.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { foundedCluster } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../../../../packages/cluster/src/manager/state/founded-cluster.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
-import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, runTask } from '../../support/cluster-support.ts'
 
@@ -24,16 +24,16 @@ async function scene() {
     stop.abort()
   })
   const store = await openStore(memoryLog())
-  const { orders } = await newCluster(at)
+  const { orders } = await createNewCluster(at)
   await store.commit(() => orders)
-  const bundle = new TextEncoder().encode(foundedCluster(store.state()).roots[0].certificate)
-  const { order, answer } = newToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
+  const bundle = new TextEncoder().encode(requireFoundedAuthority(store.state()).roots[0].certificate)
+  const { order, answer } = prepareJoinToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
   await store.commit(() => [order])
   const issuing = createIssuing({ store, now, outside: null, signal: stop.signal })
   const manager = createSwarmManager({
     store,
     issuing,
-    presence: createPresenceBoard(),
+    presence: createPresenceTracker(),
     announce: () => undefined,
     now,
     managers: () => [] as never,

@@ -58,7 +58,7 @@ describe('a backup of a manager', () => {
     )
   })
 
-  it("sends eviction lists to nodes after a restore, also to nodes that know newer lists", {
+  it('sends eviction lists to nodes after a restore, also to nodes that know newer lists', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

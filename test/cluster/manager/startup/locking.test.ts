@@ -9,7 +9,7 @@ import { describe, expect, it } from 'vitest'
 import { scanDirectories } from '../../../../examples/demo/byte-scan.ts'
 import type { AutolockAnswer, SecretAnswer, StatusAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
 import { callManager, type OperatorCall, type RefusedError } from '../../../../packages/cluster/src/operator/index.ts'
-import { operatorSocket } from '../../../../packages/cluster/src/system/socket-paths.ts'
+import { operatorSocketPath } from '../../../../packages/cluster/src/system/socket-paths.ts'
 import { until } from '../../../support/until.ts'
 import { contentOf, copyData, type Manager, type Running, run, Sandbox } from '../../support/cluster-processes.ts'
 import { answerOf, type Outcome, operate, refusalCode } from '../../support/operator-command.ts'
@@ -109,7 +109,7 @@ describe.concurrent('a manager under autolock', () => {
       asked.push(request.url ?? '')
       request.on('data', (chunk: Buffer) => asked.push(chunk.toString()))
       request.on('end', () => request.socket.destroy())
-    }).listen(operatorSocket(dying))
+    }).listen(operatorSocketPath(dying))
     const lost = await operate(['autolock', 'on', '--data', dying, '--json'])
     server.close()
     expect(lost.code).not.toBe(0)

@@ -1,6 +1,9 @@
 import { issuerClock } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { CORRECTION_MS, managerClock } from '../../../../packages/cluster/src/manager/startup/manager-clock.ts'
+import {
+  CLOCK_CORRECTION_WAIT_MS,
+  createManagerClock,
+} from '../../../../packages/cluster/src/manager/startup/manager-clock.ts'
 
 const DAY_MS = 86_400_000
 const ISSUED_AT = Date.UTC(2026, 5, 1)
@@ -12,7 +15,7 @@ const issued = (at: number) => ({ notBefore: at - 3_600_000, notAfter: at + 90 *
 function scene(said: number) {
   const told: string[] = []
   const world = { said, passed: 5000 }
-  const clock = managerClock({
+  const clock = createManagerClock({
     memberSince: MEMBER_SINCE,
     certificate: () => issued(ISSUED_AT),
     announce: ({ event }) => told.push(event),
@@ -43,16 +46,16 @@ describe('the clock of a manager', () => {
     expect(told).toEqual(['clock-doubted', 'clock-believed'])
   })
 
-  it("never trusts a time before the release date", () => {
+  it('never trusts a time before the release date', () => {
     const { clock, pass } = scene(Date.UTC(2000, 0, 1))
-    pass(1000 * CORRECTION_MS)
+    pass(1000 * CLOCK_CORRECTION_WAIT_MS)
     expect(clock.now()).toBeGreaterThan(ISSUED_AT)
   })
 
   it("trusts the machine's clock after a minute if the cluster's own timestamps are in the future", () => {
     const { clock, world, pass } = scene(MEMBER_SINCE - 30 * DAY_MS)
     expect(clock.now()).not.toBe(world.said)
-    pass(CORRECTION_MS + 1)
+    pass(CLOCK_CORRECTION_WAIT_MS + 1)
     expect(clock.now()).toBe(world.said)
   })
 

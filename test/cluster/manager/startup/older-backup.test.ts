@@ -5,7 +5,7 @@ import { parseDigest } from '../../../../packages/cluster/src/manager/startup/re
 import { run, Sandbox } from '../../support/cluster-processes.ts'
 
 describe('a restore that is given the digest of the backup', () => {
-  it("refuses an older backup, which would readmit a removed worker", {
+  it('refuses an older backup, which would readmit a removed worker', {
     timeout: 60_000,
   }, async () => {
     await using sandbox = new Sandbox()

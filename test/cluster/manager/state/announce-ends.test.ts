@@ -1,15 +1,15 @@
 import { parseNodeId } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { isPrinted } from '../../../../packages/cluster/src/cli/output/announce.ts'
-import { PROFILES } from '../../../../packages/cluster/src/cli/profile.ts'
+import { shouldPrintEvent } from '../../../../packages/cluster/src/cli/output/announce.ts'
+import { COMMAND_PROFILES } from '../../../../packages/cluster/src/cli/profile.ts'
 import type { ManagerAnnouncement } from '../../../../packages/cluster/src/contract/events.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { announceEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
-import { evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { announceRemovalsAndTaskEnds } from '../../../../packages/cluster/src/manager/state/announce-ends.ts'
+import { evolveCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { nodeId } from '../../support/cluster-support.ts'
 
 const now = Date.now()
@@ -29,20 +29,20 @@ const report = (id: string, state: 'failed' | 'rejected' | 'running' | 'shutdown
   command: { type: 'report', id, nodeId: ONE, state, exitCode: state === 'failed' ? 3 : null, message: 'heron', now },
 })
 
-async function storeWith(...commands: readonly ClusterCommand[]): Promise<Store> {
+async function storeWith(...commands: readonly ClusterCommand[]): Promise<ClusterStore> {
   const store = await openStore(memoryLog())
-  const { orders } = await newCluster(now)
+  const { orders } = await createNewCluster(now)
   await store.commit(() => [...orders, admit(ONE), ...commands])
   return store
 }
 
-function announcedBy(store: Pick<Store, 'onChange'>): readonly ManagerAnnouncement[] {
+function announcedBy(store: Pick<ClusterStore, 'onChange'>): readonly ManagerAnnouncement[] {
   const announced: ManagerAnnouncement[] = []
-  announceEnds(store, (announcement) => announced.push(announcement))
+  announceRemovalsAndTaskEnds(store, (announcement) => announced.push(announcement))
   return announced
 }
 
-const announcedAt = (change: Parameters<Parameters<Store['onChange']>[0]>[0]): readonly ManagerAnnouncement[] =>
+const announcedAt = (change: Parameters<Parameters<ClusterStore['onChange']>[0]>[0]): readonly ManagerAnnouncement[] =>
   announcedBy({
     onChange: (listener) => {
       listener(change)
@@ -82,7 +82,7 @@ it('a task that a manager of release 0.2 removes with its node is announced as o
     { part: 'membership', event: eviction },
     { part: 'tasks', event: { type: 'node-forgotten', nodeId: ONE } },
   ] as const
-  const after = events.reduce(evolve, before)
+  const after = events.reduce(evolveCluster, before)
   expect(announcedAt({ before, after, events })).toEqual([
     { event: 'node-removed', nodeId: ONE, reason: 'gone' },
     { ...ended, taskId: 'living', state: 'orphaned', exitCode: null },
@@ -91,6 +91,10 @@ it('a task that a manager of release 0.2 removes with its node is announced as o
 
 it("leastwise-orchestrator prints a worker's ended tasks, and not a manager's ended tasks or removed nodes", () => {
   const events = [{ event: 'task-ended', taskId: 'a' }, ended, { event: 'node-removed', nodeId: ONE }]
-  expect(events.map((event) => isPrinted(event, PROFILES['leastwise-orchestrator']))).toEqual([true, false, false])
-  expect(events.map((event) => isPrinted(event, PROFILES.leastwise))).toEqual([true, true, true])
+  expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES['leastwise-orchestrator']))).toEqual([
+    true,
+    false,
+    false,
+  ])
+  expect(events.map((event) => shouldPrintEvent(event, COMMAND_PROFILES.leastwise))).toEqual([true, true, true])
 })

@@ -4,14 +4,14 @@ import { listSecrets } from '@leastwise/secrets'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  decide,
+  decideCluster,
   emptyCluster,
-  evolve,
-  historyOf,
+  evolveCluster,
+  snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
-import { decodePlain, encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { decodePlainData, encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { createSecretWithId, mintToken, nodeId, runTask } from '../../support/cluster-support.ts'
 
@@ -129,7 +129,7 @@ const command: fc.Arbitrary<ClusterCommand> = fc.oneof(
 const history = fc.array(fc.array(command, { minLength: 1, maxLength: 4 }), { maxLength: 15 })
 
 /** Everything of a state that can be seen: its own shortest history. */
-const shownOf = (state: ClusterState): string => new TextDecoder().decode(encodePlain([...historyOf(state)]))
+const shownOf = (state: ClusterState): string => new TextDecoder().decode(encodePlainData([...snapshotEventsOf(state)]))
 
 function live(batches: readonly (readonly ClusterCommand[])[]): {
   readonly state: ClusterState
@@ -140,9 +140,9 @@ function live(batches: readonly (readonly ClusterCommand[])[]): {
   for (const batch of batches) {
     const before = shownOf(state)
     try {
-      const events = decide(state, batch)
-      entries.push(encodePlain(events))
-      state = events.reduce(evolve, state)
+      const events = decideCluster(state, batch)
+      entries.push(encodePlainData(events))
+      state = events.reduce(evolveCluster, state)
     } catch (error) {
       expect((error as { readonly code?: string }).code).toMatch(/^[A-Z]+(_[A-Z]+)*$/)
       // Refused as a whole: nothing of what came before the refused command has stayed.
@@ -152,15 +152,15 @@ function live(batches: readonly (readonly ClusterCommand[])[]): {
   return { state, entries }
 }
 
-const readEvents = (entry: Uint8Array): Parameters<typeof evolve>[1][] =>
-  decodePlain(entry) as Parameters<typeof evolve>[1][]
+const readEvents = (entry: Uint8Array): Parameters<typeof evolveCluster>[1][] =>
+  decodePlainData(entry) as Parameters<typeof evolveCluster>[1][]
 
 describe('the state of a cluster', () => {
   it('is the same after a replay of its journal', () => {
     fc.assert(
       fc.property(history, (batches) => {
         const { state, entries } = live(batches)
-        const replayed = entries.flatMap(readEvents).reduce(evolve, emptyCluster)
+        const replayed = entries.flatMap(readEvents).reduce(evolveCluster, emptyCluster)
         expect(shownOf(replayed)).toBe(shownOf(state))
         expect(replayed).toEqual(state)
       }),
@@ -172,12 +172,12 @@ describe('the state of a cluster', () => {
     fc.assert(
       fc.property(history, history, (batches, more) => {
         const { state } = live(batches)
-        const restored = readEvents(encodePlain([...historyOf(state)])).reduce(evolve, emptyCluster)
+        const restored = readEvents(encodePlainData([...snapshotEventsOf(state)])).reduce(evolveCluster, emptyCluster)
         expect(shownOf(restored)).toBe(shownOf(state))
         for (const batch of more) {
           const outcome = (from: ClusterState): unknown => {
             try {
-              return decide(from, batch)
+              return decideCluster(from, batch)
             } catch (error) {
               return (error as { readonly code: string }).code
             }
@@ -197,7 +197,7 @@ describe('the state of a cluster', () => {
         for (const batch of batches) {
           seen.push({ state, then: shownOf(state) })
           try {
-            state = decide(state, batch).reduce(evolve, state)
+            state = decideCluster(state, batch).reduce(evolveCluster, state)
           } catch {
             // Another law looks at refusals.
           }
@@ -209,25 +209,25 @@ describe('the state of a cluster', () => {
   })
 
   it('lets a later command of a batch build on an earlier one', () => {
-    const state = decide(emptyCluster, [createSecretWithId('s1', 'a'), ...runTask('t1', 's1')]).reduce(
-      evolve,
+    const state = decideCluster(emptyCluster, [createSecretWithId('s1', 'a'), ...runTask('t1', 's1')]).reduce(
+      evolveCluster,
       emptyCluster,
     )
     expect(findTask(state.tasks, 't1')).not.toBe(null)
-    expect(() => decide(state, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
+    expect(() => decideCluster(state, [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])).toThrowCode(
       'SECRET_IN_USE',
     )
   })
 
   it('applies all commands of a batch or none', () => {
-    expect(() => decide(emptyCluster, [createSecretWithId('s1', 'a'), createSecretWithId('s2', 'a')])).toThrowCode(
-      'SECRET_EXISTS',
-    )
+    expect(() =>
+      decideCluster(emptyCluster, [createSecretWithId('s1', 'a'), createSecretWithId('s2', 'a')]),
+    ).toThrowCode('SECRET_EXISTS')
     expect(listSecrets(emptyCluster.secrets)).toEqual([])
   })
 
   it('writes the root key into the journal, so the journal must be sealed', () => {
-    const entry = Buffer.from(encodePlain(decide(emptyCluster, [found]))).toString()
+    const entry = Buffer.from(encodePlainData(decideCluster(emptyCluster, [found]))).toString()
     expect(entry).toContain(Buffer.from(cluster.rootKey).toString('base64'))
   })
 })

@@ -1,9 +1,9 @@
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import { openSharedStore } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { eventsIn, takesAway } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
+import { decodeEvents, hasRevokingEvent } from '../../../../packages/cluster/src/manager/state/event-kinds.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { createSecret } from '../../support/cluster-support.ts'
 
@@ -20,12 +20,12 @@ const unknown: readonly (readonly [string, unknown])[] = [
 describe('events of a log', () => {
   it('are read with properties that a later release added', () => {
     const more = { ...known, event: { ...known.event, later: 1 }, alsoLater: true }
-    expect(eventsIn(encodePlain([known, more]))).toEqual([known, more])
+    expect(decodeEvents(encodePlainData([known, more]))).toEqual([known, more])
   })
 
   it.each(unknown)('are all refused when one is %s that this release does not know', async (_, event) => {
-    const entry = encodePlain([known, event])
-    expect(() => eventsIn(entry)).toThrowCode('JOURNAL_UNREADABLE')
+    const entry = encodePlainData([known, event])
+    expect(() => decodeEvents(entry)).toThrowCode('JOURNAL_UNREADABLE')
 
     const log = memoryLog()
     await log.append([entry])
@@ -49,15 +49,15 @@ describe('events of a log', () => {
     const failures: unknown[] = []
     const stop = new AbortController()
     const store = await openSharedStore(log, { signal: stop.signal, fail: (error) => failures.push(error) })
-    await log.append([encodePlain([unknown[0]?.[1]])])
+    await log.append([encodePlainData([unknown[0]?.[1]])])
     await expect(store.commit(() => [createSecret('a')])).rejects.toThrowCode('JOURNAL_UNREADABLE')
     expect(failures).toHaveLength(1)
     expect(log.lastIndex).toBe(1n)
   })
 
-  it("are classified by whether they revoke something", () => {
+  it('are classified by whether they revoke something', () => {
     const removed = { part: 'secrets', event: { type: 'secret-removed', id: 's1' } } as const
     const announced = { part: 'managers', event: { type: 'manager-announced', nodeId: 'n1', address: 'a:1' } } as const
-    expect([takesAway([announced]), takesAway([announced, removed])]).toEqual([false, true])
+    expect([hasRevokingEvent([announced]), hasRevokingEvent([announced, removed])]).toEqual([false, true])
   })
 })

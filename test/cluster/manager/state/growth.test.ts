@@ -4,21 +4,21 @@ import { memoryLog, type SealedLog } from '@leastwise/raftlog'
 import { secretVersions } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 import { followRotation } from '../../../../packages/cluster/src/contract/operations/secret-rotation.ts'
-import { taskCalls } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
+import { createTaskCalls } from '../../../../packages/cluster/src/contract/operations/tasks.ts'
 import type { ManagerKeys } from '../../../../packages/cluster/src/manager/keys/manager-keys.ts'
-import { fileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
+import { createFileEngine } from '../../../../packages/cluster/src/manager/log/engine.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { taskOperations } from '../../../../packages/cluster/src/manager/operations/task-operations.ts'
-import { reportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
+import { secretReportCommands } from '../../../../packages/cluster/src/manager/secrets/take-reports.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 import { callerOf } from '../../support/handler-caller.ts'
 
 const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at)
 
 /** Tasks of one node with one secret. */
-async function storeWith(tasks: number): Promise<Store> {
+async function storeWith(tasks: number): Promise<ClusterStore> {
   const store = await openStore(memoryLog())
   await store.commit(() => [createSecretWithId('s1', 'db'), ...numbers(tasks).flatMap((at) => runTask(`t${at}`, 's1'))])
   return store
@@ -29,7 +29,7 @@ describe('with many tasks', () => {
     const count = 100
     const store = await storeWith(count)
     let looks = 0
-    const watched: Store = {
+    const watched: ClusterStore = {
       ...store,
       follow: (concerned, { name, look }) =>
         store.follow(concerned, {
@@ -40,7 +40,7 @@ describe('with many tasks', () => {
           },
         }),
     }
-    const tasks = taskCalls(callerOf(taskOperations({ store: watched, ...systemClock } as never)))
+    const tasks = createTaskCalls(callerOf(taskOperations({ store: watched, ...systemClock } as never)))
     const waiting = numbers(count).map(async (at) => (await tasks.ended(`t${at}`)).state)
     for (const at of numbers(count)) {
       const facts = { id: `t${at}`, nodeId: nodeId(1), exitCode: 0, message: '', now: 1 }
@@ -72,7 +72,7 @@ describe('with many tasks', () => {
     })()
     for (const at of numbers(count)) {
       const report = { taskId: `t${at}`, secretId: 's1', version, state: 'held', at: 1, reason: '' } as const
-      await store.commit((state) => reportCommands(state, nodeId(1), [report], 1))
+      await store.commit((state) => secretReportCommands(state, nodeId(1), [report], 1))
       await turn()
     }
     expect(await following).toBeLessThan(count / 2)
@@ -92,7 +92,7 @@ it('concurrent erasures share one new data key, and each value is erased permane
     },
   }) as SealedLog
   const store = await storeWith(1)
-  const engine = fileEngine(counted, {} as ManagerKeys)
+  const engine = createFileEngine(counted, {} as ManagerKeys)
   const erase = async (): Promise<void> => {
     asked += 1
     await engine.erase({ snapshot: store.snapshot })

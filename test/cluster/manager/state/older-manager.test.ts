@@ -1,8 +1,12 @@
 import { setImmediate } from 'node:timers/promises'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
-import { announceAgain } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
-import { decide, emptyCluster, evolve } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { repeatGenerationAnnouncement } from '../../../../packages/cluster/src/manager/startup/announce-again.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type {
   ClusterCommand,
   ClusterEvent,
@@ -12,7 +16,7 @@ import { openStore } from '../../../../packages/cluster/src/manager/state/store.
 import { createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const after = (state: ClusterState, ...commands: readonly ClusterCommand[]): ClusterState =>
-  decide(state, commands).reduce(evolve, state)
+  decideCluster(state, commands).reduce(evolveCluster, state)
 const announced = (id: string, address: string): ClusterCommand => ({
   part: 'managers',
   command: { type: 'announce', nodeId: id, address },
@@ -28,15 +32,15 @@ const update: ClusterCommand = {
 }
 
 describe('while a manager of release 0.1 is in the cluster', () => {
-  const mixed = evolve(
+  const mixed = evolveCluster(
     after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242'), createSecretWithId('s1', 'db')),
     older,
   )
 
   it('updating a secret and pinning a version are refused, and the error names that manager', () => {
     for (const commands of [[update], runTask('t1', 's1', nodeId(3), 1)]) {
-      expect(() => decide(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
-      expect(() => decide(mixed, commands)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
+      expect(() => decideCluster(mixed, commands)).toThrowCode('MANAGER_TOO_OLD')
+      expect(() => decideCluster(mixed, commands)).toThrow(`${nodeId(2)} at 10.0.0.2:4242`)
     }
   })
 
@@ -46,7 +50,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
     ['service', { service: 'shop' }],
     ['spec', { command: [], spec: '{}' }],
     ['templates', { templates: { 'a.ini': ['b'] } }],
-  ])("a task is refused if the older manager would start it without its %s", (_, more) => {
+  ])('a task is refused if the older manager would start it without its %s', (_, more) => {
     const command = {
       type: 'run',
       id: 't1',
@@ -56,14 +60,14 @@ describe('while a manager of release 0.1 is in the cluster', () => {
       now: 1,
       ...more,
     } as const
-    expect(() => decide(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
+    expect(() => decideCluster(mixed, [{ part: 'tasks', command }])).toThrowCode('MANAGER_TOO_OLD')
   })
 
   it('a secret with zones or services is refused, since that manager would give it to any task', () => {
     for (const reach of [{ zones: ['north'] }, { services: ['shop'] }]) {
       const command = { type: 'create', id: 's2', name: 'x', value: new Uint8Array([7]), labels: {}, now: 1 } as const
       const create = { part: 'secrets', command: { ...command, ...reach } } as const
-      expect(() => decide(mixed, [create])).toThrowCode('MANAGER_TOO_OLD')
+      expect(() => decideCluster(mixed, [create])).toThrowCode('MANAGER_TOO_OLD')
     }
   })
 
@@ -74,7 +78,7 @@ describe('while a manager of release 0.1 is in the cluster', () => {
   it('the refusals end when that manager is updated or removed', () => {
     const gone: ClusterCommand = { part: 'managers', command: { type: 'withdraw', nodeId: nodeId(2) } }
     for (const command of [announced(nodeId(2), '10.0.0.2:4242'), gone])
-      expect(decide(after(mixed, command), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
+      expect(decideCluster(after(mixed, command), [update])[0]).toMatchObject({ event: { type: 'value-updated' } })
   })
 })
 
@@ -88,7 +92,7 @@ it('a manager announces its event generation again when another manager first an
     entries.push(...plan(store.state()))
     return await store.commit(plan)
   }
-  const running = announceAgain({ ...store, commit }, own, stop.signal)
+  const running = repeatGenerationAnnouncement({ ...store, commit }, own, stop.signal)
   await store.commit(() => [createSecretWithId('s1', 'db')])
   for (let turn = 0; turn < 5; turn += 1) await setImmediate()
   expect(entries).toEqual([])
@@ -99,8 +103,8 @@ it('a manager announces its event generation again when another manager first an
   await expect(running).rejects.toThrow()
 })
 
-it("application state cannot get a version while a manager of release 0.2 is in the cluster", () => {
-  const mixed = evolve(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
+it('application state cannot get a version while a manager of release 0.2 is in the cluster', () => {
+  const mixed = evolveCluster(after(emptyCluster, announced(nodeId(1), '10.0.0.1:4242')), {
     part: 'managers',
     event: { type: 'manager-announced', nodeId: nodeId(2), address: '10.0.0.2:4242', reads: 2 },
   })
@@ -108,7 +112,7 @@ it("application state cannot get a version while a manager of release 0.2 is in 
     part: 'host',
     command: { name: 'jobs', records: [{ type: 'host-recorded', event: 'added', ...more }] },
   })
-  expect(decide(mixed, [recorded({})])).toHaveLength(1)
-  expect(() => decide(mixed, [recorded({ version: 2 })])).toThrowCode('MANAGER_TOO_OLD')
-  expect(decide(after(mixed, announced(nodeId(2), '10.0.0.2:4242')), [recorded({ version: 2 })])).toHaveLength(1)
+  expect(decideCluster(mixed, [recorded({})])).toHaveLength(1)
+  expect(() => decideCluster(mixed, [recorded({ version: 2 })])).toThrowCode('MANAGER_TOO_OLD')
+  expect(decideCluster(after(mixed, announced(nodeId(2), '10.0.0.2:4242')), [recorded({ version: 2 })])).toHaveLength(1)
 })

@@ -3,16 +3,16 @@ import { memoryLog } from '@leastwise/raftlog'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { forgetPresence } from '../../../../packages/cluster/src/manager/nodes/forget-presence.ts'
+import { forgetPresenceOfRemovedNodes } from '../../../../packages/cluster/src/manager/nodes/forget-presence.ts'
 import { createSwarmManager } from '../../../../packages/cluster/src/manager/server/swarm-manager.ts'
-import { newCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
-import { createPresenceBoard } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { createNewCluster } from '../../../../packages/cluster/src/manager/startup/genesis.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 
 it('the presence of an evicted node is forgotten, whether it was connected or not', async () => {
   const now = Date.now()
   const store = await openStore(memoryLog())
-  const { orders } = await newCluster(now)
+  const { orders } = await createNewCluster(now)
   await store.commit(() => orders)
   const admitted = async (): Promise<string> => {
     const nodeId = parseNodeId(createId(systemRandom))
@@ -21,10 +21,10 @@ it('the presence of an evicted node is forgotten, whether it was connected or no
     return nodeId
   }
   const [away, here] = [await admitted(), await admitted()]
-  const presence = createPresenceBoard()
+  const presence = createPresenceTracker()
   const manager = createSwarmManager({ store, presence, now: () => now, announce: () => undefined } as never)
   const stop = new AbortController()
-  const forgetting = forgetPresence({ store, presence, signal: stop.signal })
+  const forgetting = forgetPresenceOfRemovedNodes({ store, presence, signal: stop.signal })
   onTestFinished(async () => {
     stop.abort()
     await forgetting.catch(() => undefined)
@@ -44,7 +44,7 @@ it('the presence of an evicted node is forgotten, whether it was connected or no
 
 it('a disconnected node was last heard when its connection ended, or before its missed heartbeats', () => {
   let now = 1_000_000
-  const presence = createPresenceBoard(() => now)
+  const presence = createPresenceTracker(() => now)
   expect(presence.seen('w1')).toEqual({ host: null, heardAt: null })
   presence.set('w1', 'ready')
   presence.named('w1', 'host-1')
@@ -61,7 +61,7 @@ it('a disconnected node was last heard when its connection ended, or before its 
 })
 
 it('the host name that a node reports is cut to 253 characters', () => {
-  const presence = createPresenceBoard()
+  const presence = createPresenceTracker()
   presence.named('w1', 'x'.repeat(4096))
   expect(presence.seen('w1').host).toHaveLength(253)
 })

@@ -216,7 +216,7 @@ describe('a store whose log fails', () => {
 })
 
 describe('the snapshots of a store', () => {
-  it("are written after a thousand entries, and replace the log before them", async () => {
+  it('are written after a thousand entries, and replace the log before them', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     await Promise.all(
@@ -234,7 +234,7 @@ describe('the snapshots of a store', () => {
     expect(log.snapshotAt?.index).toBe(1_000n)
   })
 
-  it("are written earlier after a few large entries, so that the disk does not fill up", async () => {
+  it('are written earlier after a few large entries, so that the disk does not fill up', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const large = new Uint8Array(400_000)
@@ -249,7 +249,7 @@ describe('the snapshots of a store', () => {
     expect((await openStore(log)).state()).toEqual(store.state())
   })
 
-  it("a commit that is too large for a log entry is refused, and the others succeed", async () => {
+  it('a commit that is too large for a log entry is refused, and the others succeed', async () => {
     const log = memoryLog()
     const store = await openStore(log)
     const large = new Uint8Array(500_000)

@@ -1,7 +1,7 @@
 import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
 import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
-import { applyEntry, inSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import stored from '../../../vectors/secrets/changed-secret.json' with { type: 'json' }
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -12,7 +12,7 @@ const given = (state: SecretCatalogueState): readonly string[] =>
 
 it('a secret whose value was changed is read as it was stored, from the log and from a snapshot', () => {
   const log = stored.entries.reduce((state, entry) => applyEntry(state, bytesOf(entry)).state, emptyCluster)
-  const snapshot = inSnapshot(bytesOf(stored.snapshot))
+  const snapshot = decodeClusterSnapshot(bytesOf(stored.snapshot))
   for (const { secrets, managers } of [log, snapshot]) {
     expect(secretVersions(secrets, 'db')).toEqual([
       { valueVersion: 5, state: 'current', sizeBytes: 4, createdAt: 5 },

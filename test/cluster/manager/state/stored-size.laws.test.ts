@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  decide,
+  decideCluster,
   emptyCluster,
-  evolve,
-  historyOf,
+  evolveCluster,
+  snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { nodeId } from '../../support/cluster-support.ts'
 
 const now = Date.UTC(2026, 10, 21, 12)
@@ -88,7 +88,7 @@ const batch: fc.Arbitrary<Batch> = fc.oneof(
 /** Returns the state after the commands, or the same state if they are refused. */
 function after(state: ClusterState, commands: Batch): ClusterState {
   try {
-    return decide(state, commands).reduce(evolve, state)
+    return decideCluster(state, commands).reduce(evolveCluster, state)
   } catch (error) {
     expect(error).toHaveProperty('code')
     return state
@@ -96,7 +96,8 @@ function after(state: ClusterState, commands: Batch): ClusterState {
 }
 
 const encodedBytes = (state: ClusterState): number =>
-  encodePlain([...historyOf(state)].filter(({ part }) => part === 'secrets' || part === 'tasks')).length - '[]'.length
+  encodePlainData([...snapshotEventsOf(state)].filter(({ part }) => part === 'secrets' || part === 'tasks')).length -
+  '[]'.length
 
 describe('the counted size of secrets and tasks', () => {
   it('is at least their encoded size after every command, and is the same after a snapshot', () => {
@@ -107,7 +108,7 @@ describe('the counted size of secrets and tasks', () => {
           state = after(state, commands)
           expect(state.storedBytes).toBeGreaterThanOrEqual(encodedBytes(state))
         }
-        expect([...historyOf(state)].reduce(evolve, emptyCluster).storedBytes).toBe(state.storedBytes)
+        expect([...snapshotEventsOf(state)].reduce(evolveCluster, emptyCluster).storedBytes).toBe(state.storedBytes)
       }),
       { numRuns: 100 },
     )

@@ -1,18 +1,18 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  decide,
+  decideCluster,
   emptyCluster,
-  evolve,
-  historyOf,
+  evolveCluster,
+  snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { MAX_STORED_BYTES } from '../../../../packages/cluster/src/manager/state/stored-size.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecret, createSecretWithId, nodeId, runTask } from '../../support/cluster-support.ts'
 
 const after = (state: ClusterState, ...commands: readonly ClusterCommand[]): ClusterState =>
-  decide(state, commands).reduce(evolve, state)
+  decideCluster(state, commands).reduce(evolveCluster, state)
 
 const secretOf = (id: string, value: Uint8Array, labels: Readonly<Record<string, string>> = {}): ClusterCommand => ({
   part: 'secrets',
@@ -60,7 +60,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
               },
             },
           )
-          const size = (state: ClusterState): number => encodePlain([...historyOf(state)]).length
+          const size = (state: ClusterState): number => encodePlainData([...snapshotEventsOf(state)]).length
           expect(size(full) - size(emptyCluster)).toBeLessThanOrEqual(full.storedBytes)
           const gone = after(
             full,
@@ -79,7 +79,7 @@ describe('the size of secrets and tasks in a snapshot', () => {
     const command = { ...run.command, [field]: { A: ['x'.repeat(60_000)] } }
     const state = after(emptyCluster, createSecretWithId('s1', 'one'), grant, { part: 'tasks', command })
     expect(state.storedBytes).toBeGreaterThan(60_000)
-    expect([...historyOf(state)].reduce(evolve, emptyCluster).storedBytes).toBe(state.storedBytes)
+    expect([...snapshotEventsOf(state)].reduce(evolveCluster, emptyCluster).storedBytes).toBe(state.storedBytes)
   })
 
   it('counts the labels of a relabelled secret twice, as a snapshot holds them', () => {
@@ -104,9 +104,9 @@ describe('the size of secrets and tasks in a snapshot', () => {
       change({ type: 'update', value: new Uint8Array(7), next: true, expiresAt: 1e15 }),
       change({ type: 'switch', valueVersion: 7 }),
     )
-    const size = (state: ClusterState): number => encodePlain([...historyOf(state)]).length
+    const size = (state: ClusterState): number => encodePlainData([...snapshotEventsOf(state)]).length
     expect(size(changed) - size(emptyCluster)).toBeLessThanOrEqual(changed.storedBytes)
-    expect([...historyOf(changed)].reduce(evolve, emptyCluster).storedBytes).toBe(changed.storedBytes)
+    expect([...snapshotEventsOf(changed)].reduce(evolveCluster, emptyCluster).storedBytes).toBe(changed.storedBytes)
     expect(after(changed, remove('s1')).storedBytes).toBe(0)
   })
 
@@ -117,12 +117,12 @@ describe('the size of secrets and tasks in a snapshot', () => {
     const next = createSecretWithId('s2', 'two')
     expect(after(full, next).storedBytes).toBe(MAX_STORED_BYTES)
     const over = { ...full, storedBytes: full.storedBytes + 1 }
-    expect(() => decide(over, [next])).toThrowCode('CLUSTER_FULL')
-    expect(() => decide(over, runTask('t1', 's1'))).toThrowCode('CLUSTER_FULL')
+    expect(() => decideCluster(over, [next])).toThrowCode('CLUSTER_FULL')
+    expect(() => decideCluster(over, runTask('t1', 's1'))).toThrowCode('CLUSTER_FULL')
     // What takes no room, or makes some, is done in a full cluster, too.
     expect(after(over, remove('s1'), next).storedBytes).toBe(over.storedBytes)
     const beyond = { ...full, storedBytes: 2 * MAX_STORED_BYTES }
     expect(after(beyond, remove('s1')).storedBytes).toBe(2 * MAX_STORED_BYTES - size)
-    expect(() => decide(beyond, [createSecret('more')])).toThrowCode('CLUSTER_FULL')
+    expect(() => decideCluster(beyond, [createSecret('more')])).toThrowCode('CLUSTER_FULL')
   })
 })

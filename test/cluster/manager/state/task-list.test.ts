@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
+  countActiveTasksOnNode,
   findTask,
-  hasEnded,
+  hasTaskEnded,
   listTasks,
-  livingOn,
   type TaskCommand,
   type TaskList,
   type TaskSecret,
-  taskList,
+  tasksPart,
 } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 
 const secret = (target: string): TaskSecret => ({
@@ -29,7 +29,7 @@ const runOf = (id: string, more: Partial<Extract<TaskCommand, { type: 'run' }>> 
   ...more,
 })
 const after = (tasks: TaskList, ...commands: readonly TaskCommand[]): TaskList =>
-  commands.reduce((state, command) => taskList.decide(state, command).reduce(taskList.evolve, state), tasks)
+  commands.reduce((state, command) => tasksPart.decide(state, command).reduce(tasksPart.evolve, state), tasks)
 const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' }>> = {}): TaskCommand => ({
   type: 'report',
   id,
@@ -43,7 +43,7 @@ const report = (id: string, more: Partial<Extract<TaskCommand, { type: 'report' 
 
 describe('the task list', () => {
   it('stores a task as requested, in the state assigned', () => {
-    const tasks = after(taskList.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
+    const tasks = after(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('b')] }))
     expect(listTasks(tasks)).toEqual([
       {
         id: 't1',
@@ -65,97 +65,101 @@ describe('the task list', () => {
     ['more than 64 KiB', ['sh', 'x'.repeat(64 * 1024)]],
     ['more than 64 KiB of wide characters', ['sh', 'é'.repeat(32 * 1024)]],
   ])('refuses a command of %s', (_what, command) => {
-    expect(() => taskList.decide(taskList.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
+    expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { command }))).toThrowCode('TASK_INVALID')
   })
 
   it('accepts a command of exactly 64 KiB, and empty arguments', () => {
-    expect(after(taskList.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
-    expect(after(taskList.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
+    expect(after(tasksPart.initial, runOf('t1', { command: ['sh', 'x'.repeat(64 * 1024 - 4)] })).byId.size).toBe(1)
+    expect(after(tasksPart.initial, runOf('t1', { command: ['sh', '', ''] })).byId.size).toBe(1)
   })
 
   it('refuses two secrets with one target, and an id that is taken', () => {
-    expect(() => taskList.decide(taskList.initial, runOf('t1', { secrets: [secret('a'), secret('a')] }))).toThrowCode(
+    expect(() => tasksPart.decide(tasksPart.initial, runOf('t1', { secrets: [secret('a'), secret('a')] }))).toThrowCode(
       'TASK_INVALID',
     )
-    expect(() => taskList.decide(after(taskList.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
+    expect(() => tasksPart.decide(after(tasksPart.initial, runOf('t1')), runOf('t1'))).toThrowCode('TASK_INVALID')
   })
 
-  it("accepts at most 50,000 tasks for one node, without limiting other nodes", () => {
-    let tasks = taskList.initial
+  it('accepts at most 50,000 tasks for one node, without limiting other nodes', () => {
+    let tasks = tasksPart.initial
     const task = { ...findTask(after(tasks, runOf('t')), 't')! }
     for (let at = 1; at < 50_000; at += 1)
-      tasks = taskList.evolve(tasks, { type: 'task-created', task: { ...task, id: `t${at}` } })
+      tasks = tasksPart.evolve(tasks, { type: 'task-created', task: { ...task, id: `t${at}` } })
     const full = after(tasks, runOf('last'))
-    expect(() => taskList.decide(full, runOf('more'))).toThrowCode('NODE_FULL')
-    expect(taskList.decide(full, runOf('more', { nodeId: 'node-b' }))).toHaveLength(1)
-    expect(taskList.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
+    expect(() => tasksPart.decide(full, runOf('more'))).toThrowCode('NODE_FULL')
+    expect(tasksPart.decide(full, runOf('more', { nodeId: 'node-b' }))).toHaveLength(1)
+    expect(tasksPart.decide(after(full, { type: 'remove', id: 't7' }), runOf('more'))).toHaveLength(1)
   })
 
   it('refuses to remove an unknown task', () => {
-    expect(() => taskList.decide(taskList.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
+    expect(() => tasksPart.decide(tasksPart.initial, { type: 'remove', id: 't1' })).toThrowCode('NOT_FOUND')
   })
 
   it("records when a task started and ended, also after a snapshot, and counts each node's unfinished tasks", () => {
     const tasks = after(
-      taskList.initial,
+      tasksPart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3', { nodeId: 'node-b' }), runOf('t4')],
       ...[report('t1', { state: 'starting', now: 9 }), report('t1', { now: 10 })],
       ...[report('t1', { state: 'failed', now: 11 }), report('t2', { state: 'rejected', now: 12 })],
     )
-    for (const state of [tasks, [...taskList.history(tasks)].reduce(taskList.evolve, taskList.initial)]) {
+    for (const state of [tasks, [...tasksPart.history(tasks)].reduce(tasksPart.evolve, tasksPart.initial)]) {
       expect(findTask(state, 't1')).toMatchObject({ startedAt: 9, endedAt: 11 })
       expect(findTask(state, 't2')).toMatchObject({ endedAt: 12 })
       expect(findTask(state, 't2')).not.toHaveProperty('startedAt')
-      expect([livingOn(state, 'node-a'), livingOn(state, 'node-b'), livingOn(state, 'node-c')]).toEqual([1, 1, 0])
+      expect([
+        countActiveTasksOnNode(state, 'node-a'),
+        countActiveTasksOnNode(state, 'node-b'),
+        countActiveTasksOnNode(state, 'node-c'),
+      ]).toEqual([1, 1, 0])
     }
     const less = after(tasks, { type: 'remove', id: 't1' }, { type: 'remove', id: 't4' })
-    expect(livingOn(less, 'node-a')).toBe(0)
-    expect(livingOn(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
+    expect(countActiveTasksOnNode(less, 'node-a')).toBe(0)
+    expect(countActiveTasksOnNode(after(less, { type: 'forget-node', nodeId: 'node-b', now: 20 }), 'node-b')).toBe(0)
   })
 
   it("accepts a node's reports only for its own tasks", () => {
-    const tasks = after(taskList.initial, runOf('t1'))
-    expect(taskList.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
-    expect(taskList.decide(tasks, report('t2'))).toEqual([])
+    const tasks = after(tasksPart.initial, runOf('t1'))
+    expect(tasksPart.decide(tasks, report('t1', { nodeId: 'node-b' }))).toEqual([])
+    expect(tasksPart.decide(tasks, report('t2'))).toEqual([])
   })
 
   it.each(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'] as const)(
     'never revives a task that is %s',
     (state) => {
-      const ended = after(taskList.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
-      expect(hasEnded(findTask(ended, 't1')!)).toBe(true)
-      expect(taskList.decide(ended, report('t1', { state: 'running' }))).toEqual([])
+      const ended = after(tasksPart.initial, runOf('t1'), report('t1', { state, exitCode: 1 }))
+      expect(hasTaskEnded(findTask(ended, 't1')!)).toBe(true)
+      expect(tasksPart.decide(ended, report('t1', { state: 'running' }))).toEqual([])
     },
   )
 
   it('writes no event for a report that changes nothing', () => {
-    const tasks = after(taskList.initial, runOf('t1'), report('t1'))
-    expect(taskList.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
-    expect(taskList.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
+    const tasks = after(tasksPart.initial, runOf('t1'), report('t1'))
+    expect(tasksPart.decide(tasks, report('t1', { message: 'again' }))).toEqual([])
+    expect(tasksPart.decide(tasks, report('t1', { state: 'failed', exitCode: 3 }))).toHaveLength(1)
   })
 
   it('records each state of a task once, however often its node repeats earlier states', () => {
     const [start, run] = [report('t1', { state: 'starting' }), report('t1')]
-    const tasks = after(taskList.initial, runOf('t1'), start, run)
-    expect(taskList.decide(tasks, start)).toEqual([])
-    expect(taskList.decide(tasks, report('t1', { exitCode: 1 }))).toEqual([])
+    const tasks = after(tasksPart.initial, runOf('t1'), start, run)
+    expect(tasksPart.decide(tasks, start)).toEqual([])
+    expect(tasksPart.decide(tasks, report('t1', { exitCode: 1 }))).toEqual([])
     expect(findTask(tasks, 't1')?.state).toBe('running')
     expect(findTask(after(tasks, report('t1', { state: 'failed' })), 't1')?.state).toBe('failed')
   })
 
   it("cuts a node's message to 512 characters", () => {
-    const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
+    const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'failed', message: 'x'.repeat(5_000) }))
     expect(findTask(tasks, 't1')?.message).toBe('x'.repeat(512))
   })
 
   describe('when a node is removed', () => {
     const before = after(
-      taskList.initial,
+      tasksPart.initial,
       ...[runOf('t1'), runOf('t2'), runOf('t3'), runOf('t4', { nodeId: 'node-b' })],
       ...[report('t1', { state: 'complete', message: 'paid' }), report('t2', { state: 'running' })],
     )
 
-    it("keeps the ended tasks, and marks the unfinished ones as orphaned", () => {
+    it('keeps the ended tasks, and marks the unfinished ones as orphaned', () => {
       const tasks = after(before, { type: 'forget-node', nodeId: 'node-a', now: 20 })
       expect(findTask(tasks, 't1')).toBe(findTask(before, 't1'))
       expect(listTasks(tasks).slice(1)).toMatchObject([
@@ -167,22 +171,22 @@ describe('the task list', () => {
     })
 
     it('forgets all its tasks when an earlier release has written the event', () => {
-      const tasks = taskList.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
+      const tasks = tasksPart.evolve(before, { type: 'node-forgotten', nodeId: 'node-a' })
       expect(listTasks(tasks).map(({ id }) => id)).toEqual(['t4'])
     })
   })
 
-  it("records once that the worker of a running task is stopping", () => {
+  it('records once that the worker of a running task is stopping', () => {
     const stops = report('t1', { state: 'running', message: 'the worker stops' })
-    const tasks = after(taskList.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
+    const tasks = after(tasksPart.initial, runOf('t1'), report('t1', { state: 'running' }), stops)
     expect(findTask(tasks, 't1')).toMatchObject({ state: 'running', message: 'the worker stops' })
-    expect(taskList.decide(tasks, stops)).toEqual([])
+    expect(tasksPart.decide(tasks, stops)).toEqual([])
   })
 
   it('remembers the tasks that ended last, up to the history limit', () => {
     const ids = Array.from({ length: 6 }, (_, at) => `t${at}`)
     const ends = (id: string): TaskCommand => report(id, { state: 'complete' })
-    const all = after(taskList.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
+    const all = after(tasksPart.initial, { type: 'set-history', limit: 3 }, ...ids.map((id) => runOf(id)))
     // The order in which they ended counts, and a living one stays.
     const three = after(all, ends('t5'), ends('t1'), ends('t0'))
     expect(listTasks(three)).toHaveLength(6)
@@ -192,11 +196,11 @@ describe('the task list', () => {
 
   it('accepts a history limit of 1 to 100,000, and drops tasks beyond a lowered limit a hundred at a time', () => {
     for (const limit of [0, 100_001, 1.5])
-      expect(() => taskList.decide(taskList.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
-    expect(after(taskList.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
+      expect(() => tasksPart.decide(tasksPart.initial, { type: 'set-history', limit })).toThrowCode('USAGE')
+    expect(after(tasksPart.initial, { type: 'set-history', limit: 100_000 }).history).toBe(100_000)
     const ids = Array.from({ length: 252 }, (_, at) => `t${at}`)
     const ended = ids.slice(2).map((id) => report(id, { state: 'failed' }))
-    const many = after(taskList.initial, ...ids.map((id) => runOf(id)), ...ended, { type: 'set-history', limit: 1 })
+    const many = after(tasksPart.initial, ...ids.map((id) => runOf(id)), ...ended, { type: 'set-history', limit: 1 })
     expect(many.byId.size).toBe(252)
     const fewer = after(many, report('t0', { state: 'complete' }))
     expect(fewer.byId.size).toBe(152)
@@ -206,12 +210,12 @@ describe('the task list', () => {
   it('forgets the same tasks after it was restored from its shortest history', () => {
     const ids = ['t1', 't2', 't3', 't4']
     const [limit, ends] = [{ type: 'set-history', limit: 2 } as const, ids.slice(1).reverse()]
-    const state = after(taskList.initial, limit, ...ids.map((id) => runOf(id)))
+    const state = after(tasksPart.initial, limit, ...ids.map((id) => runOf(id)))
     const some = after(state, ...ends.slice(0, 2).map((id) => report(id, { state: 'complete' })))
-    const restored = [...taskList.history(some)].reduce(taskList.evolve, taskList.initial)
+    const restored = [...tasksPart.history(some)].reduce(tasksPart.evolve, tasksPart.initial)
     const next = report('t2', { state: 'complete' })
-    expect(taskList.decide(restored, next)).toEqual(taskList.decide(some, next))
-    expect(taskList.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
+    expect(tasksPart.decide(restored, next)).toEqual(tasksPart.decide(some, next))
+    expect(tasksPart.decide(some, next)).toContainEqual({ type: 'ended-forgotten', ids: ['t4'] })
   })
 
   it('is the same after a replay, and no state is changed in place', () => {
@@ -233,22 +237,22 @@ describe('the task list', () => {
     )
     fc.assert(
       fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
-        let state = taskList.initial
+        let state = tasksPart.initial
         const journal = []
         const seen: { readonly state: TaskList; readonly then: string }[] = []
         for (const one of commands) {
           seen.push({ state, then: JSON.stringify(listTasks(state)) })
           try {
-            const events = taskList.decide(state, one)
-            state = events.reduce(taskList.evolve, state)
+            const events = tasksPart.decide(state, one)
+            state = events.reduce(tasksPart.evolve, state)
             journal.push(...events)
           } catch (error) {
             expect(['TASK_INVALID', 'NOT_FOUND']).toContain((error as { code: string }).code)
           }
         }
-        expect(journal.reduce(taskList.evolve, taskList.initial)).toEqual(state)
-        const restored = [...taskList.history(state)].reduce(taskList.evolve, taskList.initial)
-        expect([...taskList.history(restored)]).toEqual([...taskList.history(state)])
+        expect(journal.reduce(tasksPart.evolve, tasksPart.initial)).toEqual(state)
+        const restored = [...tasksPart.history(state)].reduce(tasksPart.evolve, tasksPart.initial)
+        expect([...tasksPart.history(restored)]).toEqual([...tasksPart.history(state)])
         for (const earlier of seen) expect(JSON.stringify(listTasks(earlier.state))).toBe(earlier.then)
       }),
     )

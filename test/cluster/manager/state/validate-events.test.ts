@@ -6,10 +6,10 @@ import {
   openSharedStore,
   type SharedStoreOptions,
 } from '../../../../packages/cluster/src/manager/log/etcd/shared-store.ts'
-import { historyOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { snapshotEventsOf } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterEvent } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
-import { openStore, type Store } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { encodePlain } from '../../../../packages/cluster/src/storage/plain-data.ts'
+import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { crossed, founded, foundedOn, type TestRoot, testRoot } from '../../../identity/rotation-support.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { createSecret } from '../../support/cluster-support.ts'
@@ -36,16 +36,16 @@ const changeTo = ({ certificate, privateKey }: TestRoot, crossSigned: string): C
     at: now,
   },
 })
-const bundle = (store: Store): string => trustBundleOf(founded(store.state().authority))
+const bundle = (store: ClusterStore): string => trustBundleOf(founded(store.state().authority))
 
 const open = async (
   log: Parameters<typeof openSharedStore>[0],
   options: Partial<SharedStoreOptions> = {},
-): Promise<Store> =>
+): Promise<ClusterStore> =>
   await openSharedStore(log, { signal: new AbortController().signal, fail: () => undefined, ...options })
 
 describe('an attacker who can write to the log', () => {
-  it("cannot add a root that the current root has not signed, and the managers keep running", async () => {
+  it('cannot add a root that the current root has not signed, and the managers keep running', async () => {
     const twin = await crossed(next, ours, now)
     const strange: readonly ClusterEvent[] = [
       changeTo(his, his.certificate.pem),
@@ -56,15 +56,15 @@ describe('an attacker who can write to the log', () => {
     const store = await open(log)
     const file = memoryLog()
     for (const events of [authority(ours), strange]) {
-      await log.append([encodePlain(events)])
-      await file.append([encodePlain(events)])
+      await log.append([encodePlainData(events)])
+      await file.append([encodePlainData(events)])
     }
     await store.commit(() => [createSecret('after')])
     expect([bundle(store), bundle(await openStore(file))]).toEqual([ours.certificate.pem, ours.certificate.pem])
     expect(founded(store.state().authority).aims).toBe(0)
     expect(listSecrets(store.state().secrets).map(({ name }) => name)).toEqual(['after'])
 
-    await log.append([encodePlain([changeTo(next, twin.pem)])])
+    await log.append([encodePlainData([changeTo(next, twin.pem)])])
     await store.upToDate()
     expect(bundle(store)).toBe(ours.certificate.pem + next.certificate.pem)
   })
@@ -77,28 +77,28 @@ describe('an attacker who can write to the log', () => {
         ? { ...event, event: { ...event.event, intermediates: [twin] } }
         : event,
     )
-    await log.append([encodePlain(brought)])
-    await log.append([encodePlain([changeTo(next, twin)])])
+    await log.append([encodePlainData(brought)])
+    await log.append([encodePlainData([changeTo(next, twin)])])
     const store = await open(log)
     expect(bundle(store)).toBe(ours.certificate.pem)
   })
 
-  it("cannot add a root by a snapshot, neither for a starting manager nor for a lagging one", async () => {
+  it('cannot add a root by a snapshot, neither for a starting manager nor for a lagging one', async () => {
     const cluster = testCluster()
     const log = await cluster.create()
-    await log.append([encodePlain(authority(ours))])
+    await log.append([encodePlainData(authority(ours))])
     const store = await open(log)
     const trustBundle = bundle(store)
     await open(log, { trustBundle })
     await expect(open(log, { trustBundle: his.certificate.pem })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
 
     const state = { ...store.state(), authority: foundedOn(his, now) }
-    await log.append([encodePlain([])])
-    await log.saveSnapshot({ index: 2n, term: 1n, data: encodePlain([...historyOf(state)]) })
+    await log.append([encodePlainData([])])
+    await log.saveSnapshot({ index: 2n, term: 1n, data: encodePlainData([...snapshotEventsOf(state)]) })
     await log.compact(2n)
     await expect(open(log, { trustBundle })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
     // One that was following and fell behind is given the snapshot in the place of entries.
-    const [first, data] = [encodePlain(authority(ours)), encodePlain([...historyOf(state)])]
+    const [first, data] = [encodePlainData(authority(ours)), encodePlainData([...snapshotEventsOf(state)])]
     const lagging = Object.create(log, {
       follow: {
         value: async function* () {
@@ -108,7 +108,7 @@ describe('an attacker who can write to the log', () => {
       },
     }) as typeof log
     await expect(open(lagging)).rejects.toThrowCode('ROOT_NOT_VOUCHED')
-    const made = encodePlain([...authority(ours), changeTo(his, his.certificate.pem)])
+    const made = encodePlainData([...authority(ours), changeTo(his, his.certificate.pem)])
     await log.saveSnapshot({ index: 2n, term: 1n, data: made })
     await expect(open(log, { trustBundle })).rejects.toThrowCode('ROOT_NOT_VOUCHED')
   })

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import type { AwaitedTask } from '../../../../packages/cluster/src/contract/answers.ts'
-import { untilLost } from '../../../../packages/cluster/src/manager/tasks/wait-for-end.ts'
+import type { TaskWithNodeState } from '../../../../packages/cluster/src/contract/answers.ts'
+import { waitUntilNodeLost } from '../../../../packages/cluster/src/manager/tasks/wait-for-end.ts'
 import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
 
 it('a manager reports a node as lost only once it can reach its log', async () => {
@@ -9,8 +9,12 @@ it('a manager reports a node as lost only once it can reach its log', async () =
     reads += 1
     await (reads < 3 ? Promise.reject(new Error('etcd is away')) : Promise.resolve())
   }
-  const inspect = () => ({ state: 'running', message: '', nodeState: 'unknown' }) as AwaitedTask
-  const lost = untilLost({ store: { upToDate }, clock: createTestClock(), inspect }, 1, new AbortController().signal)
+  const inspect = () => ({ state: 'running', message: '', nodeState: 'unknown' }) as TaskWithNodeState
+  const lost = waitUntilNodeLost(
+    { store: { upToDate }, clock: createTestClock(), inspect },
+    1,
+    new AbortController().signal,
+  )
   await expect(lost).rejects.toMatchObject({ code: 'NODE_LOST' })
   expect(reads).toBe(3)
 })

@@ -67,7 +67,7 @@ describe("the result of a task's function", () => {
     expect(await endOf(given)).toMatchObject({ state: 'failed', ...end })
   })
 
-  it("is complete when it returns a program that succeeded, or its own exit code", async () => {
+  it('is complete when it returns a program that succeeded, or its own exit code', async () => {
     for (const given of [async (task) => await task.spawn('true'), () => ({ code: 200 })] satisfies Work[])
       expect(await endOf(given)).toMatchObject({ state: 'complete', exitCode: 0 })
   })
@@ -87,7 +87,7 @@ describe("the result of a task's function", () => {
     expect((await endOf(() => ({ message: 'a\ud800b' }))).message).toBe('a\ufffdb')
   })
 
-  it("cannot mark its node as stopping by its message", async () => {
+  it('cannot mark its node as stopping by its message', async () => {
     for (const exitCode of [0, 1]) await endOf(() => ({ exitCode, message: 'the worker stops' }))
     expect(manager.nodes.list().find(({ id }) => id === nodeId)?.state).toBe('ready')
   })
@@ -102,7 +102,7 @@ describe("the result of a task's function", () => {
 })
 
 describe('a node that is removed', () => {
-  it("keeps its finished tasks in the list, shows the others as orphaned, and rejects waits for them", async () => {
+  it('keeps its finished tasks in the list, shows the others as orphaned, and rejects waits for them', async () => {
     const node = await joined('retired')
     node.run(async ({ spec }, { signal }) => {
       if (spec === 'long') await once(signal, 'abort')

@@ -1,5 +1,5 @@
 import { assert, beforeAll, describe, expect, it } from 'vitest'
-import { assignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
+import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
 import { emptyCluster } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import {
@@ -7,7 +7,7 @@ import {
   type TaskCommand,
   type TaskList,
   type TaskRecord,
-  taskList,
+  tasksPart,
 } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
 import { goingThrough } from '../../support/cluster-support.ts'
 
@@ -34,10 +34,10 @@ const counted = (node: number, number: number): TaskRecord => ({
 let full: TaskList
 let shared: ReadonlySet<unknown>
 beforeAll(() => {
-  full = taskList.initial
+  full = tasksPart.initial
   for (let node = 0; node < NODES; node += 1)
     for (let number = 0; number < PER_NODE; number += 1)
-      full = taskList.evolve(full, { type: 'task-created', task: counted(node, number) })
+      full = tasksPart.evolve(full, { type: 'task-created', task: counted(node, number) })
   expect(listTasks(full)).toHaveLength(NODES * PER_NODE)
   shared = partsOf(full)
 })
@@ -72,7 +72,7 @@ function childrenOf(one: unknown): readonly unknown[] {
 }
 
 const decided = (state: TaskList, command: TaskCommand): TaskList =>
-  taskList.decide(state, command).reduce(taskList.evolve, state)
+  tasksPart.decide(state, command).reduce(tasksPart.evolve, state)
 
 const report = (state: 'complete' | 'failed'): TaskCommand => ({
   type: 'report',
@@ -91,7 +91,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
     ['one task more', run],
     ['one task less', { type: 'remove', id: 'task-5000-3' } as const],
     ['a node that is gone', { type: 'forget-node', nodeId: nodeIdOf(5000), now: 9 } as const],
-  ])("%s copies only the changed path of the state, and reads no task of another node", (_what, command) => {
+  ])('%s copies only the changed path of the state, and reads no task of another node', (_what, command) => {
     looks = 0
     const after = decided(full, command)
     expect(looks).toBeLessThanOrEqual(2 * PER_NODE)
@@ -120,7 +120,7 @@ describe('with ten tasks on each of ten thousand nodes', () => {
     }
     const store = goingThrough(passing(), () => seen.push(looks))
     const sets = []
-    for await (const set of assignmentSets(store, nodeIdOf(0))) sets.push(set)
+    for await (const set of followAssignmentSets(store, nodeIdOf(0))) sets.push(set)
     expect(sets.map(({ kind, changes }) => [kind, changes.length])).toEqual([
       ['complete', PER_NODE],
       ['incremental', 1],
@@ -133,9 +133,9 @@ describe('with ten tasks on each of ten thousand nodes', () => {
 })
 
 describe('with ten thousand tasks on one node', () => {
-  it("adding or removing one task sends only a few items, and a status report sends no message", async () => {
+  it('adding or removing one task sends only a few items, and a status report sends no message', async () => {
     let seen = 0
-    let tasks = taskList.initial
+    let tasks = tasksPart.initial
     for (let number = 0; number < 10_000; number += 1) {
       const task: TaskRecord = {
         ...{ id: `task-${number}`, nodeId: 'node', command: ['true'], secrets: [], createdAt: number },
@@ -145,7 +145,7 @@ describe('with ten thousand tasks on one node', () => {
           return 'assigned' as const
         },
       }
-      tasks = taskList.evolve(tasks, { type: 'task-created', task })
+      tasks = tasksPart.evolve(tasks, { type: 'task-created', task })
     }
     const steps: readonly TaskCommand[] = [
       { ...run, nodeId: 'node' },
@@ -164,7 +164,7 @@ describe('with ten thousand tasks on one node', () => {
     }
     const store = goingThrough(passing(), () => looks.push(seen))
     const sizes: number[] = []
-    for await (const set of assignmentSets(store, 'node')) sizes.push(set.changes.length)
+    for await (const set of followAssignmentSets(store, 'node')) sizes.push(set.changes.length)
     expect(sizes).toEqual([10_000, 1, 1, 1])
     for (const count of looks.slice(1)) expect(count).toBeLessThan(100)
   })

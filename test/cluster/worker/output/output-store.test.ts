@@ -62,7 +62,7 @@ describe('the task output that a worker stores', () => {
     expect(textOf(await read(small, 'task0'))).toBe('done\n')
   })
 
-  it("is kept for an hour after the task has ended", async () => {
+  it('is kept for an hour after the task has ended', async () => {
     let now = 0
     const store = createOutputStore(() => now)
     const writer = store.open('task')

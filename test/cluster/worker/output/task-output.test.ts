@@ -42,7 +42,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
   const textsOf = (lines: readonly TaskLine[], stream?: TaskLine['stream']): readonly string[] =>
     lines.filter((line) => stream === undefined || line.stream === stream).map(({ text }) => text)
 
-  it("task output arrives line by line while the task runs, and can be read again after its end", async () => {
+  it('task output arrives line by line while the task runs, and can be read again after its end', async () => {
     const before = Date.now()
     const id = await start('echo one; sleep 0.3; echo two >&2; printf "no line end"')
     const followed = manager.tasks.output(id, { follow: true })[Symbol.asyncIterator]()
@@ -59,7 +59,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(await read(id, true)).toEqual(await read(id))
   })
 
-  it("task output contains no secret of the task, even if the secret is split", async () => {
+  it('task output contains no secret of the task, even if the secret is split', async () => {
     await manager.secrets.create({ name: 'password', value: 'correct horse\n' })
     const script = [
       'cat "$LEASTWISE_SECRETS_DIR/p"',
@@ -72,7 +72,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(textsOf(lines, 'stderr')).toEqual(['***\n'])
   })
 
-  it("task output is captured when a command opens its output by path, as scripts do", async () => {
+  it('task output is captured when a command opens its output by path, as scripts do', async () => {
     const lines = await read(await start('echo one >/dev/stdout; echo two >/dev/stderr; echo three'), true)
     expect(textsOf(lines, 'stdout')).toEqual(['one\n', 'three\n'])
     expect(textsOf(lines, 'stderr')).toEqual(['two\n'])
@@ -84,7 +84,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(textsOf(await read(id))).toEqual(['from a program\n'])
   })
 
-  it("task output may contain a split character, an unfinished line, or bytes that are not UTF-8", async () => {
+  it('task output may contain a split character, an unfinished line, or bytes that are not UTF-8', async () => {
     const long = await start(
       "head -c 40000 /dev/zero | tr '\\0' x; printf '\\303'; sleep 0.2; printf '\\244\\n\\377\\n'",
     )
@@ -92,7 +92,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(texts.join('')).toBe(`${'x'.repeat(40_000)}ä\n\uFFFD\n`)
   })
 
-  it("endless task output uses bounded memory on worker and manager, and its last part is kept", async () => {
+  it('endless task output uses bounded memory on worker and manager, and its last part is kept', async () => {
     const tasks = await Promise.all(Array.from({ length: 10 }, async () => await start('exec yes "a line of text"')))
     const slow = manager.tasks.output(tasks[0] ?? '', { follow: true })[Symbol.asyncIterator]()
     await slow.next()
@@ -109,7 +109,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     expect(missed).toBeGreaterThan(0)
   })
 
-  it("a read of task output fails with a code if the task is unknown, the output was dropped, or the worker is offline", async () => {
+  it('a read of task output fails with a code if the task is unknown, the output was dropped, or the worker is offline', async () => {
     await expect(read('nothing')).rejects.toMatchObject({ code: 'NOT_FOUND' })
     const other = await joined('other')
     const { id } = await manager.tasks.create({ nodeId: other.id, command: ['/bin/echo', 'hello'] })
@@ -127,7 +127,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     ).rejects.toThrow(/no option "tail"/)
   })
 
-  it("task output is no longer streamed after the reader stops", async () => {
+  it('task output is no longer streamed after the reader stops', async () => {
     const id = await start('sleep 60')
     const stop = AbortSignal.timeout(300)
     const reading = manager.tasks.output(id, { follow: true, signal: stop })[Symbol.asyncIterator]().next()

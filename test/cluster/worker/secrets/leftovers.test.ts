@@ -3,7 +3,7 @@ import { chownSync, existsSync, linkSync, mkdirSync, rmSync, writeFileSync } fro
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { clearLeftovers } from '../../../../packages/cluster/src/worker/secrets/leftovers.ts'
+import { wipeFilesOfDeadWorkers } from '../../../../packages/cluster/src/worker/secrets/leftovers.ts'
 import { isRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 
 const missing = tmpfsMissing()
@@ -31,7 +31,7 @@ async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead
 describe.skipIf(missing !== null)(
   `a worker that starts on a machine${missing === null ? '' : ` (skipped: ${missing})`}`,
   () => {
-    it("a worker wipes the files that dead workers left on tmpfs, but none of a worker that may be alive", async () => {
+    it('a worker wipes the files that dead workers left on tmpfs, but none of a worker that may be alive', async () => {
       const [dead, living, older, own] = await Promise.all([
         deliveryRoot({ sign: 'dead' }),
         deliveryRoot({ sign: 'answers' }),
@@ -42,7 +42,7 @@ describe.skipIf(missing !== null)(
       const alone = await deliveryRoot({ sign: 'dead' })
       rmSync(alone, { recursive: true })
       const told: unknown[] = []
-      const leave = await clearLeftovers(own, (fact) => told.push('root' in fact ? fact.root : fact))
+      const leave = await wipeFilesOfDeadWorkers(own, (fact) => told.push('root' in fact ? fact.root : fact))
       expect([dead, living, older, own].map((root) => existsSync(join(root, 'task', 'password')))).toEqual([
         false,
         true,
@@ -53,17 +53,17 @@ describe.skipIf(missing !== null)(
       expect(told).toContain(dead)
       expect(existsSync(`${alone}.alive`)).toBe(false)
       // Now this worker counts as alive itself.
-      const next = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)
+      const next = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
       expect(existsSync(own)).toBe(true)
       next()
       leave()
       expect(existsSync(`${own}.alive`)).toBe(false)
     })
 
-    it.runIf(isRoot)("a worker that is root also wipes the files that the workers of other users left", async () => {
+    it.runIf(isRoot)('a worker that is root also wipes the files that the workers of other users left', async () => {
       const theirs = await deliveryRoot({ sign: 'dead' })
       chownSync(theirs, 65_534, 65_534)
-      const leave = await clearLeftovers('/dev/shm/chosen-by-the-operator', () => undefined)
+      const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
       expect(existsSync(theirs)).toBe(false)
       leave()
     })

@@ -1,12 +1,12 @@
 import type { AssignmentChange, AssignmentSet, Worker } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { READER_LABEL, READER_PREFIX } from '../../../../packages/cluster/src/contract/grantee.ts'
+import { READER_ID_PREFIX, READER_LABEL } from '../../../../packages/cluster/src/contract/grantee.ts'
 import { createGrantedValues } from '../../../../packages/cluster/src/worker/secrets/granted-values.ts'
-import { createSecretReading } from '../../../../packages/cluster/src/worker/secrets/node-secrets.ts'
+import { createNodeSecretReader } from '../../../../packages/cluster/src/worker/secrets/node-secrets.ts'
 import { createSecretReporter } from '../../../../packages/cluster/src/worker/secrets/secret-reports.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
-const READER = `${READER_PREFIX}one`
+const READER = `${READER_ID_PREFIX}one`
 
 const put = (id: string, version: number, value = Uint8Array.of(version)): AssignmentChange => ({
   action: 'update',
@@ -44,7 +44,12 @@ describe('the values that a node reads without a task', () => {
   it('are not replaced by an older version or by a value for another reader, and reach no task', () => {
     const { values, events, held } = holding()
     const [older, foreign, ofTask] = [Uint8Array.of(7), Uint8Array.of(8), put('s1', 2)]
-    const set = setOf('incremental', put(`${READER}.s1`, 1, older), put(`${READER_PREFIX}two.s1`, 3, foreign), ofTask)
+    const set = setOf(
+      'incremental',
+      put(`${READER}.s1`, 1, older),
+      put(`${READER_ID_PREFIX}two.s1`, 3, foreign),
+      ofTask,
+    )
     expect(values.apply(set).changes).toEqual([ofTask])
     expect(values.find('db')?.value).toBe(held)
     expect([...older, ...foreign]).toEqual([0, 0])
@@ -52,7 +57,7 @@ describe('the values that a node reads without a task', () => {
   })
 
   it('are refused by name if the manager does not know such requests', async () => {
-    const reading = createSecretReading({} as Worker, { clock: manualClock(), announce: () => undefined })
+    const reading = createNodeSecretReader({} as Worker, { clock: manualClock(), announce: () => undefined })
     const readers: string[] = []
     const waiting = reading.secrets.get('db')
     reading.worker.onSession?.(async ({ readerId }) => {

@@ -5,7 +5,10 @@ import { systemClock } from '@leastwise/identity/node'
 import type { AssignmentChange, SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { DeliveryPlace } from '../../../../packages/cluster/src/worker/secrets/delivery-place.ts'
-import { openTaskDirectories, WITHOUT_ISOLATION } from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
+import {
+  NO_ISOLATION_CAPABILITIES,
+  openTaskDirectories,
+} from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
 import { openDeliveryPlace } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
 import type { HandledTask, TaskHandler } from '../../../../packages/cluster/src/worker/tasks/task-handler.ts'
 import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
@@ -25,7 +28,7 @@ const inMemory = async (dataDirectory: string): Promise<DeliveryPlace> =>
 const onDisk = async (dataDirectory: string): Promise<DeliveryPlace> =>
   await Promise.resolve({
     mount: openTaskDirectories(`${dataDirectory}/tasks`, { mayHoldSecrets: true }),
-    capabilities: WITHOUT_ISOLATION,
+    capabilities: NO_ISOLATION_CAPABILITIES,
   })
 
 async function startWorker(openPlace = inMemory, handler?: TaskHandler) {
@@ -148,7 +151,7 @@ describe('a running task', () => {
     expect(worker.reports).not.toContain('s1 2 taken')
   })
 
-  it("reads the new value after its reload signal, by a relative path and by require", async () => {
+  it('reads the new value after its reload signal, by a relative path and by require', async () => {
     const worker = await startWorker()
     const script = `process.chdir(process.env.LEASTWISE_SECRETS_DIR)
       const path = process.env.LEASTWISE_SECRETS_DIR + '/a.json'
@@ -169,7 +172,7 @@ describe('a running task', () => {
     expect(worker.printed().split('\n')).toHaveLength(4)
   })
 
-  it("is reported as held back when its template refuses a value, and gets the next value", async () => {
+  it('is reported as held back when its template refuses a value, and gets the next value', async () => {
     const worker = await startWorker()
     await worker.apply(
       value('one', 1),
@@ -225,7 +228,7 @@ it('the next worker reports that the tasks of a killed worker hold no values, in
 })
 
 describe('a handler', () => {
-  it("receives each new value in order, and the newest value when it asks", async () => {
+  it('receives each new value in order, and the newest value when it asks', async () => {
     const seen: string[] = []
     const worker = await startWorker(inMemory, async ({ secret: newest, secrets }) => {
       for await (const one of secrets.watch('db')) {
@@ -245,7 +248,7 @@ describe('a handler', () => {
   })
 })
 
-describe("a function confirms a new version of a secret", () => {
+describe('a function confirms a new version of a secret', () => {
   /** Starts a function that waits, so that the test can act in its place. */
   async function startFunction(labels: Readonly<Record<string, string>> = {}) {
     const tasks: HandledTask[] = []
@@ -283,7 +286,7 @@ describe("a function confirms a new version of a secret", () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it("when each of its watch loops, also one over a template, asks for the next value", async () => {
+  it('when each of its watch loops, also one over a template, asks for the next value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loops = ['db', 'a.json'].map((name) => own.secrets.watch(name))
     for (const loop of loops) await loop.next()
@@ -296,7 +299,7 @@ describe("a function confirms a new version of a secret", () => {
     expect(await isTaken()).toBe(true)
   })
 
-  it("but not when its watch loop fails at the new value", async () => {
+  it('but not when its watch loop fails at the new value', async () => {
     const { own, update, isTaken } = await startFunction()
     const loop = own.secrets.watch('db')
     await loop.next()

@@ -56,7 +56,7 @@ async function taskWith(first: Readonly<Record<string, string>>, templates: Text
   }
 }
 
-it("the output mask covers every encoding of the current and former values, but not the text of a template", async () => {
+it('the output mask covers every encoding of the current and former values, but not the text of a template', async () => {
   const { secrets, renew } = await taskWith(
     { db: 'a"b\'ü\n' },
     {
@@ -76,7 +76,7 @@ it("the output mask covers every encoding of the current and former values, but 
   expect(all.filter(({ wiped }) => !wiped)).toEqual([])
 })
 
-it("the output mask covers only the last 64 former values, each with its encodings", async () => {
+it('the output mask covers only the last 64 former values, each with its encodings', async () => {
   const { secrets, renew } = await taskWith({ db: '=1' }, { url: ['{{ db }}', 'url'] })
   for (let version = 2; version <= 70; version += 1) await renew(version, { db: `=${version}` })
   expect(secrets.printable).toHaveLength(2 * 65)

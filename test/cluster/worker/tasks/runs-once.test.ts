@@ -16,7 +16,7 @@ function job() {
   }
 }
 
-describe("a task runs exactly once", () => {
+describe('a task runs exactly once', () => {
   it('when release 0.2 has stored an exit code for it that the protocol cannot carry', async () => {
     const { command, runs } = job()
     const data = tempDir()

@@ -1,6 +1,6 @@
 import type { TaskState, TaskStatusUpdate } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
-import { createStatusBoard } from '../../../../packages/cluster/src/worker/tasks/status-board.ts'
+import { createTaskStatusStore } from '../../../../packages/cluster/src/worker/tasks/status-board.ts'
 import { isCollected } from '../../../support/garbage.ts'
 
 const update = (taskId: string, state: TaskState): TaskStatusUpdate => ({
@@ -17,7 +17,7 @@ const shown = (updates: readonly TaskStatusUpdate[] | undefined): readonly strin
 
 describe('the status board of a worker', () => {
   it('sends a new session the newest state of every task in one batch', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     board.post(update('a', 'preparing'))
     board.post(update('b', 'running'))
     board.post(update('a', 'running'))
@@ -29,7 +29,7 @@ describe('the status board of a worker', () => {
   })
 
   it('then sends each change once, and only the changes', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })
     board.post(update('a', 'running'))
@@ -43,8 +43,8 @@ describe('the status board of a worker', () => {
     stop.abort()
   })
 
-  it("resolves told() after its readers have processed all updates", async () => {
-    const board = createStatusBoard()
+  it('resolves told() after its readers have processed all updates', async () => {
+    const board = createTaskStatusStore()
     const stop = new AbortController()
     await board.told(stop)
     const updates = board.updates({ signal: stop.signal })
@@ -63,7 +63,7 @@ describe('the status board of a worker', () => {
   })
 
   it('sends all states again after a session was lost', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     board.post(update('a', 'complete'))
     const first = new AbortController()
     await board.updates({ signal: first.signal }).next()
@@ -75,7 +75,7 @@ describe('the status board of a worker', () => {
   })
 
   it('sends nothing about a forgotten task', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     board.post(update('a', 'running'))
     board.post(update('b', 'running'))
     board.forget('a')
@@ -88,13 +88,13 @@ describe('the status board of a worker', () => {
 
   it('ends a wait when the session ends', async () => {
     const stop = new AbortController()
-    const waiting = createStatusBoard().updates({ signal: stop.signal }).next()
+    const waiting = createTaskStatusStore().updates({ signal: stop.signal }).next()
     stop.abort()
     expect((await waiting).done).toBe(true)
   })
 
   it('wakes a waiting session even if an older session also waits', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     const stop = new AbortController()
     const first = board.updates({ signal: stop.signal }).next()
     const second = board.updates({ signal: stop.signal }).next()
@@ -105,7 +105,7 @@ describe('the status board of a worker', () => {
   })
 
   it('leaves no listener on the signal of a long session', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     const stop = new AbortController()
     let listeners = 0
     const counting = Object.assign(Object.create(stop.signal) as AbortSignal, {
@@ -123,7 +123,7 @@ describe('the status board of a worker', () => {
   })
 
   it('frees the memory of a forgotten task during a long session', async () => {
-    const board = createStatusBoard()
+    const board = createTaskStatusStore()
     const stop = new AbortController()
     const updates = board.updates({ signal: stop.signal })
     const sendOne = async (taskId: string): Promise<WeakRef<object>> => {

@@ -74,7 +74,7 @@ const processesOf = (uid: number): readonly string[] =>
     }
   })
 
-describe.runIf(isRoot)("a task under a worker that runs as root", () => {
+describe.runIf(isRoot)('a task under a worker that runs as root', () => {
   let sandbox: Sandbox
   let manager: Manager
   beforeAll(async () => {
@@ -90,15 +90,20 @@ describe.runIf(isRoot)("a task under a worker that runs as root", () => {
   it.each([
     ['namespace', []],
     ['uid', WITHOUT_MOUNTS],
-  ] as const)("cannot read a file descriptor that was open when its worker was started (%s)", async (level, through) => {
-    // As in the manual of flock(1). Node closes low numbers itself.
-    const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
-    const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
-    expect((await worker.process.wait('delivery'))['isolation']).toBe(level)
-    // The worker keeps the file open, because the process that locked it relies on that.
-    expect(readlinkSync(`/proc/${worker.process.pid}/fd/200`)).toBe(sandbox.path('of-root'))
-    expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(/^\/dev\/null\n2\d{9}$/)
-  })
+  ] as const)(
+    'cannot read a file descriptor that was open when its worker was started (%s)',
+    async (level, through) => {
+      // As in the manual of flock(1). Node closes low numbers itself.
+      const open = ['bash', '-c', 'exec 200<"$0"; exec "$@"', sandbox.path('of-root')]
+      const worker = await sandbox.worker(manager, `files-${level}`, { through: [...open, ...through] })
+      expect((await worker.process.wait('delivery'))['isolation']).toBe(level)
+      // The worker keeps the file open, because the process that locked it relies on that.
+      expect(readlinkSync(`/proc/${worker.process.pid}/fd/200`)).toBe(sandbox.path('of-root'))
+      expect((await runTask(manager, worker, 'readlink /proc/$$/fd/200; id -u')).printed).toMatch(
+        /^\/dev\/null\n2\d{9}$/,
+      )
+    },
+  )
 
   it('cannot read the kernel keyring of the process that started its worker', async ({ skip }) => {
     skip(!['x64', 'arm64'].includes(process.arch), 'the numbers of the calls are not known here')
@@ -134,7 +139,7 @@ describe.runIf(isRoot)("a task under a worker that runs as root", () => {
     expect(new Set(users).size).toBe(3)
   })
 
-  it("cannot avoid being stopped by forking, and does not outlive a killed worker", async () => {
+  it('cannot avoid being stopped by forking, and does not outlive a killed worker', async () => {
     const worker = await sandbox.worker(manager, 'outrun', { through: WITHOUT_MOUNTS })
     // Each process lives only for a moment. The chain stops by itself after some seconds.
     const chain = `perl -e 'my $end = time + 20; while (time < $end) { exit if fork }' >/dev/null 2>&1 </dev/null &`

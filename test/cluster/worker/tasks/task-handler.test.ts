@@ -91,7 +91,7 @@ describe('a function that runs tasks', () => {
     expect(['SIGKILL', 'TASK_INVALID']).toContain(end)
   })
 
-  it("is stopped when its node closes, and its end is reported to the manager first", async () => {
+  it('is stopped when its node closes, and its end is reported to the manager first', async () => {
     const node = await joined('closes')
     const begun = new EventEmitter()
     node.run(async (_task, { signal }) => {
@@ -174,7 +174,7 @@ describe('a function that runs tasks', () => {
     expect(warned).toEqual([expect.stringContaining('{ exitCode, message } or nothing')])
   })
 
-  it("must be a function and can be set only once; a task that waits for it causes handler-missing", async () => {
+  it('must be a function and can be set only once; a task that waits for it causes handler-missing', async () => {
     await using node = await joined('late', { onEvent: (event: NodeEvent) => events.push(event) })
     expect(() => {
       ;(node.run as () => void)()

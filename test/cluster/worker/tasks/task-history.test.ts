@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import {
   openTaskHistory,
   type TaskEnd,
-  UNKNOWN_END,
+  UNKNOWN_TASK_END,
 } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
@@ -25,7 +25,7 @@ describe('the task history of a worker', () => {
     await history.close()
     const { history: again } = await open(data)
     expect(again.endOf('a')).toEqual(DONE)
-    expect(again.endOf('b')).toEqual(UNKNOWN_END)
+    expect(again.endOf('b')).toEqual(UNKNOWN_TASK_END)
     expect(again.endOf('never-begun')?.error).toBe('no room')
     expect(again.endOf('other')).toBeNull()
   })
@@ -36,10 +36,10 @@ describe('the task history of a worker', () => {
     await history.close()
     appendFileSync(path, '["b')
     const { history: again } = await open(data)
-    expect(again.endOf('a')).toEqual(UNKNOWN_END)
+    expect(again.endOf('a')).toEqual(UNKNOWN_TASK_END)
     await again.begin('c')
     await again.close()
-    expect((await open(data)).history.endOf('c')).toEqual(UNKNOWN_END)
+    expect((await open(data)).history.endOf('c')).toEqual(UNKNOWN_TASK_END)
   })
 
   it.each([
@@ -65,6 +65,6 @@ describe('the task history of a worker', () => {
     mkdirSync(data)
     await history.begin('b')
     await history.close()
-    expect((await open(data)).history.endOf('b')).toEqual(UNKNOWN_END)
+    expect((await open(data)).history.endOf('b')).toEqual(UNKNOWN_TASK_END)
   })
 })

@@ -8,9 +8,9 @@ import type { NodeCredentials } from '@leastwise/swarm'
 import type { ManagerLink } from '@leastwise/swarm/node'
 import { createPublisher, type Publisher, systemTrust } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { publicMetadata } from '../../../../packages/cluster/src/manager/server/public-metadata.ts'
-import { beginTrust } from '../../../../packages/cluster/src/trust/node-trust.ts'
-import { trustMarkIn } from '../../../../packages/cluster/src/trust/trust-mark.ts'
+import { createMetadataPort } from '../../../../packages/cluster/src/manager/server/public-metadata.ts'
+import { openTrustPolicy } from '../../../../packages/cluster/src/trust/node-trust.ts'
+import { openTrustMark } from '../../../../packages/cluster/src/trust/trust-mark.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { until } from '../../../support/until.ts'
 
@@ -82,7 +82,7 @@ describe.skipIf(missing !== null)(
       ).close()
     })
 
-    it("a node accepts no older signed metadata from a manager", async () => {
+    it('a node accepts no older signed metadata from a manager', async () => {
       cpSync(place('given'), place('older'), { recursive: true })
       await publisher.sign({ greet: null })
       bring()
@@ -94,7 +94,7 @@ describe.skipIf(missing !== null)(
       expect(await outcome(HELLO)).toBe('complete: complete')
     })
 
-    it("a node trusts no manager while metadata updates are withheld for too long, and reconnects when they arrive", async () => {
+    it('a node trusts no manager while metadata updates are withheld for too long, and reconnects when they arrive', async () => {
       later = 15 * DAY_MS
       const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
       await until('it is away', () => !isReady())
@@ -176,7 +176,7 @@ it('a node starts although one manager withholds the metadata that another serve
   const publisher = await createPublisher({ directory: join(home, 'trust'), wrapper: clearWrapper })
   await publisher.sign({ greet: { command: HELLO } })
   const root = readFileSync(join(home, 'trust/public/root.json'))
-  const { read } = publicMetadata(join(home, 'trust/public'))
+  const { read } = createMetadataPort(join(home, 'trust/public'))
   const asked = new Set<string>()
   const openLink = (address: string): ManagerLink => {
     asked.add(address)
@@ -187,9 +187,9 @@ it('a node starts although one manager withholds the metadata that another serve
     return { metadata: { fetch }, [Symbol.dispose]: () => undefined } as unknown as ManagerLink
   }
   const over = new AbortController()
-  const policy = await beginTrust(
+  const policy = await openTrustPolicy(
     { root, ...systemTrust({ file: join(home, 'seen') }) },
-    trustMarkIn(home),
+    openTrustMark(home),
     over.signal,
     {
       credentials: async () => await Promise.resolve({} as NodeCredentials),
@@ -209,7 +209,7 @@ describe('the directory from which a manager serves signed metadata', () => {
     const given = join(home, 'public')
     mkdirSync(join(given, 'directory.json'), { recursive: true })
     for (const path of ['secret.json', 'public/root.json', 'public/notes.txt']) writeFileSync(join(home, path), path)
-    const { read } = publicMetadata(given)
+    const { read } = createMetadataPort(given)
     const textOf = async (name: string): Promise<string> => {
       const parts: Uint8Array[] = []
       for await (const part of read(name, { signal: new AbortController().signal })) parts.push(part)
@@ -226,7 +226,7 @@ describe('the directory from which a manager serves signed metadata', () => {
       '\0.json',
     ])
       expect(await textOf(name)).toBe('')
-    expect(() => publicMetadata(home)).toThrowCode('USAGE')
+    expect(() => createMetadataPort(home)).toThrowCode('USAGE')
     rmSync(home, { recursive: true })
   })
 })

@@ -76,7 +76,7 @@ describe.skipIf(missing !== null)(
       rmSync(directory, { recursive: true, force: true })
     })
 
-    it("a node does not join an unsigned manager, and does not spend its token there", async () => {
+    it('a node does not join an unsigned manager, and does not spend its token there', async () => {
       const { token, id } = await thief.tokens.create({ role: 'worker' })
       const joining = openNode({ ...optionsFor('victim', [thief.address]), token })
       await expect(joining).rejects.toMatchObject({ code: 'MANAGER_UNSIGNED' })
@@ -86,7 +86,7 @@ describe.skipIf(missing !== null)(
       await (await openNode({ ...trusting, token })).close()
     })
 
-    it("a node joins with the right trust root after a failed start with a wrong one", async () => {
+    it('a node joins with the right trust root after a failed start with a wrong one', async () => {
       await createPublisher({ directory: place('others'), wrapper: clearWrapper })
       const { token } = await manager.tokens.create({ role: 'worker' })
       const right = { ...optionsFor('corrected', [manager.address]), token }
@@ -99,7 +99,7 @@ describe.skipIf(missing !== null)(
       await (await openNode(right)).close()
     })
 
-    it("a node opens no session with an unsigned manager", async () => {
+    it('a node opens no session with an unsigned manager', async () => {
       await node.close()
       ends.length = 0
       node = await openNode(optionsFor('node', [thief.address]))
@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)(
       await until('it is back', isReady)
     })
 
-    it("a node disconnects from a manager that is no longer signed, and reconnects when it is signed again", async () => {
+    it('a node disconnects from a manager that is no longer signed, and reconnects when it is signed again', async () => {
       const key = await manager.pinKey()
       await sign(['0'.repeat(64)])
       ends.length = 0

@@ -4,14 +4,14 @@ import { readStatus } from '../../contract/operations/health.ts'
 import { rotateAutolock, startAutolock, stopAutolock, unlockManager } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { typedCredential } from '../../system/typed-text.ts'
+import { extractCredential } from '../../system/typed-text.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { typedUnlockKey } from '../flags/unlock-key.ts'
-import { conditionInWords } from '../output/condition-in-words.ts'
-import { command, requestOf } from './define-command.ts'
-import { unpinnedNotice } from './node-commands.ts'
+import { readUnlockKey } from '../flags/unlock-key.ts'
+import { describeCondition } from '../output/condition-in-words.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
+import { formatUnpinnedNotice } from './node-commands.ts'
 
-const KEY_PLACES = {
+const ROOT_KEY_LOCATION_TEXTS = {
   elsewhere: 'with another manager',
   'external-ca': 'with an external ca',
   file: 'in a file of this manager',
@@ -19,8 +19,8 @@ const KEY_PLACES = {
   log: 'held by the managers',
 } as const
 
-function keyPlaceOf({ externalCa, rootKey }: CaAnswer): string {
-  if (externalCa === null) return KEY_PLACES[rootKey]
+function describeRootKeyLocation({ externalCa, rootKey }: CaAnswer): string {
+  if (externalCa === null) return ROOT_KEY_LOCATION_TEXTS[rootKey]
   const { addresses, putOff } = externalCa
   const waiting = putOff.requests === 0 ? '' : `; ${putOff.requests} request(s) wait: ${putOff.code ?? 'not tried yet'}`
   return `outside, with ${addresses.join(', ')}${waiting}`
@@ -41,7 +41,7 @@ const CODES_WITHOUT_NEW_KEY: ReadonlySet<string> = new Set([
 ])
 
 /** The `status` command of `leastwise-orchestrator`. */
-export const statusCommand: OperatorCommand = command(readStatus, {
+export const statusCommand: OperatorCommand = defineCommand(readStatus, {
   name: 'status',
   summary: 'say whether the manager is ready, locked, or read-only after a write that failed',
   // A locked manager reports only the field `state`.
@@ -49,12 +49,12 @@ export const statusCommand: OperatorCommand = command(readStatus, {
     if (clusterId === '') return state
     // Scripts read the first words of this line, so the conditions are added at its end.
     const head = `${state}  cluster ${clusterId}  node ${nodeId}  at ${address}${conditions.length === 0 ? '' : '  degraded'}`
-    return [head, ...conditions.map((condition) => `! ${conditionInWords(condition, style)}`)].join('\n')
+    return [head, ...conditions.map((condition) => `! ${describeCondition(condition, style)}`)].join('\n')
   },
 })
 
 export const clusterCommands: readonly OperatorCommand[] = [
-  command(readCa, {
+  defineCommand(readCa, {
     name: 'ca info',
     summary: 'show the root certificate, and how certificates are issued',
     pem: ['certificate'],
@@ -67,13 +67,13 @@ export const clusterCommands: readonly OperatorCommand[] = [
         `valid         ${instant(ca.notBefore)} to ${instant(ca.notAfter)}`,
         `certificates  ${formatDuration(ca.nodeCertificateLifetimeMs)}`,
         `autolock      ${ca.autolock ? 'on' : 'off'}`,
-        `key           ${keyPlaceOf(ca)}`,
+        `key           ${describeRootKeyLocation(ca)}`,
         `workers       signed for with ${ca.issueFrom === 'root' ? 'the root' : 'an intermediate of this manager'}`,
         '',
         ca.certificate.trimEnd(),
       ].join('\n'),
   }),
-  command(listIssuers, {
+  defineCommand(listIssuers, {
     name: 'ca issuers',
     summary: 'list the managers that issue from an intermediate of their own',
     show: (issuers, { instant, list }) =>
@@ -88,19 +88,19 @@ export const clusterCommands: readonly OperatorCommand[] = [
         'No manager issues from an intermediate of its own.',
       ),
   }),
-  command(readBundle, {
+  defineCommand(readBundle, {
     name: 'ca bundle',
     summary: "print the cluster's trust bundle in the format of SPIFFE",
     pem: ['bundle'],
     show: ({ bundle }) => bundle.trimEnd(),
   }),
-  command(signCrl, {
+  defineCommand(signCrl, {
     name: 'cluster crl',
     summary: 'print refused certificates as a CRL, for other software',
     pem: ['pem'],
     show: ({ pem }) => pem.trimEnd(),
   }),
-  command(startAutolock, {
+  defineCommand(startAutolock, {
     name: 'autolock',
     usage: 'autolock on|rotate|off',
     summary: "encrypt the manager's keys with an unlock key that it does not keep; on and rotate show the key only now",
@@ -109,11 +109,11 @@ export const clusterCommands: readonly OperatorCommand[] = [
       const mode = given.positionals[0]
       if (mode !== 'on' && mode !== 'off' && mode !== 'rotate')
         throw new ClusterError('USAGE', 'autolock takes on, rotate or off')
-      if (mode === 'off') return requestOf(stopAutolock, {})
+      if (mode === 'off') return buildRequest(stopAutolock, {})
       if (mode === 'rotate' && given.options['postgres'] === true) {
         // Replicas read their unlock keys from the environment. The new key is the first one in that list.
-        const [unlockKey = ''] = (await import('../flags/postgres-flags.ts')).postgresOptions(given).unlockKey
-        return requestOf(rotateAutolock, { unlockKey: typedCredential('unlock key', unlockKey) })
+        const [unlockKey = ''] = (await import('../flags/postgres-flags.ts')).readPostgresFlags(given).unlockKey
+        return buildRequest(rotateAutolock, { unlockKey: extractCredential('unlock key', unlockKey) })
       }
       // The command creates the key, not the manager. If the manager crashed before it answered, the key to its data
       // would otherwise be lost.
@@ -122,9 +122,9 @@ export const clusterCommands: readonly OperatorCommand[] = [
         import('@leastwise/tokens/node'),
       ])
       using key = createUnlockKey(systemRandom)
-      return requestOf(mode === 'on' ? startAutolock : rotateAutolock, { unlockKey: formatUnlockKey(key) })
+      return buildRequest(mode === 'on' ? startAutolock : rotateAutolock, { unlockKey: formatUnlockKey(key) })
     },
-    notice: unpinnedNotice,
+    notice: formatUnpinnedNotice,
     showUnsure: ({ body }, code) => {
       const made =
         body instanceof Uint8Array ? null : ((body as { readonly unlockKey?: string } | undefined)?.unlockKey ?? null)
@@ -141,11 +141,11 @@ export const clusterCommands: readonly OperatorCommand[] = [
               : `\n\nThe former keys could not be replaced completely yet (${lock.oldKeyStays}). The manager tries again, and reports it in its events.`
           }`,
   }),
-  command(unlockManager, {
+  defineCommand(unlockManager, {
     name: 'unlock',
     usage: 'unlock < UNLOCK-KEY',
     summary: 'give a locked manager its unlock key, on standard input',
-    ask: async (_input, { readInput }) => requestOf(unlockManager, { unlockKey: await typedUnlockKey(readInput) }),
+    ask: async (_input, { readInput }) => buildRequest(unlockManager, { unlockKey: await readUnlockKey(readInput) }),
     show: (status) => `unlocked, ${status.state}`,
   }),
 ]

@@ -1,5 +1,5 @@
 import type { OperatorCommand } from '../flags/command.ts'
-import type { Profile } from '../profile.ts'
+import type { CommandProfile } from '../profile.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
@@ -16,7 +16,7 @@ import { taskCommands } from './task-commands.ts'
 import { tokenCommands } from './token-commands.ts'
 
 /** The commands that an operator can send to a manager, in the order in which help lists them. */
-export const operatorCommands = (profile: Profile): readonly OperatorCommand[] => [
+export const operatorCommands = (profile: CommandProfile): readonly OperatorCommand[] => [
   profile.isForScripts ? statusCommand : overviewCommand,
   ...clusterCommands,
   ...eventCommands,

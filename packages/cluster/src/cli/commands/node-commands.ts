@@ -10,33 +10,37 @@ import {
 } from '../../contract/operations/nodes.ts'
 import type { OperatorCommand } from '../flags/command.ts'
 import { formatNodes } from '../output/node-table.ts'
-import type { Profile } from '../profile.ts'
-import { command } from './define-command.ts'
+import type { CommandProfile } from '../profile.ts'
+import { defineCommand } from './define-command.ts'
 
-const showRole = ({ id, role, cutSessions }: RoleAnswer): string => `${id}  ${role}  ${cutSessions} connection(s) cut`
+const formatRoleChange = ({ id, role, cutSessions }: RoleAnswer): string =>
+  `${id}  ${role}  ${cutSessions} connection(s) cut`
 
 /** Tells the operator what to do after a manager's pinned key was replaced. */
-export const unpinnedNotice = ({ unpinned }: UnpinningAnswer, { command: called }: Profile): string | null =>
+export const formatUnpinnedNotice = (
+  { unpinned }: UnpinningAnswer,
+  { command: called }: CommandProfile,
+): string | null =>
   unpinned === undefined
     ? null
     : `this manager has another key now; sign what ${called} node pin prints, or workers that ask their operators do not believe it`
 
 export const nodeCommands: readonly OperatorCommand[] = [
-  command(promoteNode, {
+  defineCommand(promoteNode, {
     name: 'node promote',
     summary: 'make a node a manager; it gets a new certificate, and the old ones are refused',
-    show: showRole,
+    show: formatRoleChange,
     notice: (_answer, { givesHints }) =>
       givesHints
         ? 'its tasks go on, and it gets no new ones. It becomes no manager by itself: start one with leastwise manager'
         : null,
   }),
-  command(demoteNode, {
+  defineCommand(demoteNode, {
     name: 'node demote',
     summary: 'make a manager a worker; it loses access to the log at once',
-    show: showRole,
+    show: formatRoleChange,
   }),
-  command(readEvictions, {
+  defineCommand(readEvictions, {
     name: 'node evictions',
     summary: 'list removed nodes and refused certificates, and until when they are remembered',
     show: ({ nodes, certificates }, { instant, list }) =>
@@ -49,23 +53,23 @@ export const nodeCommands: readonly OperatorCommand[] = [
         'No node and no certificate is refused.',
       ),
   }),
-  command(listNodes, {
+  defineCommand(listNodes, {
     name: 'node ls',
     summary: 'list the members of the cluster',
     show: formatNodes,
   }),
-  command(pinManagerKey, {
+  defineCommand(pinManagerKey, {
     name: 'node pin',
     summary: "keep this manager's key when it renews its certificate, and print the fingerprint for trust managers",
     show: ({ key }) => key,
   }),
-  command(renewNode, {
+  defineCommand(renewNode, {
     name: 'node renew',
     summary: 'ask a node to renew its certificate now, with a new key',
-    notice: unpinnedNotice,
+    notice: formatUnpinnedNotice,
     show: (asked) => asked.id,
   }),
-  command(evictNode, {
+  defineCommand(evictNode, {
     name: 'node rm',
     summary: 'remove a node: its connections are cut, and its certificate is refused from now on',
     show: (removed) => `${removed.id}  ${removed.cutSessions} connection(s) cut`,

@@ -1,25 +1,30 @@
-import { issuedPem, issueOperator, listOperators, removeOperator } from '../../contract/operations/operators.ts'
+import {
+  formatIssuedIdentity,
+  issueOperator,
+  listOperators,
+  removeOperator,
+} from '../../contract/operations/operators.ts'
 import { ClusterError } from '../../errors.ts'
-import type { Given, OperatorCommand } from '../flags/command.ts'
-import { command, requestOf } from './define-command.ts'
+import type { OperatorCommand, ParsedArguments } from '../flags/command.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
 
-async function csrOf(given: Given): Promise<string> {
+async function readCsrFile(given: ParsedArguments): Promise<string> {
   // The certificate code loads lazily, since loading it takes longer than most commands do.
-  const { namedPem } = await import('../flags/file-flags.ts')
-  const csr = namedPem(given, 'csr', 'certificate request')
+  const { readPemOption } = await import('../flags/file-flags.ts')
+  const csr = readPemOption(given, 'csr', 'certificate request')
   if (csr === null) throw new ClusterError('USAGE', 'the request of the operator is missing; name its file with --csr')
   return csr
 }
 
 export const identityCommands: readonly OperatorCommand[] = [
-  command(issueOperator, {
+  defineCommand(issueOperator, {
     name: 'operator issue',
     summary: 'give a person or a tool an identity for this cluster; append what is printed to their identity file',
-    ask: async (input, { given }) => requestOf(issueOperator, { ...input, csr: await csrOf(given) }),
+    ask: async (input, { given }) => buildRequest(issueOperator, { ...input, csr: await readCsrFile(given) }),
     pem: ['certificate', 'trustBundle', 'evictions'],
-    show: (issued) => issuedPem(issued).trimEnd(),
+    show: (issued) => formatIssuedIdentity(issued).trimEnd(),
   }),
-  command(listOperators, {
+  defineCommand(listOperators, {
     name: 'operator ls',
     summary: 'list the operators',
     show: (operators, { instant, list }) =>
@@ -29,7 +34,7 @@ export const identityCommands: readonly OperatorCommand[] = [
         'There are no operators. To add one: leastwise help operator issue',
       ),
   }),
-  command(removeOperator, {
+  defineCommand(removeOperator, {
     name: 'operator rm',
     summary: 'remove an operator, at once and at every manager',
     show: ({ id }) => id,

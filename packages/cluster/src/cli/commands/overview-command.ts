@@ -8,55 +8,55 @@ import {
 } from '../../contract/answers.ts'
 import { readStatus } from '../../contract/operations/health.ts'
 import { formatDuration } from '../../system/duration.ts'
-import type { OperatorCommand, Style } from '../flags/command.ts'
-import { conditionInWords, unreachableLogInWords } from '../output/condition-in-words.ts'
-import { rootInWords } from '../output/root-in-words.ts'
-import { hostInWords, table } from '../output/table.ts'
-import { command, requestOf } from './define-command.ts'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { describeCondition, describeUnreachableLog } from '../output/condition-in-words.ts'
+import { describeRootRotation } from '../output/root-in-words.ts'
+import { formatHostName, formatTable } from '../output/table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
 
-const STATES: Readonly<Record<StatusAnswer['state'], string>> = {
+const MANAGER_STATE_TEXTS: Readonly<Record<StatusAnswer['state'], string>> = {
   locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
   'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk and start it again.',
   ready: '',
   starting: 'The manager is starting.',
 }
 
-const many = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
+const pluralize = (count: number, one: string): string => (count === 1 ? `1 ${one}` : `${count} ${one}s`)
 
-function textOf({ kind, count, some, at }: Warning, now: number): string {
+function formatWarning({ kind, count, some, at }: Warning, now: number): string {
   const names = `${some.join(', ')}${count > some.length ? ', ...' : ''}`
   const ends = at === undefined ? '' : at <= now ? 'has ended' : `ends in ${formatDuration(at - now)}`
   switch (kind) {
     case 'log-unreachable':
-      return unreachableLogInWords(some[0] ?? '-')
+      return describeUnreachableLog(some[0] ?? '-')
     case 'signing-delayed':
-      return `${many(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
+      return `${pluralize(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
     case 'nodes-duplicated':
       return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
     case 'root-ending':
       return `The root certificate ${ends}. Bring in a new one: leastwise root rotate`
     case 'certificates-ending':
-      return `${many(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
+      return `${pluralize(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
     case 'nodes-waiting':
-      return `${many(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
+      return `${pluralize(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
     case 'secrets-rotating':
-      return `Two values are valid of ${many(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
+      return `Two values are valid of ${pluralize(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back`
     case 'secrets-unused':
-      return `${many(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
+      return `${pluralize(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
   }
 }
 
-function progressOf(root: RootAnswer, style: Style): string {
-  const [phase, progress] = rootInWords(root, style)
+function formatRootRotationProgress(root: RootAnswer, style: OutputStyle): string {
+  const [phase, progress] = describeRootRotation(root, style)
   return `${phase} ${progress}${root.blockers.some(({ fatal }) => fatal) ? ' It waits.' : ''} See: leastwise root status`
 }
 
-function workersOf(workers: OverviewAnswer['workers']): string {
+function formatWorkerCounts(workers: OverviewAnswer['workers']): string {
   const zones = [...new Set(workers.map(({ zone }) => zone))]
   const states = NODE_STATES.filter((state) => workers.some((group) => group.state === state))
   const count = (zone: string | null, state: string): string =>
     String(workers.find((group) => group.zone === zone && group.state === state)?.count ?? '-')
-  return table(
+  return formatTable(
     ['WORKERS', ...states.map((state) => state.toUpperCase())],
     zones.map((zone) => [
       zone === null ? (zones.length === 1 ? 'all' : 'no zone') : `zone ${zone}`,
@@ -65,13 +65,13 @@ function workersOf(workers: OverviewAnswer['workers']): string {
   )
 }
 
-const tasksOf = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
-  table(
+const formatTaskCounts = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
+  formatTable(
     ['TASKS', ...tasks.map(({ state }) => state.toUpperCase())],
     [['all', ...tasks.map(({ count }) => String(count))]],
   )
 
-function show({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: Style): string {
+function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerStatus, style: OutputStyle): string {
   const { emphasis, instant } = style
   const withHeading = (text: string): string => text.replace(/^.*/, (heading) => emphasis('heading', heading))
   // Managers of every release report an unreachable log as a warning.
@@ -79,11 +79,13 @@ function show({ state, clusterId, cluster, conditions = [] }: ManagerStatus, sty
   const others = conditions.filter(({ kind }) => !isCutOff || kind !== 'log-unreachable')
   const isDegraded = state === 'ready' && (isCutOff || others.length > 0)
   const warnings = [
-    STATES[state],
-    ...others.map((condition) => conditionInWords(condition, style)),
+    MANAGER_STATE_TEXTS[state],
+    ...others.map((condition) => describeCondition(condition, style)),
     // A rotation that all nodes have completed needs no action.
-    ...(cluster?.rotation && cluster.rotation.phase !== 'finishing' ? [progressOf(cluster.rotation, style)] : []),
-    ...(cluster?.warnings ?? []).map((warning) => textOf(warning, cluster?.at ?? 0)),
+    ...(cluster?.rotation && cluster.rotation.phase !== 'finishing'
+      ? [formatRootRotationProgress(cluster.rotation, style)]
+      : []),
+    ...(cluster?.warnings ?? []).map((warning) => formatWarning(warning, cluster?.at ?? 0)),
   ].filter((text) => text !== '')
   const parts = [warnings.map((text) => `${emphasis('warning', '!')} ${text}`).join('\n')]
   if (clusterId !== '') parts.push(`Cluster ${clusterId} is ${isDegraded ? 'degraded' : state}.`)
@@ -92,27 +94,29 @@ function show({ state, clusterId, cluster, conditions = [] }: ManagerStatus, sty
       node.thisManager ? `${node.id} *` : node.id,
       node.state,
       node.address ?? '-',
-      hostInWords(node.host),
+      formatHostName(node.host),
       instant(node.notAfter),
       node.version ?? '-',
     ])
-    parts.push(withHeading(table(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL', 'VERSION'], managers)))
+    parts.push(
+      withHeading(formatTable(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL', 'VERSION'], managers)),
+    )
     parts.push(
       cluster.workers.length === 0
         ? 'There is no worker yet. Let one join: leastwise token create worker'
-        : withHeading(workersOf(cluster.workers)),
+        : withHeading(formatWorkerCounts(cluster.workers)),
     )
     const { tasks } = cluster
-    if (tasks !== undefined && tasks.length > 0) parts.push(withHeading(tasksOf(tasks)))
+    if (tasks !== undefined && tasks.length > 0) parts.push(withHeading(formatTaskCounts(tasks)))
     else if (tasks !== undefined && cluster.workers.length > 0) parts.push('There are no tasks.')
   }
   return parts.filter((part) => part !== '').join('\n\n')
 }
 
 /** The `status` command of `leastwise`. */
-export const overviewCommand: OperatorCommand = command(readStatus, {
+export const overviewCommand: OperatorCommand = defineCommand(readStatus, {
   name: 'status',
   summary: 'show the cluster: what needs you first, then managers, workers and tasks',
-  ask: () => requestOf(readStatus, { cluster: true }),
-  show,
+  ask: () => buildRequest(readStatus, { cluster: true }),
+  show: formatOverview,
 })

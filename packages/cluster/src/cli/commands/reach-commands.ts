@@ -2,26 +2,26 @@ import type { SecretReader } from '../../contract/answers.ts'
 import { findBlastRadius } from '../../contract/operations/nodes.ts'
 import { explainSecret } from '../../contract/operations/secrets.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { command } from './define-command.ts'
+import { defineCommand } from './define-command.ts'
 
-const readerInWords = (reader: SecretReader): string => {
+const formatSecretReader = (reader: SecretReader): string => {
   if (reader.kind === 'workers')
     return `${reader.count} worker(s) of ${reader.zone === undefined ? 'no zone' : `zone ${reader.zone}`}`
   return reader.kind === 'task' ? `task ${reader.id} on ${reader.nodeId}` : `${reader.kind} ${reader.id}`
 }
 
 export const reachCommands: readonly OperatorCommand[] = [
-  command(explainSecret, {
+  defineCommand(explainSecret, {
     name: 'secret explain',
     summary: 'show who can read a secret, and why',
     show: ({ readers }, { list }) =>
       list(
         ['WHO', 'WHY'],
-        readers.map((reader) => [readerInWords(reader), reader.why]),
+        readers.map((reader) => [formatSecretReader(reader), reader.why]),
         'Nobody can read it.',
       ),
   }),
-  command(findBlastRadius, {
+  defineCommand(findBlastRadius, {
     name: 'node blast-radius',
     summary: 'show what to change if this node was stolen; with --change, remove it and revoke tokens at once',
     show: ({ steps }, { command: called, list }) =>

@@ -1,34 +1,40 @@
 import type { CaAnswer } from '../../contract/answers.ts'
-import type { None } from '../../contract/operation.ts'
+import type { NoFields } from '../../contract/operation.ts'
 import { readCa } from '../../contract/operations/ca.ts'
 import { signReceipts } from '../../contract/operations/secrets.ts'
-import type { Receipt, ReceiptsCheck, ReceiptsHead, ReceiptsSeal } from '../../contract/receipt.ts'
+import type { Receipt, ReceiptsCheck, ReceiptsFileHeader, ReceiptsFileSignature } from '../../contract/receipt.ts'
 import { encodeRequest } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
-import { callManager, followManager } from '../../operator/client.ts'
-import { type Given, type LocalCall, type OperatorCommand, type Style, textOf } from '../flags/command.ts'
-import { command } from './define-command.ts'
+import { callManager, streamFromManager } from '../../operator/client.ts'
+import {
+  type LocalCall,
+  type OperatorCommand,
+  type OutputStyle,
+  type ParsedArguments,
+  readStringOption,
+} from '../flags/command.ts'
+import { defineCommand } from './define-command.ts'
 
-type Line = Receipt | ReceiptsCheck | ReceiptsHead | ReceiptsSeal
+type ReceiptsOutputLine = Receipt | ReceiptsCheck | ReceiptsFileHeader | ReceiptsFileSignature
 
 /** The size limit for a receipts file. It is large enough for all receipts that a manager keeps. */
-const MAX_FILE_BYTES = 256 * 1024 * 1024
+const MAX_RECEIPTS_FILE_BYTES = 256 * 1024 * 1024
 
-async function* checked(given: Given, file: string, target: Parameters<LocalCall['parts']>[0]) {
-  const [{ namedPem }, { bytesAt }, { decodeText }, { checkReceipts }] = await Promise.all([
+async function* verifyReceiptsFile(given: ParsedArguments, file: string, target: Parameters<LocalCall['parts']>[0]) {
+  const [{ readPemOption }, { readLimitedFile }, { decodeText }, { checkReceipts }] = await Promise.all([
     import('../flags/file-flags.ts'),
     import('../../system/read-file.ts'),
     import('../../system/typed-text.ts'),
     import('../../manager/secrets/receipts-file.ts'),
   ])
-  const text = decodeText(bytesAt(file, 'the file of receipts', MAX_FILE_BYTES))
+  const text = decodeText(readLimitedFile(file, 'the file of receipts', MAX_RECEIPTS_FILE_BYTES))
   const root =
-    namedPem(given, 'root', 'certificate') ??
+    readPemOption(given, 'root', 'certificate') ??
     (await callManager<CaAnswer>(await target(), encodeRequest(readCa, {}))).certificate
-  yield await checkReceipts(text, root, textOf(given, 'after'))
+  yield await checkReceipts(text, root, readStringOption(given, 'after'))
 }
 
-const STATES: Readonly<Record<Receipt['state'], string>> = {
+const RECEIPT_STATE_TEXTS: Readonly<Record<Receipt['state'], string>> = {
   granted: 'granted to',
   held: 'held by',
   taken: 'taken up by',
@@ -36,19 +42,19 @@ const STATES: Readonly<Record<Receipt['state'], string>> = {
   refused: 'refused by',
 }
 
-function readerInWords({ taskId, nodeId, zone }: Receipt): string {
+function formatReceiptReader({ taskId, nodeId, zone }: Receipt): string {
   if (taskId !== undefined) return `task ${taskId} on node ${nodeId ?? '-'}`
   if (nodeId !== undefined) return `node ${nodeId}`
   return zone === undefined ? 'every task that has it' : `zone ${zone}`
 }
 
-function showReceipt(receipt: Receipt, { instant }: Style): string {
+function formatReceipt(receipt: Receipt, { instant }: OutputStyle): string {
   const { at, state, secret, version, pinned, reason } = receipt
   const which = `${secret} version ${version}${pinned === true ? ', pinned' : ''}`
-  return `${instant(at)}  ${which}  ${STATES[state]} ${readerInWords(receipt)}${reason === undefined ? '' : `: ${reason}`}\n`
+  return `${instant(at)}  ${which}  ${RECEIPT_STATE_TEXTS[state]} ${formatReceiptReader(receipt)}${reason === undefined ? '' : `: ${reason}`}\n`
 }
 
-export const receiptsCommand: OperatorCommand = command<None, Line>(signReceipts, {
+export const receiptsCommand: OperatorCommand = defineCommand<NoFields, ReceiptsOutputLine>(signReceipts, {
   name: 'secret receipts',
   usage: 'secret receipts [--verify FILE [--after HASH] [--root FILE]]',
   summary: 'print which task got which version of a secret; with --json as a signed file, which --verify checks',
@@ -60,16 +66,16 @@ export const receiptsCommand: OperatorCommand = command<None, Line>(signReceipts
   isLocal: true,
   ask: (_input, { given }) => ({
     parts: async function* (target) {
-      const file = textOf(given, 'verify')
+      const file = readStringOption(given, 'verify')
       if (file === undefined && (given.options['after'] ?? given.options['root']) !== undefined)
         throw new ClusterError('USAGE', '--after and --root belong to --verify FILE; name the file')
       yield* file === undefined
-        ? followManager(await target(), encodeRequest(signReceipts, {}))
-        : checked(given, file, target)
+        ? streamFromManager(await target(), encodeRequest(signReceipts, {}))
+        : verifyReceiptsFile(given, file, target)
     },
   }),
   show: (line, style) => {
-    if ('number' in line) return showReceipt(line, style)
+    if ('number' in line) return formatReceipt(line, style)
     if (!('managerId' in line)) return ''
     const { first, last, managerId, signedAt, hash } = line
     return `unchanged: receipts ${first} to ${last}, signed by manager ${managerId} at ${style.instant(signedAt)}\n${hash}\n`

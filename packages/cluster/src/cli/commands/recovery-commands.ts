@@ -3,9 +3,14 @@ import { approveNode, listWaitingNodes } from '../../contract/operations/nodes.t
 import { readSettings, updateSettings } from '../../contract/operations/settings.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { command } from './define-command.ts'
+import { defineCommand } from './define-command.ts'
 
-const show = ({ nodeCertificateLifetimeMs, recoveryGraceMs, overlong, taskHistory }: ClusterSettingsAnswer): string =>
+const formatClusterSettings = ({
+  nodeCertificateLifetimeMs,
+  recoveryGraceMs,
+  overlong,
+  taskHistory,
+}: ClusterSettingsAnswer): string =>
   [
     `certificates    ${formatDuration(nodeCertificateLifetimeMs)}${overlong === 0 ? '' : `, ${overlong} node(s) have a longer one and renew`}`,
     `recovery grace  ${recoveryGraceMs === 0 ? 'none' : formatDuration(recoveryGraceMs)}`,
@@ -13,18 +18,18 @@ const show = ({ nodeCertificateLifetimeMs, recoveryGraceMs, overlong, taskHistor
   ].join('\n')
 
 export const recoveryCommands: readonly OperatorCommand[] = [
-  command(updateSettings, {
+  defineCommand(updateSettings, {
     name: 'cluster update',
     summary:
       'change the lifetime of certificates, the grace period of expired nodes, and the number of ended tasks that are remembered',
-    show,
+    show: formatClusterSettings,
   }),
-  command(readSettings, {
+  defineCommand(readSettings, {
     name: 'cluster settings',
     summary: 'show these settings',
-    show,
+    show: formatClusterSettings,
   }),
-  command(listWaitingNodes, {
+  defineCommand(listWaitingNodes, {
     name: 'node waiting',
     summary: 'list the nodes that wait for approval: they came back too late, or two machines use their identity',
     show: (nodes, { instant, list }) =>
@@ -40,7 +45,7 @@ export const recoveryCommands: readonly OperatorCommand[] = [
         'No node waits for approval.',
       ),
   }),
-  command(approveNode, {
+  defineCommand(approveNode, {
     name: 'node approve',
     summary: 'give a waiting node its identity again; an expired node has a day to fetch it',
     show: ({ id, until }, { instant }) =>

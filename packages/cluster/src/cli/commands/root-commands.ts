@@ -1,13 +1,13 @@
 import type { RootAnswer } from '../../contract/answers.ts'
 import { abortRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { formatDuration } from '../../system/duration.ts'
-import type { OperatorCommand, Style } from '../flags/command.ts'
-import { rootInWords } from '../output/root-in-words.ts'
-import { table } from '../output/table.ts'
-import { command, requestOf } from './define-command.ts'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { describeRootRotation } from '../output/root-in-words.ts'
+import { formatTable } from '../output/table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
 
 /** Formats the root status as the first release did, because scripts read that format. */
-const inCodes = (root: RootAnswer): readonly string[] => [
+const formatRootStatusForScripts = (root: RootAnswer): readonly string[] => [
   `phase      ${root.phase}`,
   `nodes      ${root.converged} of ${root.affected} have come over, ${root.remaining} have not`,
   `pace       ${root.pacePerSecond.toFixed(1)} a second`,
@@ -16,14 +16,14 @@ const inCodes = (root: RootAnswer): readonly string[] => [
   ...root.blockers.map(({ code, fatal, nodes }) => `${fatal ? 'blocked by' : 'beware of '} ${code} ${nodes.join(' ')}`),
 ]
 
-const show = (root: RootAnswer, style: Style): string =>
+const formatRootStatus = (root: RootAnswer, style: OutputStyle): string =>
   [
-    ...(style.isForScripts ? inCodes(root) : rootInWords(root, style)),
+    ...(style.isForScripts ? formatRootStatusForScripts(root) : describeRootRotation(root, style)),
     ...(root.stragglers.length === 0
       ? []
       : [
           '',
-          table(
+          formatTable(
             ['BEHIND', 'REASON', 'ASKED'],
             root.stragglers.map(({ nodeId, reason, asks }) => [nodeId, reason, String(asks)]),
           ),
@@ -31,29 +31,29 @@ const show = (root: RootAnswer, style: Style): string =>
   ].join('\n')
 
 export const rootCommands: readonly OperatorCommand[] = [
-  command(rotateRoot, {
+  defineCommand(rotateRoot, {
     name: 'root rotate',
     usage: 'root rotate [--exposed] [--evict-after 7d] [--token-overlap 1d] [--ca-cert FILE [--ca-key FILE]]',
     summary: 'replace the root; nodes renew by themselves, and those that do not are waited for, or removed',
     ask: async (input, { given }) => {
-      const { ownCaOf } = await import('../flags/own-ca-flags.ts')
-      const { certificates, privateKey = null } = ownCaOf(given) ?? {}
-      return requestOf(rotateRoot, {
+      const { readOwnCaFlags } = await import('../flags/own-ca-flags.ts')
+      const { certificates, privateKey = null } = readOwnCaFlags(given) ?? {}
+      return buildRequest(rotateRoot, {
         ...input,
         ...(certificates === undefined ? {} : { certificates }),
         ...(privateKey === null ? {} : { privateKey }),
       })
     },
-    show,
+    show: formatRootStatus,
   }),
-  command(readRoot, {
+  defineCommand(readRoot, {
     name: 'root status',
     summary: 'show how far the root rotation is, how long it takes, and what holds it up',
-    show,
+    show: formatRootStatus,
   }),
-  command(abortRootRotation, {
+  defineCommand(abortRootRotation, {
     name: 'root abort',
     summary: 'return to the old root; nodes that have renewed do it again',
-    show,
+    show: formatRootStatus,
   }),
 ]

@@ -2,28 +2,28 @@ import { followRotation } from '../../contract/operations/secret-rotation.ts'
 import type { RotationEnd, SecretRotation } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
 import type { RotateOptions } from '../../operator/rotate-secret.ts'
-import { type Given, type LocalCall, type OperatorCommand, textOf } from '../flags/command.ts'
-import { command } from './define-command.ts'
+import { type LocalCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_INPUT_BYTES = 512_000
 /** The name of the file that holds the new value for the `--with` command. */
-const NEXT = 'next'
+const NEXT_VALUE_FILE_NAME = 'next'
 
-interface Done extends RotationEnd {
+interface FinishedRotation extends RotationEnd {
   readonly secret: string
 }
 
-function unfinishedIn({ options }: Given): 'back' | 'continue' | null {
+function readUnfinishedRotationFlag({ options }: ParsedArguments): 'back' | 'continue' | null {
   const [goesOn, goesBack] = [options['continue'] === true, options['back'] === true]
   if (goesOn && goesBack) throw new ClusterError('USAGE', 'give --continue or --back, not both')
   return goesOn ? 'continue' : goesBack ? 'back' : null
 }
 
 /** Runs the operator's `--with` script, which makes the new value valid at its source, such as a database. */
-async function runChange(value: Uint8Array, script: string): Promise<void> {
+async function runChangeScript(value: Uint8Array, script: string): Promise<void> {
   const { runWithSecrets } = await import('../../api/run-with-secrets.ts')
-  const { code, signal } = await runWithSecrets({ [NEXT]: value }, ['/bin/sh', '-c', script])
+  const { code, signal } = await runWithSecrets({ [NEXT_VALUE_FILE_NAME]: value }, ['/bin/sh', '-c', script])
   if (code === 0) return
   throw new ClusterError(
     'ROTATION_STOPPED',
@@ -31,26 +31,31 @@ async function runChange(value: Uint8Array, script: string): Promise<void> {
   )
 }
 
-async function* rotated(
-  given: Given,
+async function* runSecretRotation(
+  given: ParsedArguments,
   readInput: (maxBytes: number) => Promise<Uint8Array>,
   target: Parameters<LocalCall['parts']>[0],
-): AsyncGenerator<Done | SecretRotation, void, void> {
+): AsyncGenerator<FinishedRotation | SecretRotation, void, void> {
   const [secret = ''] = given.positionals
-  const [script, unfinished] = [textOf(given, 'with'), unfinishedIn(given)]
+  const [script, unfinished] = [readStringOption(given, 'with'), readUnfinishedRotationFlag(given)]
   if (script?.trim() === '')
     throw new ClusterError('USAGE', 'the command of --with is empty; see whether a variable is not set')
   if (script === undefined && unfinished === null)
     throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
   const manager = await target()
-  const [{ rotateSecret, rotationCalls }, { remoteCaller }, { systemClock }, { createId }, { systemRandom }] =
-    await Promise.all([
-      import('../../operator/rotate-secret.ts'),
-      import('../../operator/remote-caller.ts'),
-      import('@leastwise/identity/node'),
-      import('@leastwise/tokens'),
-      import('@leastwise/tokens/node'),
-    ])
+  const [
+    { rotateSecret, createRotationCalls },
+    { createRemoteCaller },
+    { systemClock },
+    { createId },
+    { systemRandom },
+  ] = await Promise.all([
+    import('../../operator/rotate-secret.ts'),
+    import('../../operator/remote-caller.ts'),
+    import('@leastwise/identity/node'),
+    import('@leastwise/tokens'),
+    import('@leastwise/tokens/node'),
+  ])
   let value: Uint8Array = new Uint8Array()
   const prepare: RotateOptions['prepare'] = async () => {
     if (script === undefined)
@@ -64,12 +69,12 @@ async function* rotated(
     return {
       value,
       change: async () => {
-        await runChange(value, script)
+        await runChangeScript(value, script)
       },
     }
   }
   const { signal } = new AbortController()
-  const calls = rotationCalls(secret, remoteCaller(manager, signal))
+  const calls = createRotationCalls(secret, createRemoteCaller(manager, signal))
   try {
     yield { secret, ...(yield* rotateSecret(calls, { prepare, unfinished, clock: systemClock, signal })) }
   } finally {
@@ -77,37 +82,37 @@ async function* rotated(
   }
 }
 
-function progressInWords({ step, isBack, waitsFor }: SecretRotation): string {
+function formatRotationProgress({ step, isBack, waitsFor }: SecretRotation): string {
   const work =
     step === 'offered' ? 'get the new value beside the old one' : `take up the ${isBack ? 'former' : 'new'} value`
   const readers = waitsFor.some(({ isNode }) => isNode === true) ? 'task(s) or node(s)' : 'task(s)'
   return `${waitsFor.length} ${readers} have to ${work}\n`
 }
 
-function endInWords({ secret, value, unconfirmed }: Done): string {
+function formatRotationEnd({ secret, value, unconfirmed }: FinishedRotation): string {
   const doubt =
     unconfirmed.length === 0 ? '' : `These tasks have it and did not say that they use it: ${unconfirmed.join(', ')}\n`
   return `${secret} has its ${value} value, and the other one is erased\n${doubt}`
 }
 
-export const rotateCommand: OperatorCommand = command<{ readonly secret: string }, Done | SecretRotation | null>(
-  followRotation,
-  {
-    name: 'secret rotate',
-    usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
-    summary: 'change a secret at its source and in every task, while all of them work',
-    positionals: 1,
-    flags: [
-      [
-        '--with COMMAND',
-        'finds the new value in $LEASTWISE_SECRETS_DIR/next, and makes it valid at the source beside the old one',
-      ],
-      ['--continue', 'go on with a rotation that has stopped, in its direction'],
-      ['--back', 'give tasks the old value again after a rotation has stopped'],
+export const rotateCommand: OperatorCommand = defineCommand<
+  { readonly secret: string },
+  FinishedRotation | SecretRotation | null
+>(followRotation, {
+  name: 'secret rotate',
+  usage: 'secret rotate NAME|ID --with COMMAND [--continue|--back] [< VALUE]',
+  summary: 'change a secret at its source and in every task, while all of them work',
+  positionals: 1,
+  flags: [
+    [
+      '--with COMMAND',
+      'finds the new value in $LEASTWISE_SECRETS_DIR/next, and makes it valid at the source beside the old one',
     ],
-    isLocal: true,
-    ask: (_input, { given, readInput }) => ({ parts: (target) => rotated(given, readInput, target) }),
-    show: (news) => (news === null ? '' : 'value' in news ? endInWords(news) : progressInWords(news)),
-    to: () => 'stdout',
-  },
-)
+    ['--continue', 'go on with a rotation that has stopped, in its direction'],
+    ['--back', 'give tasks the old value again after a rotation has stopped'],
+  ],
+  isLocal: true,
+  ask: (_input, { given, readInput }) => ({ parts: (target) => runSecretRotation(given, readInput, target) }),
+  show: (news) => (news === null ? '' : 'value' in news ? formatRotationEnd(news) : formatRotationProgress(news)),
+  to: () => 'stdout',
+})

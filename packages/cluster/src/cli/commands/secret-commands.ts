@@ -14,73 +14,79 @@ import {
   updateSecret,
 } from '../../contract/operations/secrets.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { conditionInWords } from '../output/condition-in-words.ts'
-import { facts, table } from '../output/table.ts'
-import { command, requestOf } from './define-command.ts'
+import { describeCondition } from '../output/condition-in-words.ts'
+import { formatFieldList, formatTable } from '../output/table.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
 
 /** One byte more than the largest secret. A value that is too large then reaches the manager, which refuses it. */
 const MAX_INPUT_BYTES = 512_000
 
 /** Describes which tasks may get a secret. */
-const inWords = ({ zones, services }: Reach): string =>
+const formatSecretRestrictions = ({ zones, services }: Reach): string =>
   [zones && `zone ${zones.join(', ')}`, services && `service ${services.join(', ')}`].filter(Boolean).join('; ') || '-'
 
-const showVersion = ({ id, name, valueVersion }: SecretAnswer): string => `${id}  ${name}  version ${valueVersion}`
+const formatSecretVersion = ({ id, name, valueVersion }: SecretAnswer): string =>
+  `${id}  ${name}  version ${valueVersion}`
 
-const SOME = 3
+const MAX_LISTED_IDS = 3
 
 /** The size limit for the imported file. It equals the limit of a request to a manager. */
-const MAX_FILE_BYTES = 1024 * 1024
+const MAX_ENV_FILE_BYTES = 1024 * 1024
 
-const granteesInWords = ({ grants = [] }: SecretAnswer): string =>
+const formatGrantees = ({ grants = [] }: SecretAnswer): string =>
   grants.map(({ zone, nodeId }) => (zone === undefined ? `node ${nodeId}` : `zone ${zone}`)).join(', ')
 
-const showGrants = (secret: SecretAnswer): string =>
-  `${secret.id}  ${secret.name}  granted to ${granteesInWords(secret) || 'no node'}`
+const formatGrants = (secret: SecretAnswer): string =>
+  `${secret.id}  ${secret.name}  granted to ${formatGrantees(secret) || 'no node'}`
 
 /** Formats which tasks hold each version. Managers of earlier releases do not report this. */
-const holdersTable = (versions: readonly VersionHolders[]): string =>
-  table(
+const formatHoldersTable = (versions: readonly VersionHolders[]): string =>
+  formatTable(
     ['VERSION', 'STATE', 'TASKS', 'HAVE IT', 'TOOK IT UP', 'HELD BY'],
     versions.map(({ valueVersion, state, granted, held, taken }) => [
       String(valueVersion),
       state,
       ...[granted, held, taken].map(({ length }) => String(length)),
-      `${held.slice(0, SOME).join(', ') || '-'}${held.length > SOME ? ', ...' : ''}`,
+      `${held.slice(0, MAX_LISTED_IDS).join(', ') || '-'}${held.length > MAX_LISTED_IDS ? ', ...' : ''}`,
     ]),
   )
 
 export const secretCommands: readonly OperatorCommand[] = [
-  command(createSecret, {
+  defineCommand(createSecret, {
     name: 'secret create',
     usage:
       'secret create NAME [--label KEY=VALUE ...] [--zone ZONE ...] [--service SERVICE ...] [--replace] [--from SOURCE:PATH | < VALUE]',
     summary: 'keep a secret; its value is standard input, byte for byte',
     ask: async (input, { readInput }) =>
-      requestOf(createSecret, input.from === undefined ? { ...input, value: await readInput(MAX_INPUT_BYTES) } : input),
+      buildRequest(
+        createSecret,
+        input.from === undefined ? { ...input, value: await readInput(MAX_INPUT_BYTES) } : input,
+      ),
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
     notice: (secret) =>
       secret.keptLimits === true
-        ? `the secret stays limited to ${inWords(secret)}; to lift a limit, remove the secret and create it`
+        ? `the secret stays limited to ${formatSecretRestrictions(secret)}; to lift a limit, remove the secret and create it`
         : null,
   }),
-  command(updateSecret, {
+  defineCommand(updateSecret, {
     name: 'secret update',
     usage: 'secret update NAME|ID [--keep N] [--expires-in 30d] < VALUE',
     summary: 'change the value of a secret while tasks use it; the new one is standard input, byte for byte',
-    ask: async (input, { readInput }) => requestOf(updateSecret, { ...input, value: await readInput(MAX_INPUT_BYTES) }),
-    show: showVersion,
+    ask: async (input, { readInput }) =>
+      buildRequest(updateSecret, { ...input, value: await readInput(MAX_INPUT_BYTES) }),
+    show: formatSecretVersion,
   }),
-  command(importSecrets, {
+  defineCommand(importSecrets, {
     name: 'secret import',
     usage: 'secret import FILE [--zone ZONE ...] [--service SERVICE ...]',
     summary: 'create or update a secret for each variable of an .env file, all or none; - is standard input',
     positionals: 1,
     ask: async (input, { given, readInput }) => {
       const [file = ''] = given.positionals
-      const { bytesAt } = await import('../../system/read-file.ts')
-      const content = file === '-' ? await readInput(MAX_FILE_BYTES) : bytesAt(file, 'the .env file', MAX_FILE_BYTES)
-      return requestOf(importSecrets, { ...input, content })
+      const { readLimitedFile } = await import('../../system/read-file.ts')
+      const content =
+        file === '-' ? await readInput(MAX_ENV_FILE_BYTES) : readLimitedFile(file, 'the .env file', MAX_ENV_FILE_BYTES)
+      return buildRequest(importSecrets, { ...input, content })
     },
     show: (imported, { list }) =>
       list(
@@ -91,29 +97,29 @@ export const secretCommands: readonly OperatorCommand[] = [
         'The file has no variables.',
       ),
   }),
-  command(grantSecret, {
+  defineCommand(grantSecret, {
     name: 'secret grant',
     usage: 'secret grant NAME|ID --zone ZONE|--node ID',
     summary: 'let the program of a node read a secret, without a task',
-    show: showGrants,
+    show: formatGrants,
   }),
-  command(revokeSecret, {
+  defineCommand(revokeSecret, {
     name: 'secret revoke',
     usage: 'secret revoke NAME|ID [--zone ZONE|--node ID]',
     summary: 'end one grant of a secret, or all of them; the nodes wipe its value',
-    show: showGrants,
+    show: formatGrants,
   }),
-  command(rollBackSecret, {
+  defineCommand(rollBackSecret, {
     name: 'secret rollback',
     summary: 'give tasks the former value of a secret again, or that of another version; it becomes a new version',
-    show: showVersion,
+    show: formatSecretVersion,
   }),
-  command(retireVersion, {
+  defineCommand(retireVersion, {
     name: 'secret retire',
     summary: 'erase the value of a former version for good',
-    show: showVersion,
+    show: formatSecretVersion,
   }),
-  command(readVersions, {
+  defineCommand(readVersions, {
     name: 'secret versions',
     summary: 'list the versions of a secret, the newest first, never their values',
     show: (versions, { instant, list }) =>
@@ -131,7 +137,7 @@ export const secretCommands: readonly OperatorCommand[] = [
         '',
       ),
   }),
-  command(listSecrets, {
+  defineCommand(listSecrets, {
     name: 'secret ls',
     summary: 'list secrets, never their values',
     show: (secrets, { instant, list }) =>
@@ -143,24 +149,24 @@ export const secretCommands: readonly OperatorCommand[] = [
           String(secret.sizeBytes),
           instant(secret.createdAt),
           `${secret.users.length}${secret.grants === undefined ? '' : `, ${secret.grants.length} grant(s)`}`,
-          inWords(secret),
+          formatSecretRestrictions(secret),
         ]),
         'There are no secrets. To keep one: leastwise secret create NAME < FILE',
       ),
   }),
-  command(inspectSecret, {
+  defineCommand(inspectSecret, {
     name: 'secret inspect',
     summary: 'show what is known of a secret, and which task has which version, never its value',
-    ask: ({ secret }) => requestOf(inspectSecret, { secret, versions: true }),
+    ask: ({ secret }) => buildRequest(inspectSecret, { secret, versions: true }),
     show: 'json',
     inWords: (secret, { instant, emphasis }) =>
-      `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${conditionInWords(one, { instant })}\n`).join('')}${facts(
+      `${(secret.conditions ?? []).map((one) => `${emphasis('warning', '!')} ${describeCondition(one, { instant })}\n`).join('')}${formatFieldList(
         [
           ['ID', secret.id],
           ['NAME', secret.name],
           ['BYTES', String(secret.sizeBytes)],
           ['VERSION', String(secret.valueVersion)],
-          ['ONLY FOR', inWords(secret)],
+          ['ONLY FOR', formatSecretRestrictions(secret)],
           [
             'LABELS',
             Object.entries(secret.labels)
@@ -170,11 +176,11 @@ export const secretCommands: readonly OperatorCommand[] = [
           ['CREATED', instant(secret.createdAt)],
           ['CHANGED', instant(secret.updatedAt)],
           ['USED BY', secret.users.join(', ') || '-'],
-          ...(secret.grants === undefined ? [] : [['GRANTS', granteesInWords(secret)] as const]),
+          ...(secret.grants === undefined ? [] : [['GRANTS', formatGrantees(secret)] as const]),
         ],
-      )}\n\n${holdersTable(secret.versions ?? [])}`,
+      )}\n\n${formatHoldersTable(secret.versions ?? [])}`,
   }),
-  command(removeSecret, {
+  defineCommand(removeSecret, {
     name: 'secret rm',
     summary: 'remove a secret that no task uses, and erase its values',
     show: (removed) => removed.id,

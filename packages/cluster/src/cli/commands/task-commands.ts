@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import type { AwaitedTask, TaskDetails, TaskLine, TaskProgress } from '../../contract/answers.ts'
+import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers.ts'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
 import {
   inspectTask,
@@ -10,84 +10,87 @@ import {
   runTaskToItsEnd,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
-import { WHEN_STOPPED } from '../../contract/task-message.ts'
+import { WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { listOf, type OperatorCommand, type Style } from '../flags/command.ts'
-import { byNames, splitPair } from '../flags/field-flags.ts'
-import { facts, hostInWords } from '../output/table.ts'
-import { reasonFor, waitsFor, workOf } from '../output/task-in-words.ts'
+import { type OperatorCommand, type OutputStyle, readListOption } from '../flags/command.ts'
+import { splitNameAndValue, toRecordWithoutDuplicates } from '../flags/field-flags.ts'
+import { formatFieldList, formatHostName } from '../output/table.ts'
+import { describeTaskState, describeWaitForNode, formatCommandOrSpec } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
 import type { CommandName } from '../profile.ts'
-import { command, requestOf } from './define-command.ts'
+import { buildRequest, defineCommand } from './define-command.ts'
 
-const showLine = ({ text, missed }: TaskLine): string =>
+const formatOutputLine = ({ text, missed }: TaskLine): string =>
   `${missed === true ? '-- some of what the task has printed is missing here --\n' : ''}${text}`
 
 /** Expands `NAME` to `source=NAME`. The secret's file then has the same name as the secret. */
-const referenceOf = (given: string): string => (/[=,]/.test(given) ? given : `source=${given}`)
+const expandSecretReference = (given: string): string => (/[=,]/.test(given) ? given : `source=${given}`)
 
 const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'
 
 /** Reads a template's file. The path alone is enough if the task's file should have the same name. */
-async function templateOf(given: string): Promise<readonly [string, TemplateSource]> {
+async function readTemplateFlag(given: string): Promise<readonly [string, TemplateSource]> {
   const parts = (/[=,]/.test(given) ? given : `source=${given}`)
     .split(',')
-    .map((part) => splitPair(part, TEMPLATE_USAGE))
+    .map((part) => splitNameAndValue(part, TEMPLATE_USAGE))
   const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
   if (source === undefined || Object.keys(others).length > 0) throw new ClusterError('USAGE', TEMPLATE_USAGE)
-  const [{ bytesAt }, { decodeText }] = await Promise.all([
+  const [{ readLimitedFile }, { decodeText }] = await Promise.all([
     import('../../system/read-file.ts'),
     import('../../system/typed-text.ts'),
   ])
   return [
     target ?? basename(source),
-    { text: decodeText(bytesAt(source, `the template ${source}`)), ...(format === undefined ? {} : { format }) },
+    {
+      text: decodeText(readLimitedFile(source, `the template ${source}`)),
+      ...(format === undefined ? {} : { format }),
+    },
   ]
 }
 
 /** Tells the user that a task waits for its node, and how to cancel the task. */
-function newsOf(task: AwaitedTask, called: CommandName): string | null {
-  const wait = waitsFor(task)
+function formatWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
+  const wait = describeWaitForNode(task)
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
 
 /** Explains how a task ended. An exit code and the output need no explanation, unless the worker was stopped. */
-const endOf = (task: AwaitedTask): string | null =>
-  task.exitCode === null || task.message.includes(WHEN_STOPPED)
-    ? `the task ${task.id} ended as ${task.state}: ${reasonFor(task)}`
+const describeTaskEnd = (task: TaskWithNodeState): string | null =>
+  task.exitCode === null || task.message.includes(WORKER_STOPPED_ERROR_TEXT)
+    ? `the task ${task.id} ended as ${task.state}: ${describeTaskState(task)}`
     : null
 
-const joined = (words: readonly string[]): string => words.join(',') || '-'
+const joinOrDash = (words: readonly string[]): string => words.join(',') || '-'
 
-function showDetails(task: TaskDetails, { command: called, instant, isForScripts }: Style): string {
+function formatTaskDetails(task: TaskDetails, { command: called, instant, isForScripts }: OutputStyle): string {
   const place = [
-    ['HOST', hostInWords(task.host, Infinity)],
+    ['HOST', formatHostName(task.host, Infinity)],
     ['SERVICE', task.service ?? '-'],
   ] as const
-  const shown = facts([
+  const shown = formatFieldList([
     ['ID', task.id],
     ['NODE', task.nodeId],
     ...(isForScripts ? [] : place),
     ['ZONE', task.zone ?? '-'],
     ['STATE', task.state],
     ['EXIT', task.exitCode === null ? '-' : String(task.exitCode)],
-    ['MESSAGE', reasonFor(task)],
-    ['SECRETS', joined(task.secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)))],
-    ...(task.templates === undefined ? [] : [['FILES', joined(task.templates)] as const]),
-    ...(task.env === undefined ? [] : [['ENV', joined(task.env)] as const]),
+    ['MESSAGE', describeTaskState(task)],
+    ['SECRETS', joinOrDash(task.secrets.map(({ name, target }) => (name === target ? name : `${name} as ${target}`)))],
+    ...(task.templates === undefined ? [] : [['FILES', joinOrDash(task.templates)] as const]),
+    ...(task.env === undefined ? [] : [['ENV', joinOrDash(task.env)] as const]),
     ...(task.stopGraceMs === undefined ? [] : [['GRACE', formatDuration(task.stopGraceMs)] as const]),
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
-    [task.spec === undefined ? 'COMMAND' : 'SPEC', workOf(task)],
+    [task.spec === undefined ? 'COMMAND' : 'SPEC', formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
 }
 
 export const taskCommands: readonly OperatorCommand[] = [
-  command<TaskRequest, AwaitedTask | TaskLine | TaskProgress>(runTask, {
+  defineCommand<TaskRequest, TaskWithNodeState | TaskLine | TaskProgress>(runTask, {
     name: 'task run',
     usage:
       'task run [--node NODE|--zone ZONE] [--service SERVICE] [--wait] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
@@ -98,23 +101,23 @@ export const taskCommands: readonly OperatorCommand[] = [
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
       if (given.rest.length === 0) throw new ClusterError('USAGE', 'the command is missing; put it after --')
-      const templates = await Promise.all(listOf(given, 'template').map(templateOf))
-      return requestOf<TaskRequest>(given.options['wait'] === true ? runTaskToItsEnd : runTask, {
+      const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
+      return buildRequest<TaskRequest>(given.options['wait'] === true ? runTaskToItsEnd : runTask, {
         ...input,
         command: given.rest,
-        secrets: (input.secrets ?? []).map(referenceOf),
-        templates: byNames(templates, 'each template needs a name of its own'),
+        secrets: (input.secrets ?? []).map(expandSecretReference),
+        templates: toRecordWithoutDuplicates(templates, 'each template needs a name of its own'),
       })
     },
     pem: ['text'],
     show: (answer) =>
-      'text' in answer ? showLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
+      'text' in answer ? formatOutputLine(answer) : 'task' in answer ? '' : `${answer.id}  on ${answer.nodeId}\n`,
     to: (answer) => ('text' in answer ? answer.stream : 'stdout'),
     notice: (answer, { command: called, givesHints }) => {
       if ('text' in answer) return null
-      if (!('task' in answer)) return givesHints ? newsOf(answer, called) : null
+      if (!('task' in answer)) return givesHints ? formatWaitingNotice(answer, called) : null
       if (answer.isBack === true) return 'the node is back'
-      return answer.hasEnded ? endOf(answer.task) : newsOf(answer.task, called)
+      return answer.hasEnded ? describeTaskEnd(answer.task) : formatWaitingNotice(answer.task, called)
     },
     showUnsure: (_call, code, hasBegun) =>
       hasBegun && code !== 'NOT_FOUND'
@@ -123,25 +126,25 @@ export const taskCommands: readonly OperatorCommand[] = [
     // With `--wait`, only the last part of the answer can report success.
     exitCode: (answer) => ('id' in answer ? 0 : 'task' in answer && answer.hasEnded ? (answer.task.exitCode ?? 1) : 1),
   }),
-  command(listTasks, {
+  defineCommand(listTasks, {
     name: 'task ls',
     summary: 'list tasks and their states',
     show: formatTasks,
   }),
-  command(inspectTask, {
+  defineCommand(inspectTask, {
     name: 'task inspect',
     summary: 'show everything about a task, and why it failed or was refused',
-    show: showDetails,
+    show: formatTaskDetails,
   }),
-  command(readOutput, {
+  defineCommand(readOutput, {
     name: 'task logs',
     summary:
       'print what a task has printed, and with --follow what it prints until it ends; with --json one object a line',
     pem: ['text'],
-    show: showLine,
+    show: formatOutputLine,
     to: ({ stream }) => stream,
   }),
-  command(removeTask, {
+  defineCommand(removeTask, {
     name: 'task rm',
     summary: 'stop a task and take its secrets back',
     show: (removed) => removed.id,

@@ -1,11 +1,11 @@
 import type { NewTokenAnswer, TokenAnswer } from '../../contract/answers.ts'
 import { createToken, listTokens, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
 import { formatDuration } from '../../system/duration.ts'
-import type { OperatorCommand, Style } from '../flags/command.ts'
-import { command } from './define-command.ts'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { defineCommand } from './define-command.ts'
 
-function showNew(made: NewTokenAnswer, style: Style): string {
-  if (style.isForScripts) return showFormerly(made, style)
+function formatNewToken(made: NewTokenAnswer, style: OutputStyle): string {
+  if (style.isForScripts) return formatNewTokenForScripts(made, style)
   const { token, id, role, managers = [], expiresAt, maxUses, zone, removeAfterMs } = made
   const nodes = maxUses === 1 ? `one ${role}` : `${maxUses ?? 'any number of'} ${role}s`
   const until = expiresAt === null ? 'it is revoked' : style.instant(expiresAt)
@@ -23,18 +23,19 @@ function showNew(made: NewTokenAnswer, style: Style): string {
   ].join('\n\n')
 }
 
-const showFormerly = (made: NewTokenAnswer, { instant }: Style): string =>
+const formatNewTokenForScripts = (made: NewTokenAnswer, { instant }: OutputStyle): string =>
   `${made.token}\n\nid ${made.id}, role ${made.role}${made.zone === undefined ? '' : `, zone ${made.zone}`}, valid until ${made.expiresAt === null ? 'revoked or rotated' : instant(made.expiresAt)}, uses ${made.maxUses ?? 'unlimited'}\nThis is the only time that the token is shown.`
 
-const hasTemporary = (tokens: readonly TokenAnswer[]): boolean => tokens.some((one) => one.removeAfterMs !== undefined)
+const hasTokenForTemporaryNodes = (tokens: readonly TokenAnswer[]): boolean =>
+  tokens.some((one) => one.removeAfterMs !== undefined)
 
 export const tokenCommands: readonly OperatorCommand[] = [
-  command(createToken, {
+  defineCommand(createToken, {
     name: 'token create',
     summary: 'make a join token; it is shown only now',
-    show: showNew,
+    show: formatNewToken,
   }),
-  command(listTokens, {
+  defineCommand(listTokens, {
     name: 'token ls',
     summary: 'list join tokens by id; the tokens themselves are not kept',
     // New columns come last, since scripts read the others by position.
@@ -48,7 +49,7 @@ export const tokenCommands: readonly OperatorCommand[] = [
           'CREATED',
           'EXPIRES',
           'ZONE',
-          ...(hasTemporary(tokens) ? ['REMOVE AFTER'] : []),
+          ...(hasTokenForTemporaryNodes(tokens) ? ['REMOVE AFTER'] : []),
         ],
         tokens.map((token) => [
           token.id,
@@ -58,19 +59,19 @@ export const tokenCommands: readonly OperatorCommand[] = [
           instant(token.createdAt),
           instant(token.expiresAt),
           token.zone ?? '-',
-          ...(hasTemporary(tokens)
+          ...(hasTokenForTemporaryNodes(tokens)
             ? [token.removeAfterMs === undefined ? '-' : formatDuration(token.removeAfterMs)]
             : []),
         ]),
         'There are no join tokens. To make one: leastwise token create worker',
       ),
   }),
-  command(rotateToken, {
+  defineCommand(rotateToken, {
     name: 'token rotate',
     summary: 'make a new token for a role; the older ones end now, or after the overlap',
-    show: showNew,
+    show: formatNewToken,
   }),
-  command(revokeToken, {
+  defineCommand(revokeToken, {
     name: 'token revoke',
     summary: 'make a join token invalid now',
     show: (revoked) => revoked.id,

@@ -14,16 +14,22 @@ import {
 } from '@leastwise/trust/node'
 import { asError, ClusterError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
-import { json, print, readable } from '../../system/print.ts'
-import { bytesAt } from '../../system/read-file.ts'
+import { escapeAnswerStrings, printAndFlush, toTerminalSafeJson } from '../../system/print.ts'
+import { readLimitedFile } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
-import { type Given, listOf, misfit, type Style, textOf } from '../flags/command.ts'
-import { namedSecretLine } from '../flags/file-flags.ts'
-import { trustHelp } from '../help/trust-help.ts'
-import { styleOf } from '../output/style.ts'
-import { table } from '../output/table.ts'
-import type { Profile } from '../profile.ts'
-import { takeTurn } from '../take-turn.ts'
+import {
+  describeUsageProblem,
+  type OutputStyle,
+  type ParsedArguments,
+  readListOption,
+  readStringOption,
+} from '../flags/command.ts'
+import { readSecretLineOption } from '../flags/file-flags.ts'
+import { trustCommandHelp } from '../help/trust-help.ts'
+import { createOutputStyle } from '../output/style.ts'
+import { formatTable } from '../output/table.ts'
+import type { CommandProfile } from '../profile.ts'
+import { lockOperatorDirectory } from '../take-turn.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
 type Waiting = DraftFacts | null
@@ -33,19 +39,19 @@ interface TrustCommand {
   /** The minimum and maximum number of arguments after the directory. */
   readonly words: readonly [least: number, most: number]
   readonly takesRest?: boolean
-  readonly act: (publisher: Publisher, words: readonly string[], given: Given) => Promise<Waiting>
+  readonly act: (publisher: Publisher, words: readonly string[], given: ParsedArguments) => Promise<Waiting>
 }
 
 const roleOption = { role: { type: 'string' } } as const
 
 /** Returns the names of all fields in a JSON string, including those of nested objects. */
-const membersOf = (text: string): readonly string[] =>
+const listJsonFieldNames = (text: string): readonly string[] =>
   [...text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?/g)].flatMap(([, name = '', colon]) =>
     colon === undefined ? [] : [JSON.parse(name) as string],
   )
 
-function policyIn(path: string): Policy {
-  const bytes = bytesAt(path, 'the file of the policy')
+function readPolicyFile(path: string): Policy {
+  const bytes = readLimitedFile(path, 'the file of the policy')
   const text = decodeText(bytes)
   let policy: Partial<Policy> | null
   try {
@@ -55,8 +61,8 @@ function policyIn(path: string): Policy {
     throw new ClusterError('USAGE', `the file of the policy is not JSON${place}; correct it`)
   }
   // Duplicate fields are refused, since only the last one would count.
-  const kept = [...membersOf(JSON.stringify(policy))]
-  for (const name of membersOf(text)) {
+  const kept = [...listJsonFieldNames(JSON.stringify(policy))]
+  for (const name of listJsonFieldNames(text)) {
     const at = kept.indexOf(name)
     if (at < 0) throw new ClusterError('USAGE', `the file of the policy has ${JSON.stringify(name)} twice; remove one`)
     kept.splice(at, 1)
@@ -69,28 +75,29 @@ function policyIn(path: string): Policy {
   return policy as Policy
 }
 
-const COMMANDS: Readonly<Record<string, TrustCommand>> = {
+const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
   sign: {
     options: { ...roleOption, secret: { type: 'string', multiple: true } },
     words: [1, 1],
     takesRest: true,
     act: async (publisher, [name = ''], given) => {
-      const secrets = listOf(given, 'secret')
+      const secrets = readListOption(given, 'secret')
       const may = secrets.length === 0 ? {} : { may: { secrets } }
-      return await publisher.sign({ [name]: { command: given.rest, ...may } }, textOf(given, 'role'))
+      return await publisher.sign({ [name]: { command: given.rest, ...may } }, readStringOption(given, 'role'))
     },
   },
   revoke: {
     options: roleOption,
     words: [1, 1],
-    act: async (publisher, [name = ''], given) => await publisher.sign({ [name]: null }, textOf(given, 'role')),
+    act: async (publisher, [name = ''], given) =>
+      await publisher.sign({ [name]: null }, readStringOption(given, 'role')),
   },
   renew: { words: [0, Infinity], act: async (publisher, roles) => await publisher.renew(roles) },
   delegate: {
     words: [2, Infinity],
     act: async (publisher, [role = '', ...names]) => await publisher.delegate(role, names),
   },
-  policy: { words: [1, 1], act: async (publisher, [file = '']) => await publisher.setPolicy(policyIn(file)) },
+  policy: { words: [1, 1], act: async (publisher, [file = '']) => await publisher.setPolicy(readPolicyFile(file)) },
   managers: {
     words: [1, Infinity],
     act: async (publisher, managers) => await publisher.setPolicy({ ...(await publisher.policy()), managers }),
@@ -98,12 +105,12 @@ const COMMANDS: Readonly<Record<string, TrustCommand>> = {
   rotate: { words: [1, 1], act: async (publisher, [role = '']) => await publisher.rotate(role) },
 }
 
-const showWaiting = ({ id, roles }: DraftFacts): string =>
+const formatWaitingDraft = ({ id, roles }: DraftFacts): string =>
   `draft ${id} waits for signatures: ${roles.map(({ role, missing }) => `${role} ${missing}`).join(', ')}`
 
-const showStatus = ({ root, roles, draft }: PublisherStatus, { instant }: Style): string =>
+const formatPublisherStatus = ({ root, roles, draft }: PublisherStatus, { instant }: OutputStyle): string =>
   [
-    table(
+    formatTable(
       ['ROLE', 'VERSION', 'EXPIRES', 'KEYS', 'NEEDED'],
       roles.map(({ role, version, expires, keys, threshold }) => [
         role,
@@ -114,11 +121,11 @@ const showStatus = ({ root, roles, draft }: PublisherStatus, { instant }: Style)
       ]),
     ),
     `\nSHA-256 of root.json, for --trust-root: ${root}`,
-    ...(draft === null ? [] : ['', showWaiting(draft)]),
+    ...(draft === null ? [] : ['', formatWaitingDraft(draft)]),
   ].join('\n')
 
-function optionsOf(directory: string, given: Given): PublisherOptions {
-  const passphrase = namedSecretLine(given, 'passphrase-file')
+function readPublisherOptions(directory: string, given: ParsedArguments): PublisherOptions {
+  const passphrase = readSecretLineOption(given, 'passphrase-file')
   if (passphrase === null) return { directory, wrapper: clearWrapper }
   try {
     return { directory, wrapper: passphraseWrapper(passphrase) }
@@ -132,15 +139,15 @@ function optionsOf(directory: string, given: Given): PublisherOptions {
  *
  * @param read - Parses the arguments after the command's name.
  */
-export async function runTrust(
+export async function runTrustCommand(
   name: string | undefined,
-  read: (options: NonNullable<ParseArgsConfig['options']>) => Given,
-  profile: Profile,
+  read: (options: NonNullable<ParseArgsConfig['options']>) => ParsedArguments,
+  profile: CommandProfile,
   stdout: Writable,
 ): Promise<number> {
-  const help = trustHelp.find((each) => each.name === `trust ${name}`)
+  const help = trustCommandHelp.find((each) => each.name === `trust ${name}`)
   if (help === undefined) throw new ClusterError('USAGE', `no such command; see ${profile.command} help trust`)
-  const command = Object.hasOwn(COMMANDS, name ?? '') ? COMMANDS[name ?? ''] : undefined
+  const command = Object.hasOwn(TRUST_COMMANDS, name ?? '') ? TRUST_COMMANDS[name ?? ''] : undefined
   const { options = {}, words: [least, most] = [0, 0], takesRest = false } = command ?? {}
   const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
   const [place, ...words] = given.positionals
@@ -148,19 +155,24 @@ export async function runTrust(
     const lacksRest = takesRest && given.rest.length === 0
     throw new ClusterError(
       'USAGE',
-      `${lacksRest ? 'put the command after --; ' : misfit(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
+      `${lacksRest ? 'put the command after --; ' : describeUsageProblem(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
     )
   }
   const directory = resolve(place)
   const isJson = given.options['json'] === true
   try {
-    const settings = optionsOf(directory, given)
+    const settings = readPublisherOptions(directory, given)
     if (name === 'status') {
       const status = await (await openPublisher(settings)).status()
-      await print(isJson ? json(status) : showStatus(readable(status), styleOf(profile, stdout)), stdout)
+      await printAndFlush(
+        isJson
+          ? toTerminalSafeJson(status)
+          : formatPublisherStatus(escapeAnswerStrings(status), createOutputStyle(profile, stdout)),
+        stdout,
+      )
       return 0
     }
-    const leave = await takeTurn(directory)
+    const leave = await lockOperatorDirectory(directory)
     let waiting: Waiting = null
     try {
       if (command === undefined) await createPublisher(settings)
@@ -168,8 +180,12 @@ export async function runTrust(
     } finally {
       leave()
     }
-    if (isJson) await print(json({ draft: waiting }), stdout)
-    else await print(waiting === null ? `published in ${readable(`${place}/public`)}` : showWaiting(waiting), stdout)
+    if (isJson) await printAndFlush(toTerminalSafeJson({ draft: waiting }), stdout)
+    else
+      await printAndFlush(
+        waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatWaitingDraft(waiting),
+        stdout,
+      )
     return 0
   } catch (error) {
     throw describeSystemError(error, directory)

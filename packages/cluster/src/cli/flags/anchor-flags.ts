@@ -1,7 +1,7 @@
 import { type Anchoring, acceptRolledBackLog } from '@leastwise/raftlog'
 import { fileAnchor } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
-import { type Given, textOf } from './command.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
 
 /**
  * Returns the value of `--accept-rolled-back-log`, or null. The value is the new epoch number under which the operator
@@ -9,8 +9,8 @@ import { type Given, textOf } from './command.ts'
  *
  * @throws {@link ClusterError} `USAGE`
  */
-export function acceptedEpoch(given: Given): number | null {
-  const accepted = textOf(given, 'accept-rolled-back-log')
+export function readAcceptedEpoch(given: ParsedArguments): number | null {
+  const accepted = readStringOption(given, 'accept-rolled-back-log')
   if (accepted === undefined) return null
   if (/^[1-9]\d{0,8}$/.test(accepted)) return Number(accepted)
   throw new ClusterError('USAGE', 'give --accept-rolled-back-log the epoch that the refusal names')
@@ -21,15 +21,15 @@ export function acceptedEpoch(given: Given): number | null {
  *
  * @throws {@link ClusterError} `USAGE`
  */
-export function anchorSettings(given: Given): Anchoring | null {
-  const path = textOf(given, 'anchor')
-  const accepted = acceptedEpoch(given)
+export function readAnchorFlags(given: ParsedArguments): Anchoring | null {
+  const path = readStringOption(given, 'anchor')
+  const accepted = readAcceptedEpoch(given)
   if (path === undefined) {
     // With etcd, the accepted epoch is part of the etcd settings.
-    if (accepted === null || textOf(given, 'engine') === 'etcd') return null
+    if (accepted === null || readStringOption(given, 'engine') === 'etcd') return null
     throw new ClusterError('USAGE', '--accept-rolled-back-log goes with --anchor FILE')
   }
-  if (textOf(given, 'engine') === 'etcd')
+  if (readStringOption(given, 'engine') === 'etcd')
     throw new ClusterError(
       'USAGE',
       '--anchor is for a log in the data directory; with etcd each manager remembers the head',

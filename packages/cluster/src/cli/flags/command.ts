@@ -1,13 +1,13 @@
 import type { ParseArgsConfig } from 'node:util'
 import type { OperatorCall } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
-import type { ListCall, PartsCall } from '../../operator/client.ts'
+import type { ListCall, StreamingCall } from '../../operator/client.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseDuration } from '../../system/duration.ts'
-import type { Profile } from '../profile.ts'
+import type { CommandProfile } from '../profile.ts'
 
 /** The functions that format answers for human readers. */
-export interface Style extends Profile {
+export interface OutputStyle extends CommandProfile {
   readonly instant: (at: number | null) => string
   /** Formats a table, or returns the message `none` if there are no rows. */
   readonly list: (headings: readonly string[], rows: readonly (readonly string[])[], none: string) => string
@@ -16,7 +16,7 @@ export interface Style extends Profile {
 }
 
 /** A parsed command line. */
-export interface Given {
+export interface ParsedArguments {
   readonly options: Readonly<Record<string, string | readonly string[] | boolean | undefined>>
   readonly positionals: readonly string[]
   /** Everything after `--`. */
@@ -31,7 +31,7 @@ export interface LocalCall {
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }
 
-export type AnyCall = ListCall | LocalCall | OperatorCall | PartsCall
+export type AnyCall = ListCall | LocalCall | OperatorCall | StreamingCall
 
 /** One operator command: how to read it, what to ask the manager, how to show the answer. */
 export interface OperatorCommand {
@@ -49,25 +49,25 @@ export interface OperatorCommand {
   /** True if the command can run without a manager. */
   readonly isLocal?: true
   readonly ask: (
-    given: Given,
+    given: ParsedArguments,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
-    profile: Profile,
+    profile: CommandProfile,
   ) => Promise<AnyCall>
   /**
    * Formats the answer, or each part of it, for people. Each string in the answer is escaped to one line first. `json`
    * prints the exact answer, indented.
    */
-  readonly show: ((answer: never, style: Style) => string) | 'json'
+  readonly show: ((answer: never, style: OutputStyle) => string) | 'json'
   /** The human-readable output of `leastwise` for an answer that `leastwise-orchestrator` prints as JSON. */
-  readonly inWords?: (answer: never, style: Style) => string
+  readonly inWords?: (answer: never, style: OutputStyle) => string
   /** The fields of the answer that keep their line breaks, such as PEM. */
   readonly pem?: readonly string[]
   /** For the output of tasks: the stream that gets the result of `show`, with no line break added. */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
-  readonly notice?: (answer: never, profile: Profile) => string | null
+  readonly notice?: (answer: never, profile: CommandProfile) => string | null
   /** Whether this part of the answer is printed at all. By default each part is. */
-  readonly isPrinted?: (answer: never, profile: Profile) => boolean
+  readonly isPrinted?: (answer: never, profile: CommandProfile) => boolean
   /** The exit code after this answer, or this part of it. The default is 0. */
   readonly exitCode?: (answer: never) => number
   /**
@@ -77,20 +77,20 @@ export interface OperatorCommand {
   readonly showUnsure?: (call: OperatorCall, code: string | null, hasBegun: boolean) => string | null
 }
 
-export const textOf = (given: Given, option: string): string | undefined => {
+export const readStringOption = (given: ParsedArguments, option: string): string | undefined => {
   const value = given.options[option]
   return typeof value === 'string' ? value : undefined
 }
 
 /** Parses an option as a duration; null if it was not given. */
-export const durationOf = (given: Given, option: string): number | null => {
-  const text = textOf(given, option)
+export const readDurationOption = (given: ParsedArguments, option: string): number | null => {
+  const text = readStringOption(given, option)
   return text === undefined ? null : parseDuration(text, `--${option}`)
 }
 
 /** Parses an option as a positive whole number; null if it was not given. */
-export function countOf(given: Given, option: string): number | null {
-  const text = textOf(given, option)
+export function readCountOption(given: ParsedArguments, option: string): number | null {
+  const text = readStringOption(given, option)
   if (text === undefined) return null
   if (!/^[1-9]\d{0,8}$/.test(text)) throw new ClusterError('USAGE', `--${option} takes a whole number from 1 up`)
   return Number(text)
@@ -101,13 +101,13 @@ export function countOf(given: Given, option: string): number | null {
  *
  * @param words - How many arguments follow the command's name.
  */
-export const misfit = (given: Given, needed: readonly string[], words = 0): string => {
-  const option = needed.find((name) => textOf(given, name) === undefined)
+export const describeUsageProblem = (given: ParsedArguments, needed: readonly string[], words = 0): string => {
+  const option = needed.find((name) => readStringOption(given, name) === undefined)
   if (option !== undefined) return `--${option} is missing; `
   return given.positionals.length < words ? 'an argument is missing; ' : 'there are too many arguments; '
 }
 
-export const listOf = (given: Given, option: string): readonly string[] => {
+export const readListOption = (given: ParsedArguments, option: string): readonly string[] => {
   const value = given.options[option]
   return value === undefined || typeof value === 'boolean' ? [] : typeof value === 'string' ? [value] : value
 }

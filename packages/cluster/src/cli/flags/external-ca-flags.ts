@@ -2,11 +2,11 @@ import { type CfsslUrl, parseCfsslUrl, type RequestAuthenticator } from '@leastw
 import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import type { ExternalCaSettings } from '../../manager/ports/root-signer.ts'
-import { type Given, textOf } from './command.ts'
-import { namedPem, namedPrivateKey, namedSecretLine } from './file-flags.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
+import { readPemOption, readPrivateKeyOption, readSecretLineOption } from './file-flags.ts'
 
 /** The flags of `leastwise manager` that configure an external CA. */
-const externalCaOptions = [
+const EXTERNAL_CA_FLAG_NAMES = [
   'external-ca',
   'external-ca-root',
   'external-ca-server-root',
@@ -16,39 +16,40 @@ const externalCaOptions = [
 ] as const
 
 /** The flag which says that the external CA has the key of the next root, not of the current one. */
-const FOR_NEXT_ROOT = 'external-ca-for-next-root'
+const FOR_NEXT_ROOT_FLAG = 'external-ca-for-next-root'
 
-const usage = (message: string, options?: ErrorOptions): ClusterError => new ClusterError('USAGE', message, options)
+const usageError = (message: string, options?: ErrorOptions): ClusterError =>
+  new ClusterError('USAGE', message, options)
 
 /**
  * Parses the URL of a cfssl server. A URL without a path gets cfssl's default path, which is different for requests
  * with a token.
  */
-function urlOf(text: string, withToken: boolean): CfsslUrl {
+function parseCfsslUrlFlag(text: string, withToken: boolean): CfsslUrl {
   const bare = /^https:\/\/[^/]+\/?$/.test(text)
   const endpoint = withToken ? 'authsign' : 'sign'
   const url = parseCfsslUrl(bare ? `${text.replace(/\/$/, '')}/api/v1/cfssl/${endpoint}` : text)
   if (url.endsWith('/authsign') !== withToken)
-    throw usage(
+    throw usageError(
       'addresses of an external ca that end in /authsign go with --external-ca-auth-key-file, and no others do',
     )
   return url
 }
 
-function authenticatorOf(given: Given): RequestAuthenticator | undefined {
-  const hex = namedSecretLine(given, 'external-ca-auth-key-file')?.trim()
+function readAuthenticatorFlag(given: ParsedArguments): RequestAuthenticator | undefined {
+  const hex = readSecretLineOption(given, 'external-ca-auth-key-file')?.trim()
   if (hex === undefined) return undefined
   if (!/^(?:[0-9a-fA-F]{2}){16,64}$/.test(hex))
-    throw usage('--external-ca-auth-key-file names a file with 16 to 64 bytes in hexadecimal and nothing else')
+    throw usageError('--external-ca-auth-key-file names a file with 16 to 64 bytes in hexadecimal and nothing else')
   return hmacAuthenticator(Uint8Array.from(Buffer.from(hex, 'hex')))
 }
 
-function clientOf(given: Given): ClientIdentity | undefined {
-  const certificateChain = namedPem(given, 'external-ca-client-cert', 'certificate')
-  const privateKey = namedPrivateKey(given, 'external-ca-client-key')
+function readClientIdentityFlags(given: ParsedArguments): ClientIdentity | undefined {
+  const certificateChain = readPemOption(given, 'external-ca-client-cert', 'certificate')
+  const privateKey = readPrivateKeyOption(given, 'external-ca-client-key')
   if (certificateChain === null && privateKey === null) return undefined
   if (certificateChain === null || privateKey === null)
-    throw usage('--external-ca-client-cert and --external-ca-client-key go together')
+    throw usageError('--external-ca-client-cert and --external-ca-client-key go together')
   return { certificateChain, privateKey }
 }
 
@@ -57,20 +58,20 @@ function clientOf(given: Given): ClientIdentity | undefined {
  *
  * @throws ClusterError `USAGE`; also `EXTERNAL_CA_URL_INVALID` for an address.
  */
-export function externalCaSettings(given: Given): ExternalCaSettings | null {
-  const text = textOf(given, 'external-ca')
+export function readExternalCaFlags(given: ParsedArguments): ExternalCaSettings | null {
+  const text = readStringOption(given, 'external-ca')
   if (text === undefined) {
-    const stray = externalCaOptions.find((option) => textOf(given, option) !== undefined)
+    const stray = EXTERNAL_CA_FLAG_NAMES.find((option) => readStringOption(given, option) !== undefined)
     if (stray === undefined) return null
-    throw usage(`--${stray} goes with --external-ca https://HOST:PORT[,...]`)
+    throw usageError(`--${stray} goes with --external-ca https://HOST:PORT[,...]`)
   }
-  const authenticator = authenticatorOf(given)
+  const authenticator = readAuthenticatorFlag(given)
   return {
-    urls: text.split(',').map((url) => urlOf(url, authenticator !== undefined)),
-    root: namedPem(given, 'external-ca-root', 'root certificate') ?? undefined,
-    serverRoots: namedPem(given, 'external-ca-server-root', 'root certificate') ?? undefined,
-    client: clientOf(given),
+    urls: text.split(',').map((url) => parseCfsslUrlFlag(url, authenticator !== undefined)),
+    root: readPemOption(given, 'external-ca-root', 'root certificate') ?? undefined,
+    serverRoots: readPemOption(given, 'external-ca-server-root', 'root certificate') ?? undefined,
+    client: readClientIdentityFlags(given),
     authenticator,
-    forNextRoot: given.options[FOR_NEXT_ROOT] === true,
+    forNextRoot: given.options[FOR_NEXT_ROOT_FLAG] === true,
   }
 }

@@ -1,26 +1,27 @@
 import type { FieldKind } from '../../contract/field-kinds.ts'
-import { type AnyOperation, type Field, fieldsOf } from '../../contract/operation.ts'
+import { type AnyOperation, listOperationFields, type OperationField } from '../../contract/operation.ts'
 import { ClusterError } from '../../errors.ts'
 import { parseDuration } from '../../system/duration.ts'
-import { type Given, listOf } from './command.ts'
+import { type ParsedArguments, readListOption } from './command.ts'
 
 /** The kinds of fields whose flag may be given several times. */
-const REPEATED: readonly FieldKind[] = ['labels', 'names', 'strings', 'templates', 'variables']
+const REPEATABLE_FIELD_KINDS: readonly FieldKind[] = ['labels', 'names', 'strings', 'templates', 'variables']
 
 /** Returns `ttl` for `--ttl 1h`. */
 export const flagName = (flag: string): string => flag.slice(2).replace(/ .*/, '')
 
-export const isRepeated = ({ kind }: Pick<Field, 'kind'>): boolean => REPEATED.includes(kind)
+export const isRepeatableField = ({ kind }: Pick<OperationField, 'kind'>): boolean =>
+  REPEATABLE_FIELD_KINDS.includes(kind)
 
 /** Splits `NAME=VALUE`. */
-export function splitPair(pair: string, refusal: string): readonly [string, string] {
+export function splitNameAndValue(pair: string, refusal: string): readonly [string, string] {
   const at = pair.indexOf('=')
   if (at < 1) throw new ClusterError('USAGE', refusal)
   return [pair.slice(0, at), pair.slice(at + 1)]
 }
 
 /** Refuses duplicate names, since one of the two entries would be lost. */
-export function byNames<Value>(
+export function toRecordWithoutDuplicates<Value>(
   entries: readonly (readonly [string, Value])[],
   refusal: string,
 ): Readonly<Record<string, Value>> {
@@ -34,7 +35,7 @@ export function byNames<Value>(
  *
  * @param what - The name of the flag or argument, for messages.
  */
-function parseWords({ kind, zero, unlimited }: Field, words: readonly string[], what: string): unknown {
+function parseFieldValue({ kind, zero, unlimited }: OperationField, words: readonly string[], what: string): unknown {
   const [word = ''] = words
   if (unlimited === true && word === 'unlimited') return undefined
   switch (kind) {
@@ -52,13 +53,13 @@ function parseWords({ kind, zero, unlimited }: Field, words: readonly string[], 
         throw new ClusterError('USAGE', `${what} has to be worker or manager`)
       return word
     case 'labels':
-      return byNames(
-        words.map((pair) => splitPair(pair, 'write a label as KEY=VALUE')),
+      return toRecordWithoutDuplicates(
+        words.map((pair) => splitNameAndValue(pair, 'write a label as KEY=VALUE')),
         'two labels have the same key; give each key once',
       )
     case 'variables':
-      return byNames(
-        words.map((pair) => splitPair(pair, `write a variable as ${what} NAME=VALUE`)),
+      return toRecordWithoutDuplicates(
+        words.map((pair) => splitNameAndValue(pair, `write a variable as ${what} NAME=VALUE`)),
         'each variable needs a name of its own',
       )
     case 'names':
@@ -86,15 +87,15 @@ function parseWords({ kind, zero, unlimited }: Field, words: readonly string[], 
  * @param hasPresets - False for `leastwise-orchestrator`, which leaves the defaults to the manager.
  * @throws ClusterError `USAGE`
  */
-export function readFields(operation: AnyOperation, given: Given, hasPresets: boolean): object {
+export function readFields(operation: AnyOperation, given: ParsedArguments, hasPresets: boolean): object {
   const positionals = [...given.positionals]
   const input: Record<string, unknown> = {}
-  for (const [name, field] of fieldsOf(operation)) {
+  for (const [name, field] of listOperationFields(operation)) {
     const { argument, flag, preset } = field
     let value = hasPresets ? preset : undefined
-    if (argument !== undefined) value = parseWords(field, positionals.splice(0, 1), `the ${name}`)
+    if (argument !== undefined) value = parseFieldValue(field, positionals.splice(0, 1), `the ${name}`)
     else if (flag !== undefined && given.options[flagName(flag)] !== undefined)
-      value = parseWords(field, listOf(given, flagName(flag)), `--${flagName(flag)}`)
+      value = parseFieldValue(field, readListOption(given, flagName(flag)), `--${flagName(flag)}`)
     if (value !== undefined) input[name] = value
   }
   return input

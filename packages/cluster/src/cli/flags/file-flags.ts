@@ -1,23 +1,23 @@
 import { type PemFileKind, pemInFile } from '@leastwise/identity'
-import { privateKeyIn } from '../../system/private-key.ts'
-import { bytesAt, secretBytesAt, secretLineAt } from '../../system/read-file.ts'
-import { type Given, textOf } from './command.ts'
+import { parsePrivateKeyFile } from '../../system/private-key.ts'
+import { readLimitedFile, readSecretFile, readSecretLine } from '../../system/read-file.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
 
-const nameOf = (option: string): string => `the file that --${option} names`
+const describeOptionFile = (option: string): string => `the file that --${option} names`
 
 /**
  * Reads the file that an option names. Returns null if the option was not given.
  *
  * @throws ClusterError `USAGE` if it cannot be read or is too large.
  */
-export function namedBytes(given: Given, option: string): Uint8Array | null {
-  const path = textOf(given, option)
-  return path === undefined ? null : bytesAt(path, nameOf(option))
+export function readOptionFile(given: ParsedArguments, option: string): Uint8Array | null {
+  const path = readStringOption(given, option)
+  return path === undefined ? null : readLimitedFile(path, describeOptionFile(option))
 }
 
-function secretBytesOf(given: Given, option: string): Uint8Array | null {
-  const path = textOf(given, option)
-  return path === undefined ? null : secretBytesAt(path, nameOf(option), given.warnOfOpenFile)
+function readSecretOptionFile(given: ParsedArguments, option: string): Uint8Array | null {
+  const path = readStringOption(given, option)
+  return path === undefined ? null : readSecretFile(path, describeOptionFile(option), given.warnOfOpenFile)
 }
 
 /**
@@ -26,9 +26,9 @@ function secretBytesOf(given: Given, option: string): Uint8Array | null {
  *
  * @throws ClusterError `USAGE` if it cannot be read, is too large, or every user of the machine can read it.
  */
-export function namedSecretLine(given: Given, option: string): string | null {
-  const path = textOf(given, option)
-  return path === undefined ? null : secretLineAt(path, nameOf(option), given.warnOfOpenFile)
+export function readSecretLineOption(given: ParsedArguments, option: string): string | null {
+  const path = readStringOption(given, option)
+  return path === undefined ? null : readSecretLine(path, describeOptionFile(option), given.warnOfOpenFile)
 }
 
 /**
@@ -37,13 +37,17 @@ export function namedSecretLine(given: Given, option: string): string | null {
  *
  * @throws ClusterError `USAGE` if it cannot be read or is too large; IdentityError if it holds nothing of that kind.
  */
-export function namedPem(given: Given, option: string, kind: Exclude<PemFileKind, 'private key'>): string | null {
-  const bytes = namedBytes(given, option)
-  return bytes === null ? null : pemInFile(kind, bytes, nameOf(option))
+export function readPemOption(
+  given: ParsedArguments,
+  option: string,
+  kind: Exclude<PemFileKind, 'private key'>,
+): string | null {
+  const bytes = readOptionFile(given, option)
+  return bytes === null ? null : pemInFile(kind, bytes, describeOptionFile(option))
 }
 
-/** Like {@link privateKeyIn}, for the file that an option names. Returns null if the option was not given. */
-export function namedPrivateKey(given: Given, option: string): Uint8Array<ArrayBuffer> | null {
-  const bytes = secretBytesOf(given, option)
-  return bytes === null ? null : privateKeyIn(bytes, nameOf(option))
+/** Like {@link parsePrivateKeyFile}, for the file that an option names. Returns null if the option was not given. */
+export function readPrivateKeyOption(given: ParsedArguments, option: string): Uint8Array<ArrayBuffer> | null {
+  const bytes = readSecretOptionFile(given, option)
+  return bytes === null ? null : parsePrivateKeyFile(bytes, describeOptionFile(option))
 }

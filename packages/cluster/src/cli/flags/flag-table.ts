@@ -1,14 +1,14 @@
 import { parseDuration } from '../../system/duration.ts'
-import { countOf, type Given } from './command.ts'
+import { type ParsedArguments, readCountOption } from './command.ts'
 
 /**
  * One row of a table of flags. In `usage`, `--name` is a switch, `--name N` takes a whole number from 1 up,
  * `--name DURATION` gives milliseconds, and any other placeholder takes a string.
  * The help prints `usage` and `meaning`.
  */
-export type Flag<Options = unknown> = Row<keyof Options & string>
+export type FlagDefinition<Options = unknown> = FlagTableRow<keyof Options & string>
 
-type Row<Name extends string = string> = readonly [
+type FlagTableRow<Name extends string = string> = readonly [
   usage: string,
   meaning: string,
   use?: {
@@ -28,23 +28,23 @@ export interface ParserOption {
   readonly multiple: boolean
 }
 
-function parseUsage(usage: string): { readonly name: string; readonly placeholder: string | undefined } {
+function parseFlagUsage(usage: string): { readonly name: string; readonly placeholder: string | undefined } {
   const [flag = '', placeholder] = usage.split(' ')
   return { name: flag.slice('--'.length), placeholder }
 }
 
 /** Returns the configuration of `parseArgs` for a table. The first row of a flag decides its type. */
-export function parserOptionsOf(flags: readonly Row[]): Record<string, ParserOption> {
+export function toParserOptions(flags: readonly FlagTableRow[]): Record<string, ParserOption> {
   const options: Record<string, ParserOption> = {}
   for (const [usage, , { multiple = false } = {}] of flags) {
-    const { name, placeholder } = parseUsage(usage)
+    const { name, placeholder } = parseFlagUsage(usage)
     options[name] ??= { type: placeholder === undefined ? 'boolean' : 'string', multiple }
   }
   return options
 }
 
 /** Returns the rows that the help prints for a table. */
-export const helpOf = (flags: readonly Row[]): readonly (readonly [usage: string, meaning: string])[] =>
+export const toHelpRows = (flags: readonly FlagTableRow[]): readonly (readonly [usage: string, meaning: string])[] =>
   flags.map(([usage, meaning]) => [usage, meaning])
 
 /**
@@ -52,12 +52,15 @@ export const helpOf = (flags: readonly Row[]): readonly (readonly [usage: string
  *
  * @throws ClusterError `USAGE` for an invalid number or duration.
  */
-export function optionsFrom<Options>(flags: readonly Flag<Options>[], given: Given): Partial<Options> {
+export function readOptionsFromFlags<Options>(
+  flags: readonly FlagDefinition<Options>[],
+  given: ParsedArguments,
+): Partial<Options> {
   const entries = flags.flatMap(([usage, , { option } = {}]) => {
-    const { name, placeholder } = parseUsage(usage)
+    const { name, placeholder } = parseFlagUsage(usage)
     if (option === undefined || given.options[name] === undefined) return []
     if (placeholder === 'DURATION') return [[option, parseDuration(String(given.options[name]), `--${name}`)]]
-    return [[option, placeholder === 'N' ? countOf(given, name) : given.options[name]]]
+    return [[option, placeholder === 'N' ? readCountOption(given, name) : given.options[name]]]
   })
   return Object.fromEntries(entries) as Partial<Options>
 }

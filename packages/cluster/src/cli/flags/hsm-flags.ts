@@ -1,27 +1,27 @@
 import { ClusterError } from '../../errors.ts'
 import type { HsmSettings } from '../../manager/ca/root/hsm-signer.ts'
-import { type Given, textOf } from './command.ts'
-import { namedSecretLine } from './file-flags.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
+import { readSecretLineOption } from './file-flags.ts'
 
 /** The flags of `leastwise manager` that configure a hardware security module (HSM). */
-const hsmOptions = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
+const HSM_FLAG_NAMES = ['hsm-library', 'hsm-token', 'hsm-key', 'hsm-pin-file'] as const
 
 /**
  * Parses the HSM options; null when none is given.
  *
  * @throws ClusterError `USAGE`.
  */
-export function hsmSettings(given: Given): HsmSettings | null {
-  if (hsmOptions.every((option) => textOf(given, option) === undefined)) return null
-  const need = (option: (typeof hsmOptions)[number]): string => {
-    const value = textOf(given, option)
+export function readHsmFlags(given: ParsedArguments): HsmSettings | null {
+  if (HSM_FLAG_NAMES.every((option) => readStringOption(given, option) === undefined)) return null
+  const need = (option: (typeof HSM_FLAG_NAMES)[number]): string => {
+    const value = readStringOption(given, option)
     if (value === undefined || value === '')
-      throw new ClusterError('USAGE', `a key in an hsm needs all of ${hsmOptions.map((o) => `--${o}`).join(', ')}`)
+      throw new ClusterError('USAGE', `a key in an hsm needs all of ${HSM_FLAG_NAMES.map((o) => `--${o}`).join(', ')}`)
     return value
   }
   const [library, token, key] = [need('hsm-library'), need('hsm-token'), need('hsm-key')]
   need('hsm-pin-file')
-  const pin = namedSecretLine(given, 'hsm-pin-file') ?? ''
+  const pin = readSecretLineOption(given, 'hsm-pin-file') ?? ''
   if (pin === '') throw new ClusterError('USAGE', 'the file that --hsm-pin-file names holds no pin')
   return { library, token, key, pin }
 }

@@ -1,16 +1,16 @@
 import { ClusterError } from '../../errors.ts'
 import type { OwnCa } from '../../manager/ca/root/new-root.ts'
-import type { Given } from './command.ts'
-import { namedPem, namedPrivateKey } from './file-flags.ts'
+import type { ParsedArguments } from './command.ts'
+import { readPemOption, readPrivateKeyOption } from './file-flags.ts'
 
 /**
  * Reads the files that the options name; null when neither was given.
  *
  * @throws ClusterError `USAGE`.
  */
-export function ownCaOf(given: Given): OwnCa | null {
-  const certificates = namedPem(given, 'ca-cert', 'certificate')
-  const privateKey = namedPrivateKey(given, 'ca-key')
+export function readOwnCaFlags(given: ParsedArguments): OwnCa | null {
+  const certificates = readPemOption(given, 'ca-cert', 'certificate')
+  const privateKey = readPrivateKeyOption(given, 'ca-key')
   if (certificates === null && privateKey === null) return null
   if (certificates === null) throw new ClusterError('USAGE', '--ca-key goes with --ca-cert: name its certificate')
   return { certificates, privateKey }

@@ -1,24 +1,24 @@
 import { ClusterError } from '../../errors.ts'
 import { postgresLog } from '../../manager/startup/replicas/postgres-log.ts'
 import type { ReplicaLog } from '../../manager/startup/replicas/replica-log.ts'
-import { secretLineAt } from '../../system/read-file.ts'
-import { acceptedEpoch } from './anchor-flags.ts'
-import type { Given } from './command.ts'
+import { readSecretLine } from '../../system/read-file.ts'
+import { readAcceptedEpoch } from './anchor-flags.ts'
+import type { ParsedArguments } from './command.ts'
 
 /**
  * The flags that cannot be combined with `--postgres`, because they name another manager or another place for the log.
  */
-const OTHER_PLACES = ['anchor', 'engine', 'identity', 'manager', 'trust-root', 'trust-source']
+const FLAGS_CONFLICTING_WITH_POSTGRES = ['anchor', 'engine', 'identity', 'manager', 'trust-root', 'trust-source']
 
 /**
  * Reads a credential from the environment or from a file. Credentials are not taken from the command line, which every
  * user of the machine can read.
  */
-function credential(name: string, given: Given): string {
+function readCredentialFromEnvironment(name: string, given: ParsedArguments): string {
   const [value = '', file = ''] = [process.env[name], process.env[`${name}_FILE`]]
   if ((value === '') === (file === ''))
     throw new ClusterError('USAGE', `--postgres needs either ${name} or ${name}_FILE in the environment`)
-  return value === '' ? secretLineAt(file, `the file that ${name}_FILE names`, given.warnOfOpenFile) : value
+  return value === '' ? readSecretLine(file, `the file that ${name}_FILE names`, given.warnOfOpenFile) : value
 }
 
 /**
@@ -26,13 +26,16 @@ function credential(name: string, given: Given): string {
  *
  * @throws ClusterError `USAGE`
  */
-export function postgresOptions(given: Given): { readonly log: ReplicaLog; readonly unlockKey: readonly string[] } {
-  const other = OTHER_PLACES.find((flag) => given.options[flag] !== undefined)
+export function readPostgresFlags(given: ParsedArguments): {
+  readonly log: ReplicaLog
+  readonly unlockKey: readonly string[]
+} {
+  const other = FLAGS_CONFLICTING_WITH_POSTGRES.find((flag) => given.options[flag] !== undefined)
   if (other !== undefined) throw new ClusterError('USAGE', `--postgres does not go with --${other}; give one of them`)
-  const acceptRollback = acceptedEpoch(given)
-  const connectionString = credential('LEASTWISE_POSTGRES_URL', given)
+  const acceptRollback = readAcceptedEpoch(given)
+  const connectionString = readCredentialFromEnvironment('LEASTWISE_POSTGRES_URL', given)
   return {
     log: postgresLog({ connectionString, ...(acceptRollback === null ? {} : { acceptRollback }) }),
-    unlockKey: credential('LEASTWISE_UNLOCK_KEY', given).split(','),
+    unlockKey: readCredentialFromEnvironment('LEASTWISE_UNLOCK_KEY', given).split(','),
   }
 }

@@ -1,11 +1,11 @@
 import type { AnyManagerOptions } from '../../manager/startup/manager-options.ts'
 import type { NodeOptions } from '../../worker/node-options.ts'
-import type { Flag } from './flag-table.ts'
+import type { FlagDefinition } from './flag-table.ts'
 
 // The flags of the commands that run a process. The parser, the help and the options all come from these tables. The
 // tables hold only data, so printing the help does not load the manager's code.
 
-const etcd = [
+const etcdFlagRows = [
   ['--engine etcd', 'keep the log in etcd, where several managers share it'],
   ['--etcd https://HOST:PORT,...', 'where etcd answers'],
   ['--etcd-ca FILE', 'the root certificate of its servers'],
@@ -14,9 +14,9 @@ const etcd = [
   ['--etcd-name NAME', 'the name in the certificates of the servers, where it is not their host'],
 ] as const
 
-export const json = ['--json', 'print for machines: one object a line'] as const
+export const jsonFlagRow = ['--json', 'print for machines: one object a line'] as const
 
-export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
+export const managerFlags: readonly FlagDefinition<AnyManagerOptions>[] = [
   ['--data DIR', 'where it keeps its state and its keys; the directory is made when it is missing'],
   ['--listen HOST:PORT', 'where nodes reach it'],
   ['--advertise HOST:PORT', 'the address that nodes are told, where it is another one', { option: 'advertise' }],
@@ -25,7 +25,7 @@ export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
   ['--accept-rolled-back-log EPOCH', 'take an older log although it was refused; the refusal named the epoch'],
   ['--ca-cert FILE', 'found the cluster on a root of your own, or on an intermediate followed by its root'],
   ['--ca-key FILE', 'the key of that CA'],
-  ...etcd,
+  ...etcdFlagRows,
   [
     '--postgres',
     'be a replica in the database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY; --data holds only a socket',
@@ -84,10 +84,10 @@ export const managerFlags: readonly Flag<AnyManagerOptions>[] = [
     { option: 'maxConnectionsPerAddress' },
   ],
   ['--dangerously-expose-manager-to-the-internet', 'listen on a public address'],
-  json,
+  jsonFlagRow,
 ]
 
-export const workerFlags: readonly Flag<NodeOptions>[] = [
+export const workerFlags: readonly FlagDefinition<NodeOptions>[] = [
   ['--data DIR', 'where it keeps its identity; the directory is made when it is missing'],
   ['--join HOST:PORT', "a manager of its cluster, or that manager's URL"],
   ['--token-file FILE', 'the join token; needed at the first start only'],
@@ -116,16 +116,16 @@ export const workerFlags: readonly Flag<NodeOptions>[] = [
   ],
   ['--trust-source PLACE', 'the directory, or the URL, that has their signatures; the managers unless given'],
   ['--trust-zone ZONE', 'where this machine is, for work that they allow in certain zones only'],
-  json,
+  jsonFlagRow,
 ]
 
-export const restoreFlags: readonly Flag[] = [
+export const restoreFlags: readonly FlagDefinition[] = [
   ['--data DIR', 'where the manager is to be; the directory is made when it is missing'],
   ['--digest HEX', 'what backup printed; another backup is refused, also an older one'],
-  ...etcd,
+  ...etcdFlagRows,
   [
     '--postgres',
     'fill the empty database $LEASTWISE_POSTGRES_URL, under $LEASTWISE_UNLOCK_KEY, from FILE or from the stopped manager in --data',
   ],
-  json,
+  jsonFlagRow,
 ]

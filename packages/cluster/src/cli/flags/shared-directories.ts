@@ -1,8 +1,8 @@
 import { realpathSync, statSync } from 'node:fs'
 import { ClusterError } from '../../errors.ts'
-import { type Given, listOf } from './command.ts'
+import { type ParsedArguments, readListOption } from './command.ts'
 
-function sharedDirectory(path: string): string {
+function resolveSharedDirectory(path: string): string {
   try {
     const real = realpathSync(path)
     if (path !== '' && real !== '/' && statSync(real).isDirectory()) return real
@@ -17,4 +17,5 @@ function sharedDirectory(path: string): string {
  *
  * @throws ClusterError `USAGE` for a directory that does not exist, and for `/`.
  */
-export const sharedDirectories = (given: Given): readonly string[] => listOf(given, 'share').map(sharedDirectory)
+export const readSharedDirectories = (given: ParsedArguments): readonly string[] =>
+  readListOption(given, 'share').map(resolveSharedDirectory)

@@ -1,26 +1,26 @@
 import { pemInFile } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
-import { checkSources, type Sources } from '../../manager/secrets/sources/outside.ts'
+import { checkSources, type SourcesByName } from '../../manager/secrets/sources/outside.ts'
 import { ageSource } from '../../sources/age-source.ts'
 import { directorySource } from '../../sources/directory-source.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import { vaultSource } from '../../sources/vault-source.ts'
-import { bytesAt } from '../../system/read-file.ts'
-import { type Given, listOf } from './command.ts'
+import { readLimitedFile } from '../../system/read-file.ts'
+import { type ParsedArguments, readListOption } from './command.ts'
 
-const SECRET_SOURCE = 'secret-source'
+const SECRET_SOURCE_FLAG = 'secret-source'
 
-const ROOTS = 'the file of server-roots'
+const SERVER_ROOTS_FILE_DESCRIPTION = 'the file of server-roots'
 
-type Parts = Readonly<Partial<Record<string, string>>>
+type SourceFlagParts = Readonly<Partial<Record<string, string>>>
 
-const usage = (message: string): ClusterError => new ClusterError('USAGE', message)
+const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
 
 /** Each kind of source, with its required and optional parts besides `name`. */
-const KINDS: readonly {
+const SOURCE_KINDS: readonly {
   readonly needs: readonly string[]
   readonly takes: readonly string[]
-  readonly open: (parts: Parts) => SecretSource
+  readonly open: (parts: SourceFlagParts) => SecretSource
 }[] = [
   { needs: ['directory'], takes: [], open: ({ directory = '' }) => directorySource(directory) },
   {
@@ -37,29 +37,37 @@ const KINDS: readonly {
         ...(tokenFile === undefined ? {} : { tokenFile }),
         ...(mount === undefined ? {} : { mount }),
         ...(namespace === undefined ? {} : { namespace }),
-        ...(roots === undefined ? {} : { serverRoots: pemInFile('certificate', bytesAt(roots, ROOTS), ROOTS) }),
+        ...(roots === undefined
+          ? {}
+          : {
+              serverRoots: pemInFile(
+                'certificate',
+                readLimitedFile(roots, SERVER_ROOTS_FILE_DESCRIPTION),
+                SERVER_ROOTS_FILE_DESCRIPTION,
+              ),
+            }),
       }),
   },
 ]
 
-function partsIn(text: string): Parts {
+function parseSourceFlagParts(text: string): SourceFlagParts {
   const parts = text.split(',').map((part) => /^([a-z-]+)=(.+)$/.exec(part)?.slice(1) as [string, string] | undefined)
   const names = parts.map((part) => part?.[0])
   if (names.includes(undefined) || new Set(names).size < names.length)
-    throw usage(`--${SECRET_SOURCE} is written name=NAME,directory=DIR: each part once, with its value`)
+    throw usageError(`--${SECRET_SOURCE_FLAG} is written name=NAME,directory=DIR: each part once, with its value`)
   return Object.fromEntries(parts.flatMap((part) => (part === undefined ? [] : [part])))
 }
 
-function sourceIn(text: string): readonly [name: string, source: SecretSource] {
-  const { name, ...parts } = partsIn(text)
+function parseSourceFlag(text: string): readonly [name: string, source: SecretSource] {
+  const { name, ...parts } = parseSourceFlagParts(text)
   const given = Object.keys(parts)
-  const kind = KINDS.find(
+  const kind = SOURCE_KINDS.find(
     ({ needs, takes }) =>
       needs.every((part) => given.includes(part)) && given.every((part) => [...needs, ...takes].includes(part)),
   )
   if (name === undefined || kind === undefined)
-    throw usage(
-      `--${SECRET_SOURCE} has a name with directory, with directory and identity-file, or with address and then token-file, mount, namespace and server-roots as needed`,
+    throw usageError(
+      `--${SECRET_SOURCE_FLAG} has a name with directory, with directory and identity-file, or with address and then token-file, mount, namespace and server-roots as needed`,
     )
   return [name, kind.open(parts)]
 }
@@ -69,17 +77,17 @@ function sourceIn(text: string): readonly [name: string, source: SecretSource] {
  *
  * @throws ClusterError `USAGE`, or `ADDRESS_INVALID`.
  */
-export function sourcesIn(given: Given): Sources {
+export function readSourceFlags(given: ParsedArguments): SourcesByName {
   try {
-    const sources = listOf(given, SECRET_SOURCE).map(sourceIn)
+    const sources = readListOption(given, SECRET_SOURCE_FLAG).map(parseSourceFlag)
     if (new Set(sources.map(([name]) => name)).size < sources.length)
-      throw usage('two sources have the same name; give each a name of its own')
+      throw usageError('two sources have the same name; give each a name of its own')
     const byName = Object.fromEntries(sources)
     checkSources(byName)
     return byName
   } catch (error) {
     // A `TypeError` is worded for programs and starts with a function's name, which is removed here.
-    if (error instanceof TypeError) throw usage(`--${SECRET_SOURCE}: ${error.message.replace(/^\w+: /, '')}`)
+    if (error instanceof TypeError) throw usageError(`--${SECRET_SOURCE_FLAG}: ${error.message.replace(/^\w+: /, '')}`)
     throw error
   }
 }

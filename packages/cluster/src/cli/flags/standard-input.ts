@@ -4,18 +4,18 @@ import { ClusterError } from '../../errors.ts'
  * The user is told after this time that the command waits for input. A pipe may never end, for example if a parent
  * process left it open.
  */
-const SILENCE_MS = 2_000
+const WAITING_NOTICE_DELAY_MS = 2_000
 
 /**
  * Tells the user that the command waits for standard input.
  *
  * @returns the timer, if the message is delayed.
  */
-function sayWaiting(): NodeJS.Timeout | undefined {
+function printWaitingNotice(): NodeJS.Timeout | undefined {
   if (!process.stdin.isTTY)
     return setTimeout(() => {
       process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
-    }, SILENCE_MS)
+    }, WAITING_NOTICE_DELAY_MS)
   process.stderr.write('Type or paste it here, and end with Ctrl-D on a line of its own.\n')
   return undefined
 }
@@ -25,7 +25,7 @@ export async function readStandardInput(
   maxBytes: number,
   from: AsyncIterable<Uint8Array> = process.stdin,
 ): Promise<Uint8Array> {
-  const timer = from === process.stdin ? sayWaiting() : undefined
+  const timer = from === process.stdin ? printWaitingNotice() : undefined
   const chunks: Uint8Array[] = []
   let size = 0
   try {

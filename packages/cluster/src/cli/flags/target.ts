@@ -1,7 +1,7 @@
 import { ClusterError } from '../../errors.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
 import { parseAddress } from '../../system/address.ts'
-import { type Given, textOf } from './command.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The options that select the manager to which a command is sent. */
 export const targetOptions = {
@@ -17,33 +17,33 @@ export const targetOptions = {
  *
  * @throws ClusterError `USAGE`, `ADDRESS_INVALID`, `OPERATOR_IDENTITY_UNFIT`
  */
-export async function targetOf(given: Given): Promise<string | RemoteManager> {
-  const [manager, identity] = [textOf(given, 'manager'), textOf(given, 'identity')]
+export async function readTargetManager(given: ParsedArguments): Promise<string | RemoteManager> {
+  const [manager, identity] = [readStringOption(given, 'manager'), readStringOption(given, 'identity')]
   if ((manager === undefined) !== (identity === undefined))
     throw new ClusterError('USAGE', 'give --manager HOST:PORT and --identity FILE together')
   if (manager !== undefined && identity !== undefined) {
-    if (textOf(given, 'data') !== undefined)
+    if (readStringOption(given, 'data') !== undefined)
       throw new ClusterError('USAGE', 'a manager is named by --data or by --manager, not by both')
     const address = parseAddress(manager)
     // These modules load lazily. Most commands are local, and loading would take longer than such a command.
-    const [{ openIdentity }, { trustGiven }] = await Promise.all([
+    const [{ openIdentity }, { readTrustFlags }] = await Promise.all([
       import('../../operator/signed-identity.ts'),
       import('./trust-flags.ts'),
     ])
     const over = new AbortController()
     try {
-      return { address, identity: await openIdentity(identity, trustGiven(given, over.signal), over.signal) }
+      return { address, identity: await openIdentity(identity, readTrustFlags(given, over.signal), over.signal) }
     } finally {
       // Stops the periodic refresh of the signed metadata, because a command runs only for a short time.
       over.abort()
     }
   }
-  if (textOf(given, 'trust-root') !== undefined || textOf(given, 'trust-source') !== undefined)
+  if (readStringOption(given, 'trust-root') !== undefined || readStringOption(given, 'trust-source') !== undefined)
     throw new ClusterError(
       'USAGE',
       '--trust-root and --trust-source are about a manager elsewhere; name it with --manager',
     )
-  const data = textOf(given, 'data') ?? process.env['LEASTWISE_DATA'] ?? ''
+  const data = readStringOption(given, 'data') ?? process.env['LEASTWISE_DATA'] ?? ''
   if (data === '')
     throw new ClusterError('USAGE', 'no manager is named; give its data directory with --data DIR or in LEASTWISE_DATA')
   return data

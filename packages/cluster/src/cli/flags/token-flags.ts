@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs'
 import { ClusterError } from '../../errors.ts'
-import { unreadable } from '../../system/read-file.ts'
-import { decodeText, typedCredential } from '../../system/typed-text.ts'
-import { type Given, textOf } from './command.ts'
+import { describeReadError } from '../../system/read-file.ts'
+import { decodeText, extractCredential } from '../../system/typed-text.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
@@ -12,12 +12,12 @@ const MAX_TOKEN_FILE_BYTES = 64 * 1024
  *
  * @param need - `optional` reads only an ordinary file: a pipe or a terminal could block a node that needs no token.
  */
-export function tokenFrom(given: Given, need?: 'optional'): string {
-  const token = textOf(given, 'token')
-  const file = textOf(given, 'token-file')
+export function readJoinToken(given: ParsedArguments, need?: 'optional'): string {
+  const token = readStringOption(given, 'token')
+  const file = readStringOption(given, 'token-file')
   if (token !== undefined && file !== undefined)
     throw new ClusterError('USAGE', 'give the join token with --token or with --token-file, not with both')
-  if (token !== undefined) return typedCredential('join token', token)
+  if (token !== undefined) return extractCredential('join token', token)
   if (file === undefined) {
     throw new ClusterError(
       'TOKEN_NEEDED',
@@ -31,11 +31,11 @@ export function tokenFrom(given: Given, need?: 'optional'): string {
   } catch (cause) {
     throw new ClusterError(
       'TOKEN_NEEDED',
-      `the file that --token-file names ${unreadable(cause)}; name a file that holds a join token`,
+      `the file that --token-file names ${describeReadError(cause)}; name a file that holds a join token`,
       { cause },
     )
   }
-  const found = typedCredential('join token', decodeText(content))
+  const found = extractCredential('join token', decodeText(content))
   if (found === '') throw new ClusterError('TOKEN_NEEDED', 'the file with the join token is empty; write it again')
   return found
 }

@@ -4,10 +4,10 @@ import { directorySource, httpSource, systemTrust } from '@leastwise/trust/node'
 import { ClusterError } from '../../errors.ts'
 import { isFingerprint } from '../../system/key-fingerprint.ts'
 import type { NodeTrust } from '../../trust/node-trust.ts'
-import { type Given, textOf } from './command.ts'
-import { namedBytes } from './file-flags.ts'
+import { type ParsedArguments, readStringOption } from './command.ts'
+import { readOptionFile } from './file-flags.ts'
 
-const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
+const openMetadataSource = (place: string, signal: AbortSignal): MetadataSource => {
   if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(place)) return directorySource(resolve(place))
   if (/^https?:/i.test(place) && URL.canParse(place)) return httpSource(place, { signal })
   throw new ClusterError('USAGE', '--trust-source wants a directory, or a URL that begins with https:// or http://')
@@ -19,19 +19,19 @@ const sourceAt = (place: string, signal: AbortSignal): MetadataSource => {
  * @param hasManagers - Whether the managers can be the source of the metadata.
  * @throws ClusterError `USAGE` if the options are incomplete.
  */
-export function trustGiven(
-  given: Given,
+export function readTrustFlags(
+  given: ParsedArguments,
   signal: AbortSignal,
   { hasManagers = false }: { readonly hasManagers?: boolean } = {},
 ): ((home: string) => NodeTrust) | null {
-  const [named = '', place] = [textOf(given, 'trust-root'), textOf(given, 'trust-source')]
-  const root = isFingerprint(named) ? named : namedBytes(given, 'trust-root')
-  const zone = textOf(given, 'trust-zone')
+  const [named = '', place] = [readStringOption(given, 'trust-root'), readStringOption(given, 'trust-source')]
+  const root = isFingerprint(named) ? named : readOptionFile(given, 'trust-root')
+  const zone = readStringOption(given, 'trust-zone')
   if (root === null && place === undefined && zone === undefined) return null
   // An empty string usually comes from a shell variable that is not set.
   if (root === null || (place === undefined && !hasManagers) || place === '' || zone === '')
     throw new ClusterError('USAGE', 'give --trust-root FILE and --trust-source PLACE together')
-  const from = place === undefined ? {} : { source: sourceAt(place, signal) }
+  const from = place === undefined ? {} : { source: openMetadataSource(place, signal) }
   return (home) => ({
     root,
     ...systemTrust({ file: join(home, 'trust.json'), ...from }),

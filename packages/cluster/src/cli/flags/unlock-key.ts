@@ -1,4 +1,4 @@
-import { decodeText, typedCredential } from '../../system/typed-text.ts'
+import { decodeText, extractCredential } from '../../system/typed-text.ts'
 
 /**
  * The size limit for the input. An unlock key has 52 characters, but the input may be the whole output of the command
@@ -7,9 +7,9 @@ import { decodeText, typedCredential } from '../../system/typed-text.ts'
 const MAX_INPUT_BYTES = 4096
 
 /** Reads the unlock key from standard input, in the form that the manager expects. */
-export async function typedUnlockKey(readInput: (maxBytes: number) => Promise<Uint8Array>): Promise<Uint8Array> {
+export async function readUnlockKey(readInput: (maxBytes: number) => Promise<Uint8Array>): Promise<Uint8Array> {
   const input = await readInput(MAX_INPUT_BYTES)
-  const key = typedCredential('unlock key', decodeText(input))
+  const key = extractCredential('unlock key', decodeText(input))
   input.fill(0)
   return new TextEncoder().encode(key)
 }

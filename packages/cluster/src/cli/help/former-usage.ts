@@ -1,8 +1,8 @@
 import { operatorCommands } from '../commands/commands.ts'
-import { PROFILES } from '../profile.ts'
+import { COMMAND_PROFILES } from '../profile.ts'
 
 /** Returns the text of `leastwise-orchestrator help`, in the format of the first release. */
-export const formerUsage = (): string =>
+export const formatOrchestratorUsage = (): string =>
   [
     'leastwise-orchestrator: a small orchestrator made of the Leastwise packages',
     '',
@@ -31,7 +31,7 @@ export const formerUsage = (): string =>
     '--manager HOST:PORT --identity FILE; --json prints for machines',
     '  operator request --identity FILE\n      make a key in a new file, and print the request for operator issue',
     // Options that do not fit on the line are shown by `task run --help`.
-    ...operatorCommands(PROFILES['leastwise-orchestrator']).map(
+    ...operatorCommands(COMMAND_PROFILES['leastwise-orchestrator']).map(
       ({ usage, summary }) =>
         `  ${usage.replaceAll(/ \[--(wait|service SERVICE|stop-grace DURATION|secret-signal SIGNAL)\]|\[,version=N\]| \[--template .* \[--env [^\]]*\]/g, '')}\n      ${summary}`,
     ),

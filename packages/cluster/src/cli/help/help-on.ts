@@ -1,13 +1,13 @@
-import { json } from '../../system/print.ts'
+import { toTerminalSafeJson } from '../../system/print.ts'
 import { operatorCommands } from '../commands/commands.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import type { Profile } from '../profile.ts'
-import { formerUsage } from './former-usage.ts'
+import type { CommandProfile } from '../profile.ts'
+import { formatOrchestratorUsage } from './former-usage.ts'
 import type { ProcessHelp } from './process-help.ts'
-import { processes } from './processes.ts'
-import { unknownCommand } from './unknown-command.ts'
+import { processCommandHelp } from './processes.ts'
+import { unknownCommandError } from './unknown-command.ts'
 
-const FIRST_STEPS = `leastwise keeps the machines of a cluster apart from strangers, and gives each its own secrets.
+const FIRST_STEPS_TEXT = `leastwise keeps the machines of a cluster apart from strangers, and gives each its own secrets.
 
 Found a cluster on this machine:
   leastwise manager --data manager --listen HOST:PORT
@@ -22,9 +22,9 @@ Then, in another terminal:
 leastwise help lists everything, and leastwise help COMMAND explains one.`
 
 /** The most frequently used commands. The help lists them first. */
-const EVERYDAY = ['status', 'task', 'secret', 'node', 'token'] as const
+const EVERYDAY_COMMANDS = ['status', 'task', 'secret', 'node', 'token'] as const
 
-const ABOUT_MANAGERS = [
+const MANAGER_OPTION_HELP = [
   ['--data DIR', 'the manager of this machine with that directory; $LEASTWISE_DATA unless given'],
   ['--manager HOST:PORT', 'a manager elsewhere, or its URL'],
   ['--identity FILE', 'your identity there: a file of operator request and operator issue'],
@@ -35,7 +35,7 @@ const ABOUT_MANAGERS = [
 ] as const
 
 /** Additional help text for some commands, shown after the usage and the options. */
-const MORE: Readonly<Record<string, string>> = {
+const EXTRA_HELP_BY_COMMAND: Readonly<Record<string, string>> = {
   'secret retire': 'Nothing that is written from now on has it. Backups from before still do.',
   'secret rotate': 'Without a value on standard input, a random one is made.',
   'task run': [
@@ -45,39 +45,41 @@ const MORE: Readonly<Record<string, string>> = {
   ].join(' '),
 }
 
-const WIDTH = 100
+const HELP_LINE_WIDTH = 100
 
-const linesOf = (text: string, width: number): readonly string[] =>
+const wrapText = (text: string, width: number): readonly string[] =>
   (text.match(new RegExp(`.{1,${width}}(?= |$)`, 'g')) ?? []).map((line) => line.trim())
 
 /** Formats two columns. Long text in the second column is wrapped. */
-function columns(rows: readonly (readonly [string, string])[]): string {
+function formatTwoColumns(rows: readonly (readonly [string, string])[]): string {
   const first = Math.max(...rows.map(([name]) => name.length)) + 4
   return rows
     .map(([name, text]) => {
-      const lines = linesOf(text, Math.max(WIDTH - first, 40))
+      const lines = wrapText(text, Math.max(HELP_LINE_WIDTH - first, 40))
       return `  ${name}`.padEnd(first) + lines.join(`\n${' '.repeat(first)}`)
     })
     .join('\n')
 }
 
-const summariesOf = (commands: readonly { readonly name: string; readonly summary: string }[]): string =>
-  columns(commands.map(({ name, summary }) => [name, summary]))
+const formatCommandSummaries = (commands: readonly { readonly name: string; readonly summary: string }[]): string =>
+  formatTwoColumns(commands.map(({ name, summary }) => [name, summary]))
 
 /** Formats the full help of one command. */
-const explained = (profile: Profile, { name, usage, summary, options = [] }: Explained): string =>
+const formatCommandHelp = (profile: CommandProfile, { name, usage, summary, options = [] }: CommandHelp): string =>
   [
     `usage: ${profile.command} ${usage}`,
     summary,
-    ...(profile.hasFullHelp && MORE[name] !== undefined ? [linesOf(MORE[name], WIDTH).join('\n')] : []),
-    ...(options.length === 0 ? [] : [columns(options)]),
+    ...(profile.hasFullHelp && EXTRA_HELP_BY_COMMAND[name] !== undefined
+      ? [wrapText(EXTRA_HELP_BY_COMMAND[name], HELP_LINE_WIDTH).join('\n')]
+      : []),
+    ...(options.length === 0 ? [] : [formatTwoColumns(options)]),
   ].join('\n\n')
 
-type Explained = Omit<ProcessHelp, 'options'> & Partial<Pick<ProcessHelp, 'options'>>
+type CommandHelp = Omit<ProcessHelp, 'options'> & Partial<Pick<ProcessHelp, 'options'>>
 
 /** Groups the commands by their first word. */
-function grouped(commands: readonly OperatorCommand[]): readonly OperatorCommand[] {
-  const groups = new Map<string, OperatorCommand[]>(EVERYDAY.map((word) => [word, []]))
+function groupByFirstWord(commands: readonly OperatorCommand[]): readonly OperatorCommand[] {
+  const groups = new Map<string, OperatorCommand[]>(EVERYDAY_COMMANDS.map((word) => [word, []]))
   for (const command of commands) {
     const [word = ''] = command.name.split(' ')
     groups.set(word, [...(groups.get(word) ?? []), command])
@@ -85,9 +87,9 @@ function grouped(commands: readonly OperatorCommand[]): readonly OperatorCommand
   return [...groups.values()].flat()
 }
 
-const allOf = (profile: Profile): readonly Explained[] => [
-  ...processes,
-  ...grouped(operatorCommands(profile)).map(({ name, usage, summary, help }) => ({
+const listCommandHelp = (profile: CommandProfile): readonly CommandHelp[] => [
+  ...processCommandHelp,
+  ...groupByFirstWord(operatorCommands(profile)).map(({ name, usage, summary, help }) => ({
     name,
     usage,
     summary,
@@ -100,23 +102,28 @@ const allOf = (profile: Profile): readonly Explained[] => [
  *
  * @throws ClusterError `USAGE` if there is no such command.
  */
-export function helpOn(profile: Profile, words: readonly string[]): string {
+export function formatHelp(profile: CommandProfile, words: readonly string[]): string {
   const asked = words.filter((word) => word !== 'help' && !word.startsWith('-'))
-  const all = allOf(profile)
-  if (words.length === 0) return FIRST_STEPS
-  if (!profile.hasFullHelp && (asked.length === 0 || words[0] === 'help')) return formerUsage()
+  const all = listCommandHelp(profile)
+  if (words.length === 0) return FIRST_STEPS_TEXT
+  if (!profile.hasFullHelp && (asked.length === 0 || words[0] === 'help')) return formatOrchestratorUsage()
   if (words[0] === 'help' && words.includes('--json'))
-    return json(all.map((each) => ({ ...each, ...(MORE[each.name] === undefined ? {} : { more: MORE[each.name] }) })))
+    return toTerminalSafeJson(
+      all.map((each) => ({
+        ...each,
+        ...(EXTRA_HELP_BY_COMMAND[each.name] === undefined ? {} : { more: EXTRA_HELP_BY_COMMAND[each.name] }),
+      })),
+    )
   if (asked.length === 0)
     return [
       'usage: leastwise COMMAND; leastwise help COMMAND explains one',
-      summariesOf(processes),
-      `The other commands ask a manager:\n${columns(ABOUT_MANAGERS)}`,
-      summariesOf(grouped(operatorCommands(profile))),
+      formatCommandSummaries(processCommandHelp),
+      `The other commands ask a manager:\n${formatTwoColumns(MANAGER_OPTION_HELP)}`,
+      formatCommandSummaries(groupByFirstWord(operatorCommands(profile))),
     ].join('\n\n')
   const one = all.find(({ name }) => name.split(' ').every((word, at) => asked[at] === word))
-  if (one !== undefined) return explained(profile, one)
+  if (one !== undefined) return formatCommandHelp(profile, one)
   const group = all.filter(({ name }) => asked.length === 1 && name.split(' ')[0] === asked[0])
-  if (group.length > 0 && profile.hasFullHelp) return summariesOf(group)
-  throw unknownCommand(profile, asked)
+  if (group.length > 0 && profile.hasFullHelp) return formatCommandSummaries(group)
+  throw unknownCommandError(profile, asked)
 }

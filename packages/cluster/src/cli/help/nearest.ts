@@ -1,5 +1,5 @@
 /** The edit distance: how many letters must be inserted, deleted or replaced to turn one word into another. */
-function distance(from: string, to: string): number {
+function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at)
   for (let line = 0; line < from.length; line += 1) {
     const next = [line + 1]
@@ -11,17 +11,17 @@ function distance(from: string, to: string): number {
 }
 
 /** A name is suggested only if it differs from the typed word by at most this many letters. */
-const MAX_WRONG = 2
+const MAX_EDIT_DISTANCE = 2
 
 /**
  * Returns the name that is closest to a mistyped one, or null.
  *
  * @param given - Returns the typed words to compare with this name.
  */
-export function nearest(names: readonly string[], given: (name: string) => string): string | null {
+export function findNearestName(names: readonly string[], given: (name: string) => string): string | null {
   const near = names
-    .map((name) => ({ name, wrong: distance(given(name).toLowerCase(), name) }))
-    .filter(({ name, wrong }) => wrong <= MAX_WRONG && wrong < name.length / 2)
+    .map((name) => ({ name, wrong: editDistance(given(name).toLowerCase(), name) }))
+    .filter(({ name, wrong }) => wrong <= MAX_EDIT_DISTANCE && wrong < name.length / 2)
     .sort((a, b) => a.wrong - b.wrong)[0]
   return near?.name ?? null
 }

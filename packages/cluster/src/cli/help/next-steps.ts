@@ -1,25 +1,25 @@
-import { onOneLine } from '../../system/print.ts'
+import { escapeToOneLine } from '../../system/print.ts'
 
 /** Quotes a path for a shell. */
-const word = (path: string): string =>
-  /^[\w@%+=:,./-]+$/.test(path) ? path : `'${onOneLine(path).replaceAll("'", String.raw`'\''`)}'`
+const quoteForShell = (path: string): string =>
+  /^[\w@%+=:,./-]+$/.test(path) ? path : `'${escapeToOneLine(path).replaceAll("'", String.raw`'\''`)}'`
 
 /** Returns the hint that is printed after a cluster was founded. */
-export const afterFounding = (data: string): string => `
+export const hintAfterFounding = (data: string): string => `
 The cluster is new. In another terminal:
-  export LEASTWISE_DATA=${word(data)}
+  export LEASTWISE_DATA=${quoteForShell(data)}
   leastwise token create worker       let a machine join
   leastwise status
 `
 
 /** Returns the hint that is printed while a manager waits for its unlock key. */
-export const whileLocked = (data: string): string => `
+export const hintWhileLocked = (data: string): string => `
 The manager waits for its unlock key:
-  leastwise unlock --data ${word(data)} < FILE-WITH-THE-KEY
+  leastwise unlock --data ${quoteForShell(data)} < FILE-WITH-THE-KEY
 `
 
 /** Returns the hint that is printed after a manager was restored from a backup. */
-export const afterRestoring = (data: string): string => `
+export const hintAfterRestoring = (data: string): string => `
 Start it with the options that it had, and unlock it with the same key:
-  leastwise manager --data ${word(data)} --listen HOST:PORT
+  leastwise manager --data ${quoteForShell(data)} --listen HOST:PORT
 Nodes that were removed after the backup are members again: remove them anew.`

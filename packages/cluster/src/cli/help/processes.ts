@@ -1,32 +1,32 @@
-import { helpOf } from '../flags/flag-table.ts'
-import { json, managerFlags, restoreFlags, workerFlags } from '../flags/process-flags.ts'
+import { toHelpRows } from '../flags/flag-table.ts'
+import { jsonFlagRow, managerFlags, restoreFlags, workerFlags } from '../flags/process-flags.ts'
 import type { ProcessHelp } from './process-help.ts'
-import { trustHelp } from './trust-help.ts'
+import { trustCommandHelp } from './trust-help.ts'
 
-export const processes: readonly ProcessHelp[] = [
+export const processCommandHelp: readonly ProcessHelp[] = [
   {
     name: 'manager',
     usage: 'manager --data DIR --listen HOST:PORT [OPTION ...]',
     summary: 'run a manager until it is stopped; its first start founds a cluster',
-    options: helpOf(managerFlags),
+    options: toHelpRows(managerFlags),
   },
   {
     name: 'worker',
     usage: 'worker --data DIR --join HOST:PORT [OPTION ...]',
     summary: 'run a worker until it is stopped or removed',
-    options: helpOf(workerFlags),
+    options: toHelpRows(workerFlags),
   },
   {
     name: 'restore',
     usage: 'restore FILE --data DIR [OPTION ...] < UNLOCK-KEY',
     summary: 'make a manager out of a backup',
-    options: helpOf(restoreFlags),
+    options: toHelpRows(restoreFlags),
   },
   {
     name: 'operator request',
     usage: 'operator request --identity FILE',
     summary: 'make a key in a new file, and print the request for operator issue',
-    options: helpOf([['--identity FILE', 'the new file'], json]),
+    options: toHelpRows([['--identity FILE', 'the new file'], jsonFlagRow]),
   },
-  ...trustHelp,
+  ...trustCommandHelp,
 ]

@@ -1,31 +1,31 @@
 import { ClusterError } from '../../errors.ts'
 import { operatorCommands } from '../commands/commands.ts'
-import type { Profile } from '../profile.ts'
-import { nearest } from './nearest.ts'
-import { processes } from './processes.ts'
+import type { CommandProfile } from '../profile.ts'
+import { findNearestName } from './nearest.ts'
+import { processCommandHelp } from './processes.ts'
 
 /**
  * Matches words that are safe to repeat in an error message. A longer word, or a word with digits, may be a token or a
  * password.
  */
-const WORD = /^[A-Za-z-]{1,20}$/
+const PRINTABLE_WORD_PATTERN = /^[A-Za-z-]{1,20}$/
 
 /** Creates the error for a command that does not exist. */
-export function unknownCommand(profile: Profile, words: readonly string[]): ClusterError {
+export function unknownCommandError(profile: CommandProfile, words: readonly string[]): ClusterError {
   const see = `see ${profile.command} help`
   if (!profile.givesHints) return new ClusterError('USAGE', `no such command; ${see}`)
-  const names = [...processes, ...operatorCommands(profile)].map(({ name }) => name)
+  const names = [...processCommandHelp, ...operatorCommands(profile)].map(({ name }) => name)
   const [group = '', second = ''] = words
   const isGroup = names.some((name) => name.startsWith(`${group} `))
   if (isGroup && second === '')
     return new ClusterError('USAGE', `the command ${group} needs a second word; ${see} ${group}`)
-  const near = nearest(names, (name) => words.slice(0, name.split(' ').length).join(' '))
+  const near = findNearestName(names, (name) => words.slice(0, name.split(' ').length).join(' '))
   const shown = near?.split(' ').length ?? (isGroup ? 2 : 1)
   const which = words.slice(0, shown)
   return new ClusterError(
     'USAGE',
     [
-      which.length > 0 && which.every((word) => WORD.test(word))
+      which.length > 0 && which.every((word) => PRINTABLE_WORD_PATTERN.test(word))
         ? `there is no command "${which.join(' ')}"`
         : 'there is no such command',
       near === null ? `${see}${isGroup ? ` ${group}` : ''}` : `did you mean "${near}"?`,

@@ -1,27 +1,27 @@
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import { parseAddress, parseHostAndPort } from '../../system/address.ts'
 
-const ADDRESS_OPTIONS = /^--(advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
+const ADDRESS_OPTION_PATTERN = /^--(advertise|join|listen|manager|operator-listen|serve)(?:=(.*))?$/su
 /**
  * An invalid address is repeated in the error only up to this length. A longer value may be a token that was given by
  * mistake.
  */
 const MAX_SHOWN_CHARS = 60
 /** Matches strings that may hold a credential: a token, a key, or a URL with a user, a query or a fragment. */
-const CREDENTIALS = /SWM(?:TKN|KEY)|[@?#]/i
+const CREDENTIAL_PATTERN = /SWM(?:TKN|KEY)|[@?#]/i
 
 /** Returns the option value that is an invalid address; null if there is none or it is not safe to repeat. */
-export function wrongAddressIn(words: readonly string[]): string | null {
+export function findInvalidAddress(words: readonly string[]): string | null {
   for (const [at, word] of words.entries()) {
-    const option = ADDRESS_OPTIONS.exec(word)
+    const option = ADDRESS_OPTION_PATTERN.exec(word)
     if (option === null) continue
     const parse = option[1] === 'join' || option[1] === 'manager' ? parseAddress : parseHostAndPort
     for (const text of (option[2] ?? words[at + 1] ?? '').split(','))
       try {
         parse(text)
       } catch (error) {
-        if (codeOf(error) === 'ADDRESS_INVALID')
-          return text.length > MAX_SHOWN_CHARS || CREDENTIALS.test(text) ? null : text
+        if (errorCodeOf(error) === 'ADDRESS_INVALID')
+          return text.length > MAX_SHOWN_CHARS || CREDENTIAL_PATTERN.test(text) ? null : text
       }
   }
   return null

@@ -1,15 +1,15 @@
 import type { Announcement } from '../../contract/events.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { json as inJson, onOneLine } from '../../system/print.ts'
-import type { Profile } from '../profile.ts'
+import { escapeToOneLine, toTerminalSafeJson as inJson } from '../../system/print.ts'
+import type { CommandProfile } from '../profile.ts'
 
-const shown = (value: unknown): string => {
+const formatEventField = (value: unknown): string => {
   if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
 /** Formats a timestamp or a duration for people; the field's name tells which it is. Other fields are unchanged. */
-function forPeople(name: string, value: unknown): readonly [string, unknown] {
+function formatTimeField(name: string, value: unknown): readonly [string, unknown] {
   if (typeof value !== 'number') return [name, value]
   if (/(^when|At|After|Before|Until)$/.test(name))
     return [name, new Date(Math.round(value / 1000) * 1000).toISOString().replace('.000Z', 'Z')]
@@ -20,30 +20,30 @@ function forPeople(name: string, value: unknown): readonly [string, unknown] {
  * Whether the command prints this event. `leastwise-orchestrator` omits two kinds of events, because existing scripts
  * read its output.
  */
-export const isPrinted = (announcement: Announcement, profile: Profile): boolean =>
+export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
   !profile.isForScripts ||
   // The `task-ended` event of a worker has no `nodeId`. It is printed, as in the first release.
   !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
 
 /** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
-export function lineOf(
+export function formatEventLine(
   { at, event, ...facts }: Announcement & { readonly at: number },
-  { isForScripts }: Profile,
+  { isForScripts }: CommandProfile,
 ): string {
   const rest = Object.entries(facts)
-    .map(([name, value]) => (isForScripts ? ([name, value] as const) : forPeople(name, value)))
-    .map(([name, value]) => `${name}=${shown(value)}`)
-  return onOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
+    .map(([name, value]) => (isForScripts ? ([name, value] as const) : formatTimeField(name, value)))
+    .map(([name, value]) => `${name}=${formatEventField(value)}`)
+  return escapeToOneLine(`${new Date(at).toISOString()} ${event.padEnd(20)} ${rest.join(' ')}`)
 }
 
 /**
  * Lines that are printed within this time share one write. When a thousand nodes join at once, one write per line would
  * take longer than admitting the nodes.
  */
-const TOGETHER_MS = 20
+const LINE_BATCH_WINDOW_MS = 20
 
 /** Writes a line at once, and those that follow soon after it together. */
-function lineWriter(write: (text: string) => void): (line: string) => void {
+function createLineWriter(write: (text: string) => void): (line: string) => void {
   let waiting: string | null = null
   const flush = (): void => {
     const text = waiting ?? ''
@@ -58,16 +58,16 @@ function lineWriter(write: (text: string) => void): (line: string) => void {
     }
     write(line)
     waiting = ''
-    setTimeout(flush, TOGETHER_MS).unref()
+    setTimeout(flush, LINE_BATCH_WINDOW_MS).unref()
   }
 }
 
 /** Prints the events of a process, one per line: for people, or as JSON objects. */
-export function announcer(json: boolean, profile: Profile): (announcement: Announcement) => void {
-  const write = lineWriter((text) => process.stdout.write(text))
+export function createEventPrinter(json: boolean, profile: CommandProfile): (announcement: Announcement) => void {
+  const write = createLineWriter((text) => process.stdout.write(text))
   return (announcement) => {
-    if (!isPrinted(announcement, profile)) return
+    if (!shouldPrintEvent(announcement, profile)) return
     const event = { at: Date.now(), ...announcement }
-    write(`${json ? inJson(event) : lineOf(event, profile)}\n`)
+    write(`${json ? inJson(event) : formatEventLine(event, profile)}\n`)
   }
 }

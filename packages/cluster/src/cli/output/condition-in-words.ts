@@ -1,17 +1,17 @@
 import type { Condition } from '../../contract/condition.ts'
-import type { Style } from '../flags/command.ts'
+import type { OutputStyle } from '../flags/command.ts'
 
-export const unreachableLogInWords = (why: string): string =>
+export const describeUnreachableLog = (why: string): string =>
   `The log cannot be reached (${why}): tasks go on, and nothing can be changed. Check etcd or PostgreSQL, and the network.`
 
 /** Describes a condition in one line: its subject, its effect and its remedy. */
-export function conditionInWords(condition: Condition, { instant }: Pick<Style, 'instant'>): string {
+export function describeCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
   const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
   const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
   const since = instant(condition.since)
   switch (kind) {
     case 'log-unreachable':
-      return unreachableLogInWords(why)
+      return describeUnreachableLog(why)
     case 'zone-not-ready':
       return `No worker${zone === undefined ? '' : ` of zone ${zone}`} can take tasks since ${since}. See: leastwise node ls`
     case 'secret-stale':

@@ -1,11 +1,11 @@
 import type { RootAnswer } from '../../contract/answers.ts'
 import { formatDuration } from '../../system/duration.ts'
-import type { Style } from '../flags/command.ts'
+import type { OutputStyle } from '../flags/command.ts'
 
-type Blocker = RootAnswer['blockers'][number]
+type RotationBlocker = RootAnswer['blockers'][number]
 
 /** The text that explains each phase of a root rotation to an operator. */
-const PHASES: Readonly<Record<RootAnswer['phase'], string>> = {
+const ROTATION_PHASE_TEXTS: Readonly<Record<RootAnswer['phase'], string>> = {
   idle: 'There is no root rotation. To replace the root: leastwise root rotate',
   planned: 'The root rotation is planned.',
   'cross-signed': 'Nodes are told to trust the new root, too.',
@@ -14,13 +14,13 @@ const PHASES: Readonly<Record<RootAnswer['phase'], string>> = {
   finishing: 'The root is replaced. Join tokens of the old one still work.',
 }
 
-const ABORTS: Readonly<Record<RootAnswer['abort'], string>> = {
+const ROTATION_ABORT_HINTS: Readonly<Record<RootAnswer['abort'], string>> = {
   free: 'To return to the old root: leastwise root abort',
   reverts: 'To return to the old root, for which nodes renew again: leastwise root abort',
   'too-late': '',
 }
 
-const BLOCKERS: Readonly<Record<Blocker['code'], string>> = {
+const ROTATION_BLOCKER_TEXTS: Readonly<Record<RotationBlocker['code'], string>> = {
   'dead-nodes': 'These nodes are away. Bring them back, or remove them with leastwise node rm',
   'external-ca-unreachable': 'The external CA does not answer',
   'root-key-elsewhere': 'The managers do not have the key of the root: whoever has it has to sign the new one',
@@ -32,22 +32,22 @@ const BLOCKERS: Readonly<Record<Blocker['code'], string>> = {
 }
 
 /** Describes the progress of the root rotation, and the operator's possible next steps. */
-export function rootInWords(root: RootAnswer, { instant }: Pick<Style, 'instant'>): readonly string[] {
+export function describeRootRotation(root: RootAnswer, { instant }: Pick<OutputStyle, 'instant'>): readonly string[] {
   const { phase, affected, converged, remaining, etaMs, abort, blockers } = root
   const isBlocked = blockers.some(({ fatal }) => fatal)
   const areTooMany = blockers.some(({ code }) => code === 'too-many-stragglers')
   const rest = etaMs === null || isBlocked ? '' : `, and the others need ${formatDuration(Math.max(etaMs, 1000))}`
   return [
-    PHASES[phase],
+    ROTATION_PHASE_TEXTS[phase],
     ...(phase === 'idle'
       ? []
-      : [`${converged} of ${affected} nodes have renewed${remaining === 0 ? '' : rest}.`, ABORTS[abort]]),
+      : [`${converged} of ${affected} nodes have renewed${remaining === 0 ? '' : rest}.`, ROTATION_ABORT_HINTS[abort]]),
     ...blockers.map(({ code, fatal, nodes, until }) => {
       // The blocker `too-many-stragglers` lists the same nodes.
       if (code === 'dead-nodes' && areTooMany) return ''
       const which = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`
       const end = code === 'dead-nodes' ? '. They are removed at' : ', until'
-      return `${fatal ? (phase === 'idle' ? 'It would wait. ' : 'It waits. ') : ''}${BLOCKERS[code]}${which}${until === null ? '' : `${end} ${instant(until)}`}`
+      return `${fatal ? (phase === 'idle' ? 'It would wait. ' : 'It waits. ') : ''}${ROTATION_BLOCKER_TEXTS[code]}${which}${until === null ? '' : `${end} ${instant(until)}`}`
     }),
   ].filter((line) => line !== '')
 }

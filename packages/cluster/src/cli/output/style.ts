@@ -1,12 +1,12 @@
 import type { Writable } from 'node:stream'
 import type { WriteStream } from 'node:tty'
 import { styleText } from 'node:util'
-import type { Style } from '../flags/command.ts'
-import type { Profile } from '../profile.ts'
-import { instant, table } from './table.ts'
+import type { OutputStyle } from '../flags/command.ts'
+import type { CommandProfile } from '../profile.ts'
+import { formatIsoTime, formatTable } from './table.ts'
 
 /** Formats a timestamp in local time, to the minute. A missing timestamp is a dash. */
-function localInstant(at: number | null): string {
+function formatLocalTime(at: number | null): string {
   if (at === null || at === 0) return '-'
   const offsetMs = new Date(at).getTimezoneOffset() * 60_000
   return new Date(at - offsetMs).toISOString().slice(0, 16).replace('T', ' ')
@@ -17,14 +17,14 @@ function localInstant(at: number | null): string {
  *
  * @param isFiltered - Whether the user has filtered the list.
  */
-export function styleOf(profile: Profile, to: Writable, isFiltered = false): Style {
+export function createOutputStyle(profile: CommandProfile, to: Writable, isFiltered = false): OutputStyle {
   const hasColors = (to as Partial<WriteStream>).hasColors?.() === true
   return {
     ...profile,
-    instant: profile.isForScripts ? instant : localInstant,
+    instant: profile.isForScripts ? formatIsoTime : formatLocalTime,
     list: (headings, rows, none) =>
       rows.length > 0 || profile.isForScripts
-        ? table(headings, rows)
+        ? formatTable(headings, rows)
         : isFiltered
           ? 'Nothing matches the filter.'
           : none,

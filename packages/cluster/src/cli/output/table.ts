@@ -1,5 +1,5 @@
 /** Formats rows under headings. Each column is as wide as its widest cell. */
-export function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+export function formatTable(headings: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = headings.map((heading, column) =>
     Math.max(heading.length, ...rows.map((row) => (row[column] ?? '').length)),
   )
@@ -11,29 +11,29 @@ export function table(headings: readonly string[], rows: readonly (readonly stri
   return [line(headings), ...rows.map(line)].join('\n')
 }
 
-const CUT = '...'
+const ELLIPSIS = '...'
 
 /** Cuts the end of a string that is longer than `width`. */
-export const cutEnd = (text: string, width: number): string =>
-  text.length <= width ? text : text.slice(0, width - CUT.length).replace(/[\uD800-\uDBFF]$/, '') + CUT
+export const truncateEnd = (text: string, width: number): string =>
+  text.length <= width ? text : text.slice(0, width - ELLIPSIS.length).replace(/[\uD800-\uDBFF]$/, '') + ELLIPSIS
 
 /** Cuts the middle of a name that is longer than `width`. Names often differ only at their start or at their end. */
-export function cutMiddle(name: string, width: number): string {
+export function truncateMiddle(name: string, width: number): string {
   if (name.length <= width) return name
-  const end = Math.floor((width - CUT.length) / 2)
-  return name.slice(0, width - CUT.length - end) + CUT + name.slice(name.length - end)
+  const end = Math.floor((width - ELLIPSIS.length) / 2)
+  return name.slice(0, width - ELLIPSIS.length - end) + ELLIPSIS + name.slice(name.length - end)
 }
 
 /**
  * Formats a host name as one word. A node chooses its own name. A name with spaces could imitate other columns, and a
  * name with wide or invisible characters could shift the columns.
  */
-export const hostInWords = (host: string | null | undefined, width = 24): string =>
-  cutMiddle(host?.replaceAll(/[^!-~]/gu, '?') ?? '', width) || '-'
+export const formatHostName = (host: string | null | undefined, width = 24): string =>
+  truncateMiddle(host?.replaceAll(/[^!-~]/gu, '?') ?? '', width) || '-'
 
 /** Formats one item, with one line for each field. */
-export const facts = (rows: readonly (readonly [name: string, value: string])[]): string =>
+export const formatFieldList = (rows: readonly (readonly [name: string, value: string])[]): string =>
   rows.map(([name, value]) => `${name.padEnd(9)}${value}`).join('\n')
 
-export const instant = (at: number | null): string =>
+export const formatIsoTime = (at: number | null): string =>
   at === null ? '-' : new Date(at).toISOString().replace('.000Z', 'Z')

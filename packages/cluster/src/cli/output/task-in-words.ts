@@ -1,21 +1,22 @@
 import { constants } from 'node:os'
-import type { AwaitedTask, TaskAnswer } from '../../contract/answers.ts'
-import { WORKER_STOPS } from '../../contract/task-message.ts'
+import type { TaskAnswer, TaskWithNodeState } from '../../contract/answers.ts'
+import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 
 /** The exit codes with which a shell or the task launcher reports that the command could not run, or got a signal. */
-const NO_COMMAND = 127
-const NO_PROGRAM = 126
-const SIGNALLED = 128
+const EXIT_CODE_NOT_FOUND = 127
+const EXIT_CODE_NOT_EXECUTABLE = 126
+const SIGNAL_EXIT_CODE_BASE = 128
 
-function meaningOf(exitCode: number): string | null {
-  if (exitCode === NO_COMMAND) return 'the command was not found'
-  if (exitCode === NO_PROGRAM) return 'the command cannot be executed'
-  const [signal] = Object.entries(constants.signals).find(([, number]) => number === exitCode - SIGNALLED) ?? []
+function describeExitCode(exitCode: number): string | null {
+  if (exitCode === EXIT_CODE_NOT_FOUND) return 'the command was not found'
+  if (exitCode === EXIT_CODE_NOT_EXECUTABLE) return 'the command cannot be executed'
+  const [signal] =
+    Object.entries(constants.signals).find(([, number]) => number === exitCode - SIGNAL_EXIT_CODE_BASE) ?? []
   if (signal === undefined) return null
   return `killed by ${signal}${signal === 'SIGKILL' ? ', perhaps because memory ran out' : ''}`
 }
 
-const IN_WORDS: Readonly<Record<AwaitedTask['state'], string>> = {
+const TASK_STATE_TEXTS: Readonly<Record<TaskWithNodeState['state'], string>> = {
   new: 'waits for its node to take it',
   pending: 'waits for its node to take it',
   assigned: 'waits for its node to take it',
@@ -33,11 +34,11 @@ const IN_WORDS: Readonly<Record<AwaitedTask['state'], string>> = {
 }
 
 /** Says what the task waits for while its node is disconnected; null while the node is connected. */
-export function waitsFor({ nodeState, state, message }: AwaitedTask): string | null {
+export function describeWaitForNode({ nodeState, state, message }: TaskWithNodeState): string | null {
   if (nodeState === undefined) return null
   if (nodeState === 'duplicated')
     return 'waits for an operator, because two machines use its node; see leastwise status'
-  if (message === WORKER_STOPS) return 'is being stopped, because its worker stops'
+  if (message === WORKER_STOPPING_MESSAGE) return 'is being stopped, because its worker stops'
   const away = nodeState === 'unknown' ? 'not connected' : nodeState
   return state === 'starting' || state === 'running'
     ? `has begun, and its node is ${away} now; how it ends is known once the node is back`
@@ -45,14 +46,14 @@ export function waitsFor({ nodeState, state, message }: AwaitedTask): string | n
 }
 
 /** Explains why a task is in its current state. */
-export function reasonFor(task: AwaitedTask): string {
+export function describeTaskState(task: TaskWithNodeState): string {
   const { state, exitCode, message } = task
   // Workers and Docker engines send the state as the message if they have no other message.
-  const said = message === '' || message === state ? IN_WORDS[state] : message
-  const meaning = exitCode === null ? null : meaningOf(exitCode)
-  return waitsFor(task) ?? (meaning === null ? said : `${said} (${meaning})`)
+  const said = message === '' || message === state ? TASK_STATE_TEXTS[state] : message
+  const meaning = exitCode === null ? null : describeExitCode(exitCode)
+  return describeWaitForNode(task) ?? (meaning === null ? said : `${said} (${meaning})`)
 }
 
 /** Formats the task's command, or its `spec` as JSON. */
-export const workOf = ({ command, spec }: TaskAnswer): string =>
+export const formatCommandOrSpec = ({ command, spec }: TaskAnswer): string =>
   spec === undefined ? command.join(' ') : JSON.stringify(spec)

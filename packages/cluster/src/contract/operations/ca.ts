@@ -1,14 +1,34 @@
 import type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
-import { type Call, type List, list, type None, type Read } from '../operation.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type NoFields,
+  type ReadOperation,
+} from '../operation.ts'
 
-export const readCa: Read<None, CaAnswer> = { path: 'ca/info', form: 'read', method: 'ca.info', fields: {} }
+export const readCa: ReadOperation<NoFields, CaAnswer> = {
+  path: 'ca/info',
+  form: 'read',
+  method: 'ca.info',
+  fields: {},
+}
 
-export const listIssuers: List<None, IssuerAnswer> = list({ path: 'ca/issuers', method: 'ca.issuers', filters: [] })
+export const listIssuers: ListOperation<NoFields, IssuerAnswer> = defineListOperation({
+  path: 'ca/issuers',
+  method: 'ca.issuers',
+  filters: [],
+})
 
-export const readBundle: Read<None, BundleAnswer> = { path: 'ca/bundle', form: 'read', method: 'ca.bundle', fields: {} }
+export const readBundle: ReadOperation<NoFields, BundleAnswer> = {
+  path: 'ca/bundle',
+  form: 'read',
+  method: 'ca.bundle',
+  fields: {},
+}
 
-export const signCrl: Call<{ readonly lifetimeMs?: number }, CrlAnswer> = {
+export const signCrl: CallOperation<{ readonly lifetimeMs?: number }, CrlAnswer> = {
   path: 'cluster/crl',
   form: 'call',
   method: 'ca.crl',
@@ -39,7 +59,7 @@ export interface CaMethods<Where extends Place = 'here'> {
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<CrlAnswer>
 }
 
-export const caCalls = <Where extends Place>({ call, read, list }: Caller<Where>): CaMethods<Where> => ({
+export const createCaCalls = <Where extends Place>({ call, read, list }: OperationCaller<Where>): CaMethods<Where> => ({
   info: () => read(readCa, {}),
   issuers: (...filter) => list(listIssuers, ...filter),
   bundle: () => read(readBundle, {}),

@@ -1,25 +1,30 @@
 import type { ManagerStatus, MetricsAnswer, OverviewAnswer } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
 import type { ManagerEvent } from '../events.ts'
-import type { Call, None, Read, Stream } from '../operation.ts'
+import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../operation.ts'
 
-export const readStatus: Call<{ readonly cluster?: boolean }, ManagerStatus> = {
+export const readStatus: CallOperation<{ readonly cluster?: boolean }, ManagerStatus> = {
   path: 'status',
   form: 'call',
   method: 'status',
   fields: { cluster: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
 
-export const readOverview: Call<None, OverviewAnswer> = {
+export const readOverview: CallOperation<NoFields, OverviewAnswer> = {
   path: 'cluster/overview',
   form: 'call',
   method: { reason: 'the answer of `status` includes it' },
   fields: {},
 }
 
-export const readMetrics: Read<None, MetricsAnswer> = { path: 'metrics', form: 'read', method: 'metrics', fields: {} }
+export const readMetrics: ReadOperation<NoFields, MetricsAnswer> = {
+  path: 'metrics',
+  form: 'read',
+  method: 'metrics',
+  fields: {},
+}
 
-export const followEvents: Stream<{ readonly follow?: boolean }, ManagerEvent> = {
+export const followEvents: StreamOperation<{ readonly follow?: boolean }, ManagerEvent> = {
   path: 'events',
   form: 'stream',
   method: 'events',
@@ -51,7 +56,10 @@ export interface HealthMethods<Where extends Place = 'here'> {
   readonly metrics: () => Reading<Where, string>
 }
 
-export const healthCalls = <Where extends Place>({ call, read }: Caller<Where>): HealthMethods<Where> => ({
+export const createHealthCalls = <Where extends Place>({
+  call,
+  read,
+}: OperationCaller<Where>): HealthMethods<Where> => ({
   status: async (...options) => await call(readStatus, { cluster: true }, ...options),
   metrics: () => read(readMetrics, {}, ({ text }) => text),
 })

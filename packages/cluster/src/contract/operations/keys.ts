@@ -1,27 +1,30 @@
 import { resolve } from 'node:path'
-import { checkArgument, knownOptions } from '../../system/options.ts'
-import { typedCredential } from '../../system/typed-text.ts'
+import { checkArgument, validateOptions } from '../../system/options.ts'
+import { extractCredential } from '../../system/typed-text.ts'
 import type { AutolockAnswer, BackupAnswer, StatusAnswer } from '../answers.ts'
-import type { Caller, Place } from '../caller.ts'
-import type { Call, Fields, None } from '../operation.ts'
+import type { OperationCaller, Place } from '../caller.ts'
+import type { CallOperation, NoFields, OperationFields } from '../operation.ts'
 import { readCa } from './ca.ts'
 
-interface NewLock {
+interface AutolockInput {
   readonly unlockKey?: string
 }
 
-const NEW_LOCK: Fields<NewLock> = { unlockKey: { kind: 'string', optional: true } }
+const AUTOLOCK_FIELDS: OperationFields<AutolockInput> = { unlockKey: { kind: 'string', optional: true } }
 
-export const startAutolock: Call<NewLock, AutolockAnswer> = {
+export const startAutolock: CallOperation<AutolockInput, AutolockAnswer> = {
   path: 'autolock/on',
   form: 'call',
   method: 'autolock.on',
-  fields: NEW_LOCK,
+  fields: AUTOLOCK_FIELDS,
 }
 
-export const rotateAutolock: Call<NewLock, AutolockAnswer> = { ...startAutolock, path: 'autolock/rotate' }
+export const rotateAutolock: CallOperation<AutolockInput, AutolockAnswer> = {
+  ...startAutolock,
+  path: 'autolock/rotate',
+}
 
-export const stopAutolock: Call<None, AutolockAnswer> = {
+export const stopAutolock: CallOperation<NoFields, AutolockAnswer> = {
   path: 'autolock/off',
   form: 'call',
   method: 'autolock.off',
@@ -29,21 +32,21 @@ export const stopAutolock: Call<None, AutolockAnswer> = {
 }
 
 /** Only a client has this method. `openManager` takes the unlock key as an option. */
-export const unlockManager: Call<{ readonly unlockKey: string | Uint8Array }, StatusAnswer> = {
+export const unlockManager: CallOperation<{ readonly unlockKey: string | Uint8Array }, StatusAnswer> = {
   path: 'unlock',
   form: 'call',
   method: 'unlock',
   fields: { unlockKey: { kind: 'bytes' } },
 }
 
-export const pinManagerKey: Call<None, { readonly id: string; readonly key: string }> = {
+export const pinManagerKey: CallOperation<NoFields, { readonly id: string; readonly key: string }> = {
   path: 'node/pin',
   form: 'call',
   method: 'pinKey',
   fields: {},
 }
 
-export const writeBackup: Call<{ readonly file: string }, BackupAnswer> = {
+export const writeBackup: CallOperation<{ readonly file: string }, BackupAnswer> = {
   path: 'backup/create',
   form: 'call',
   method: 'backup',
@@ -79,13 +82,13 @@ export interface KeyMethods {
 }
 
 /** Validates the options of a call that takes an unlock key, and finds the key in them. */
-export const unlockKeyIn = (method: string, options: { readonly unlockKey: string }): string =>
-  typedCredential('unlock key', knownOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
+export const readUnlockKeyOption = (method: string, options: { readonly unlockKey: string }): string =>
+  extractCredential('unlock key', validateOptions(method, options, { unlockKey: 'a string or bytes' }).unlockKey)
 
-export const keyCalls = ({ call }: Pick<Caller<Place>, 'call'>): KeyMethods => ({
+export const createKeyCalls = ({ call }: Pick<OperationCaller<Place>, 'call'>): KeyMethods => ({
   autolock: {
     on: async (options) => {
-      const unlockKey = unlockKeyIn('autolock.on', options)
+      const unlockKey = readUnlockKeyOption('autolock.on', options)
       const { autolock } = await call(readCa, {})
       await call(autolock ? rotateAutolock : startAutolock, { unlockKey })
     },

@@ -4,13 +4,20 @@ import type {
   EvictionsAnswer,
   NodeAnswer,
   RadiusStep,
-  Removed,
+  RemovalAnswer,
   RoleAnswer,
   UnpinningAnswer,
   WaitingNodeAnswer,
 } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
-import { type Call, type Fields, type List, list, type None, type Read } from '../operation.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type NoFields,
+  type OperationFields,
+  type ReadOperation,
+} from '../operation.ts'
 
 /** Selects nodes. A node has to match each property, and one value of a list. */
 export interface NodeFilter {
@@ -23,53 +30,57 @@ export interface NodeFilter {
   readonly token?: string | readonly string[]
 }
 
-interface OneNode {
+interface NodeIdInput {
   readonly id: string
 }
 
-const ONE_NODE: Fields<OneNode> = { id: { kind: 'id', wire: 'node', argument: 'NODE' } }
+const NODE_ID_FIELDS: OperationFields<NodeIdInput> = { id: { kind: 'id', wire: 'node', argument: 'NODE' } }
 
-const callForNode = <Answer>(path: string, method: string): Call<OneNode, Answer> => ({
+const defineNodeOperation = <Answer>(path: string, method: string): CallOperation<NodeIdInput, Answer> => ({
   path,
   form: 'call',
   method,
-  fields: ONE_NODE,
+  fields: NODE_ID_FIELDS,
 })
 
-export const listNodes: List<NodeFilter, NodeAnswer> = list({
+export const listNodes: ListOperation<NodeFilter, NodeAnswer> = defineListOperation({
   path: 'node/ls',
   method: 'nodes.list',
   filters: ['id', 'role', 'state', 'zone', 'token'],
 })
 
-export const listWaitingNodes: List<None, WaitingNodeAnswer> = list({
+export const listWaitingNodes: ListOperation<NoFields, WaitingNodeAnswer> = defineListOperation({
   path: 'node/waiting',
   method: 'nodes.waiting',
   filters: [],
 })
 
-export const readEvictions: Read<None, EvictionsAnswer> = {
+export const readEvictions: ReadOperation<NoFields, EvictionsAnswer> = {
   path: 'node/evictions',
   form: 'read',
   method: 'nodes.evictions',
   fields: {},
 }
 
-export const promoteNode: Call<OneNode, RoleAnswer> = callForNode('node/promote', 'nodes.promote')
-export const demoteNode: Call<OneNode, RoleAnswer> = callForNode('node/demote', 'nodes.demote')
-export const approveNode: Call<OneNode, ApprovedAnswer> = callForNode('node/approve', 'nodes.approve')
-export const renewNode: Call<OneNode, OneNode & UnpinningAnswer> = callForNode('node/renew', 'nodes.renew')
-export const evictNode: Call<OneNode, Removed & { readonly cutSessions: number }> = callForNode(
-  'node/rm',
-  'nodes.evict',
+export const promoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/promote', 'nodes.promote')
+export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/demote', 'nodes.demote')
+export const approveNode: CallOperation<NodeIdInput, ApprovedAnswer> = defineNodeOperation(
+  'node/approve',
+  'nodes.approve',
 )
+export const renewNode: CallOperation<NodeIdInput, NodeIdInput & UnpinningAnswer> = defineNodeOperation(
+  'node/renew',
+  'nodes.renew',
+)
+export const evictNode: CallOperation<NodeIdInput, RemovalAnswer & { readonly cutSessions: number }> =
+  defineNodeOperation('node/rm', 'nodes.evict')
 
-export const findBlastRadius: Call<OneNode & { readonly change?: boolean }, BlastRadiusAnswer> = {
+export const findBlastRadius: CallOperation<NodeIdInput & { readonly change?: boolean }, BlastRadiusAnswer> = {
   path: 'node/blast-radius',
   form: 'call',
   method: 'nodes.blastRadius',
   fields: {
-    ...ONE_NODE,
+    ...NODE_ID_FIELDS,
     change: { kind: 'boolean', optional: true, flag: '--change', help: 'remove the node and revoke tokens at once' },
   },
 }
@@ -113,7 +124,11 @@ export interface NodeMethods<Where extends Place = 'here'> {
   readonly approve: (id: string) => Promise<ApprovedAnswer>
 }
 
-export const nodeCalls = <Where extends Place>({ call, read, list }: Caller<Where>): NodeMethods<Where> => ({
+export const createNodeCalls = <Where extends Place>({
+  call,
+  read,
+  list,
+}: OperationCaller<Where>): NodeMethods<Where> => ({
   list: (filter) => list(listNodes, filter),
   evict: async (id) => {
     await call(evictNode, { id })

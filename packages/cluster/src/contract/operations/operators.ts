@@ -1,6 +1,6 @@
-import type { OperatorAnswer, OperatorIdentityAnswer, Removed } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
-import { type Call, type List, list, type None } from '../operation.ts'
+import type { OperatorAnswer, OperatorIdentityAnswer, RemovalAnswer } from '../answers.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
+import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../operation.ts'
 
 /** The request for an operator's identity. */
 export interface NewOperator {
@@ -12,7 +12,7 @@ export interface NewOperator {
   readonly lifetimeMs?: number
 }
 
-export const issueOperator: Call<NewOperator, OperatorIdentityAnswer> = {
+export const issueOperator: CallOperation<NewOperator, OperatorIdentityAnswer> = {
   path: 'operator/issue',
   form: 'call',
   method: 'operators.issue',
@@ -23,13 +23,13 @@ export const issueOperator: Call<NewOperator, OperatorIdentityAnswer> = {
   },
 }
 
-export const listOperators: List<None, OperatorAnswer> = list({
+export const listOperators: ListOperation<NoFields, OperatorAnswer> = defineListOperation({
   path: 'operator/ls',
   method: 'operators.list',
   filters: [],
 })
 
-export const removeOperator: Call<{ readonly operator: string }, Removed> = {
+export const removeOperator: CallOperation<{ readonly operator: string }, RemovalAnswer> = {
   path: 'operator/rm',
   form: 'call',
   method: 'operators.remove',
@@ -37,7 +37,7 @@ export const removeOperator: Call<{ readonly operator: string }, Removed> = {
 }
 
 /** Joins what an operator appends to the identity file. */
-export const issuedPem = ({ certificate, trustBundle, evictions = '' }: OperatorIdentityAnswer): string =>
+export const formatIssuedIdentity = ({ certificate, trustBundle, evictions = '' }: OperatorIdentityAnswer): string =>
   certificate + trustBundle + evictions
 
 /** The calls for operators on other machines. */
@@ -49,10 +49,13 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly remove: (operator: string) => Promise<void>
 }
 
-export const operatorCalls = <Where extends Place>({ call, list }: Caller<Where>): OperatorMethods<Where> => ({
+export const createOperatorCalls = <Where extends Place>({
+  call,
+  list,
+}: OperationCaller<Where>): OperatorMethods<Where> => ({
   issue: async (operator) => {
     const issued = await call(issueOperator, {}, operator)
-    return { ...issued, pem: issuedPem(issued) }
+    return { ...issued, pem: formatIssuedIdentity(issued) }
   },
   list: (...filter) => list(listOperators, ...filter),
   remove: async (operator) => {

@@ -1,7 +1,7 @@
-import { checkArgument, isWanted } from '../../system/options.ts'
+import { checkArgument, hasExpectedType } from '../../system/options.ts'
 import type { RootAnswer } from '../answers.ts'
-import { type Abortable, type Caller, firstPart, type Place, type Reading } from '../caller.ts'
-import type { Call, None, Read, Stream } from '../operation.ts'
+import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
+import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../operation.ts'
 
 /** Options of a root rotation. */
 export interface RootRotation {
@@ -17,7 +17,10 @@ export interface RootRotation {
   readonly privateKey?: string | Uint8Array
 }
 
-export const rotateRoot: Call<Omit<RootRotation, 'privateKey'> & { readonly privateKey?: Uint8Array }, RootAnswer> = {
+export const rotateRoot: CallOperation<
+  Omit<RootRotation, 'privateKey'> & { readonly privateKey?: Uint8Array },
+  RootAnswer
+> = {
   path: 'root/rotate',
   form: 'call',
   method: 'root.rotate',
@@ -46,16 +49,21 @@ export const rotateRoot: Call<Omit<RootRotation, 'privateKey'> & { readonly priv
   },
 }
 
-export const readRoot: Read<None, RootAnswer> = { path: 'root/status', form: 'read', method: 'root.status', fields: {} }
+export const readRoot: ReadOperation<NoFields, RootAnswer> = {
+  path: 'root/status',
+  form: 'read',
+  method: 'root.status',
+  fields: {},
+}
 
-export const abortRootRotation: Call<None, RootAnswer> = {
+export const abortRootRotation: CallOperation<NoFields, RootAnswer> = {
   path: 'root/abort',
   form: 'call',
   method: 'root.abort',
   fields: {},
 }
 
-export const awaitRootRotation: Stream<None, RootAnswer> = {
+export const awaitRootRotation: StreamOperation<NoFields, RootAnswer> = {
   path: 'root/wait',
   form: 'stream',
   method: 'root.rotated',
@@ -90,16 +98,21 @@ export interface RootMethods<Where extends Place = 'here'> {
 }
 
 /** Converts the key in the options to DER. The code for that loads on demand. */
-async function withDerKey(options: RootRotation): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
-  if (!isWanted(options, 'an object') || !('privateKey' in options)) return options as Omit<RootRotation, 'privateKey'>
+async function convertKeyToDer(options: RootRotation): Promise<Parameters<NonNullable<typeof rotateRoot.validate>>[0]> {
+  if (!hasExpectedType(options, 'an object') || !('privateKey' in options))
+    return options as Omit<RootRotation, 'privateKey'>
   checkArgument('root.rotate', 'privateKey', options.privateKey, 'a string or bytes')
-  const { privateKeyIn } = await import('../../system/private-key.ts')
-  return { ...options, privateKey: privateKeyIn(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
+  const { parsePrivateKeyFile } = await import('../../system/private-key.ts')
+  return { ...options, privateKey: parsePrivateKeyFile(Buffer.from(options.privateKey), 'privateKey of root.rotate') }
 }
 
-export const rootCalls = <Where extends Place>({ call, read, follow }: Caller<Where>): RootMethods<Where> => ({
-  rotate: async (options = {}) => await call(rotateRoot, {}, await withDerKey(options)),
-  rotated: async (options) => await firstPart(follow(awaitRootRotation, {}, options)),
+export const createRootCalls = <Where extends Place>({
+  call,
+  read,
+  follow,
+}: OperationCaller<Where>): RootMethods<Where> => ({
+  rotate: async (options = {}) => await call(rotateRoot, {}, await convertKeyToDer(options)),
+  rotated: async (options) => await readFirstPart(follow(awaitRootRotation, {}, options)),
   status: () => read(readRoot, {}),
   abort: async () => await call(abortRootRotation, {}),
 })

@@ -1,30 +1,30 @@
-import type { Call, None, Stream } from '../operation.ts'
+import type { CallOperation, NoFields, StreamOperation } from '../operation.ts'
 import type { SecretRotation } from '../rotation-stage.ts'
 
 // The steps of `secrets.rotate`, which `operator/rotate-secret.ts` takes in order.
 
-export const followRotation: Stream<{ readonly secret: string }, SecretRotation | null> = {
+export const followRotation: StreamOperation<{ readonly secret: string }, SecretRotation | null> = {
   path: 'secret/rotation',
   form: 'stream',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' } },
 }
 
-interface Offer {
+interface OfferValueInput {
   readonly secret: string
   readonly value: string | Uint8Array
   /** The version that was offered before. */
   readonly replaced?: number
 }
 
-export const offerValue: Call<Offer, { readonly version: number }> = {
+export const offerValue: CallOperation<OfferValueInput, { readonly version: number }> = {
   path: 'secret/offer',
   form: 'call',
   method: 'secrets.rotate',
   fields: { secret: { kind: 'name' }, value: { kind: 'bytes' }, replaced: { kind: 'integer', optional: true } },
 }
 
-export const switchValue: Call<{ readonly secret: string; readonly version: number }, None> = {
+export const switchValue: CallOperation<{ readonly secret: string; readonly version: number }, NoFields> = {
   path: 'secret/switch',
   form: 'call',
   method: 'secrets.rotate',

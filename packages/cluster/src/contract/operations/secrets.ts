@@ -1,11 +1,19 @@
 import type { SecretVersion } from '@leastwise/secrets'
 import { checkArgument } from '../../system/options.ts'
-import type { Removed, SecretAnswer, SecretExplained, VersionHolders } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
+import type { RemovalAnswer, SecretAnswer, SecretExplained, VersionHolders } from '../answers.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
 import type { Condition } from '../condition.ts'
 import type { Grantee } from '../grantee.ts'
-import { type Call, type Field, type List, list, type None, type Read, type Stream } from '../operation.ts'
-import type { Receipt, ReceiptsHead, ReceiptsSeal } from '../receipt.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type NoFields,
+  type OperationField,
+  type ReadOperation,
+  type StreamOperation,
+} from '../operation.ts'
+import type { Receipt, ReceiptsFileHeader, ReceiptsFileSignature } from '../receipt.ts'
 import type { RotateSecret, RotationEnd } from '../rotation-stage.ts'
 
 /** A new secret. */
@@ -63,13 +71,13 @@ export interface ImportedSecrets {
   readonly unchanged: readonly string[]
 }
 
-interface OneSecret {
+interface SecretNameInput {
   readonly secret: string
 }
 
-const secret = { kind: 'name', argument: 'NAME|ID' } as const satisfies Field
+const secretNameField = { kind: 'name', argument: 'NAME|ID' } as const satisfies OperationField
 
-const LIMITS = {
+const RESTRICTION_FIELDS = {
   zone: {
     kind: 'names',
     optional: true,
@@ -84,7 +92,7 @@ const LIMITS = {
   },
 } as const
 
-export const createSecret: Call<
+export const createSecret: CallOperation<
   NewSecret & {
     /** Succeeds without a change if the secret exists exactly as requested. */
     readonly keepsSame?: boolean
@@ -98,7 +106,7 @@ export const createSecret: Call<
   fields: {
     name: { kind: 'string', argument: 'NAME' },
     labels: { kind: 'labels', optional: true, flag: '--label KEY=VALUE', help: 'a label; may be repeated' },
-    ...LIMITS,
+    ...RESTRICTION_FIELDS,
     replace: {
       kind: 'boolean',
       optional: true,
@@ -120,12 +128,15 @@ export const createSecret: Call<
   },
 }
 
-export const updateSecret: Call<OneSecret & SecretUpdate & { readonly value: string | Uint8Array }, SecretAnswer> = {
+export const updateSecret: CallOperation<
+  SecretNameInput & SecretUpdate & { readonly value: string | Uint8Array },
+  SecretAnswer
+> = {
   path: 'secret/update',
   form: 'call',
   method: 'secrets.update',
   fields: {
-    secret,
+    secret: secretNameField,
     value: { kind: 'bytes' },
     keep: {
       kind: 'integer',
@@ -142,21 +153,24 @@ export const updateSecret: Call<OneSecret & SecretUpdate & { readonly value: str
   },
 }
 
-export const importSecrets: Call<SecretImport & { readonly content: string | Uint8Array }, ImportedSecrets> = {
+export const importSecrets: CallOperation<SecretImport & { readonly content: string | Uint8Array }, ImportedSecrets> = {
   path: 'secret/import',
   form: 'call',
   method: 'secrets.import',
   refusesUndefined: true,
-  fields: { content: { kind: 'bytes' }, ...LIMITS },
+  fields: { content: { kind: 'bytes' }, ...RESTRICTION_FIELDS },
 }
 
-export const grantSecret: Call<OneSecret & { readonly zone?: string; readonly nodeId?: string }, SecretAnswer> = {
+export const grantSecret: CallOperation<
+  SecretNameInput & { readonly zone?: string; readonly nodeId?: string },
+  SecretAnswer
+> = {
   path: 'secret/grant',
   form: 'call',
   method: 'secrets.grant',
   refusesUndefined: true,
   fields: {
-    secret,
+    secret: secretNameField,
     zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'all nodes of this zone, also later ones' },
     nodeId: { kind: 'id', optional: true, flag: '--node ID', help: 'one node' },
   },
@@ -164,61 +178,68 @@ export const grantSecret: Call<OneSecret & { readonly zone?: string; readonly no
 
 export const revokeSecret: typeof grantSecret = { ...grantSecret, path: 'secret/revoke', method: 'secrets.revoke' }
 
-export const rollBackSecret: Call<OneSecret & { readonly to?: number }, SecretAnswer> = {
+export const rollBackSecret: CallOperation<SecretNameInput & { readonly to?: number }, SecretAnswer> = {
   path: 'secret/rollback',
   form: 'call',
   method: 'secrets.rollback',
   fields: {
-    secret,
+    secret: secretNameField,
     to: { kind: 'integer', optional: true, flag: '--to VERSION', help: 'the version; the former one unless given' },
   },
 }
 
-export const retireVersion: Call<OneSecret & { readonly version: number }, SecretAnswer> = {
+export const retireVersion: CallOperation<SecretNameInput & { readonly version: number }, SecretAnswer> = {
   path: 'secret/retire',
   form: 'call',
   method: 'secrets.retire',
-  fields: { secret, version: { kind: 'integer', argument: 'VERSION' } },
+  fields: { secret: secretNameField, version: { kind: 'integer', argument: 'VERSION' } },
 }
 
-export const readVersions: Read<OneSecret, readonly SecretVersion[]> = {
+export const readVersions: ReadOperation<SecretNameInput, readonly SecretVersion[]> = {
   path: 'secret/versions',
   form: 'read',
   method: 'secrets.versions',
-  fields: { secret },
+  fields: { secret: secretNameField },
 }
 
-export const listSecrets: List<SecretFilter, SecretAnswer> = list({
+export const listSecrets: ListOperation<SecretFilter, SecretAnswer> = defineListOperation({
   path: 'secret/ls',
   method: 'secrets.list',
   filters: ['id', 'label', 'name', 'service', 'zone'],
 })
 
 /** The answer has the versions only if the request asks for them. */
-export const inspectSecret: Read<OneSecret & { readonly versions?: boolean }, SecretAnswer & Partial<SecretDetails>> = {
+export const inspectSecret: ReadOperation<
+  SecretNameInput & { readonly versions?: boolean },
+  SecretAnswer & Partial<SecretDetails>
+> = {
   path: 'secret/inspect',
   form: 'read',
   method: 'secrets.inspect',
-  fields: { secret, versions: { kind: 'boolean', optional: true, isSetByMethod: true } },
+  fields: { secret: secretNameField, versions: { kind: 'boolean', optional: true, isSetByMethod: true } },
 }
 
-export const explainSecret: Read<OneSecret, SecretExplained> = {
+export const explainSecret: ReadOperation<SecretNameInput, SecretExplained> = {
   path: 'secret/explain',
   form: 'read',
   method: 'secrets.explain',
-  fields: { secret },
+  fields: { secret: secretNameField },
 }
 
-export const removeSecret: Call<OneSecret, Removed> = {
+export const removeSecret: CallOperation<SecretNameInput, RemovalAnswer> = {
   path: 'secret/rm',
   form: 'call',
   method: 'secrets.remove',
-  fields: { secret },
+  fields: { secret: secretNameField },
 }
 
-export const listReceipts: List<None, Receipt> = list({ path: 'receipt/ls', method: 'secrets.receipts', filters: [] })
+export const listReceipts: ListOperation<NoFields, Receipt> = defineListOperation({
+  path: 'receipt/ls',
+  method: 'secrets.receipts',
+  filters: [],
+})
 
-export const signReceipts: Stream<None, Receipt | ReceiptsHead | ReceiptsSeal> = {
+export const signReceipts: StreamOperation<NoFields, Receipt | ReceiptsFileHeader | ReceiptsFileSignature> = {
   path: 'secret/receipts',
   form: 'stream',
   method: 'secrets.signedReceipts',
@@ -340,12 +361,12 @@ export interface SecretMethods<Where extends Place = 'here'> {
   readonly remove: (secret: string) => Promise<void>
 }
 
-export const secretCalls = <Where extends Place>({
+export const createSecretCalls = <Where extends Place>({
   call,
   read,
   list,
   follow,
-}: Caller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
+}: OperationCaller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => await call(createSecret, { keepsSame: true }, secret),
   update: async (secret, value, options = {}) => await call(updateSecret, { secret, value }, options),
   import: async (content, options = {}) => await call(importSecrets, { content }, options),

@@ -1,6 +1,6 @@
 import type { ClusterSettingsAnswer } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
-import type { Call, None, Read } from '../operation.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
+import type { CallOperation, NoFields, ReadOperation } from '../operation.ts'
 
 /** New settings of the cluster. A setting that is left out stays as it is. */
 export interface SettingsUpdate {
@@ -12,14 +12,14 @@ export interface SettingsUpdate {
   readonly taskHistory?: number
 }
 
-export const readSettings: Read<None, ClusterSettingsAnswer> = {
+export const readSettings: ReadOperation<NoFields, ClusterSettingsAnswer> = {
   path: 'cluster/settings',
   form: 'read',
   method: 'settings.get',
   fields: {},
 }
 
-export const updateSettings: Call<SettingsUpdate, ClusterSettingsAnswer> = {
+export const updateSettings: CallOperation<SettingsUpdate, ClusterSettingsAnswer> = {
   path: 'cluster/update',
   form: 'call',
   method: 'settings.update',
@@ -57,7 +57,10 @@ export interface SettingsMethods<Where extends Place = 'here'> {
   readonly update: (settings: SettingsUpdate) => Promise<ClusterSettingsAnswer>
 }
 
-export const settingsCalls = <Where extends Place>({ call, read }: Caller<Where>): SettingsMethods<Where> => ({
+export const createSettingsCalls = <Where extends Place>({
+  call,
+  read,
+}: OperationCaller<Where>): SettingsMethods<Where> => ({
   get: () => read(readSettings, {}),
   update: async (settings) => await call(updateSettings, {}, settings),
 })

@@ -1,8 +1,24 @@
-import type { AwaitedTask, ListedTask, Removed, TaskAnswer, TaskDetails, TaskLine, TaskProgress } from '../answers.ts'
-import { type Abortable, type Caller, firstPart, type Place, type Reading } from '../caller.ts'
+import type {
+  ListedTask,
+  RemovalAnswer,
+  TaskAnswer,
+  TaskDetails,
+  TaskLine,
+  TaskProgress,
+  TaskWithNodeState,
+} from '../answers.ts'
+import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
 import type { TemplateSource } from '../field-kinds.ts'
 import type { NewTask } from '../new-task.ts'
-import { type Call, type Field, type Fields, type List, list, type Read, type Stream } from '../operation.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type OperationField,
+  type OperationFields,
+  type ReadOperation,
+  type StreamOperation,
+} from '../operation.ts'
 
 /** A new task as a request carries it. */
 export interface TaskRequest extends Omit<NewTask, 'secrets' | 'templates'> {
@@ -23,13 +39,13 @@ export interface TaskFilter {
   readonly state?: TaskAnswer['state'] | readonly TaskAnswer['state'][]
 }
 
-interface OneTask {
+interface TaskIdInput {
   readonly id: string
 }
 
-const id = { kind: 'id', wire: 'task', argument: 'TASK' } as const satisfies Field
+const taskIdField = { kind: 'id', wire: 'task', argument: 'TASK' } as const satisfies OperationField
 
-const NEW_TASK: Fields<TaskRequest> = {
+const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
   nodeId: { kind: 'id', optional: true, wire: 'node', flag: '--node NODE', help: 'the id of the node that runs it' },
   zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'run it on a node of this zone' },
   service: {
@@ -75,53 +91,56 @@ const NEW_TASK: Fields<TaskRequest> = {
   },
 }
 
-export const runTask: Call<TaskRequest, AwaitedTask> = {
+export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
   path: 'task/run',
   form: 'call',
   method: 'tasks.create',
   refusesUndefined: true,
-  fields: NEW_TASK,
+  fields: NEW_TASK_FIELDS,
 }
 
-export const runTaskToItsEnd: Stream<TaskRequest, TaskLine | TaskProgress> = {
+export const runTaskToItsEnd: StreamOperation<TaskRequest, TaskLine | TaskProgress> = {
   path: 'task/run-to-its-end',
   form: 'stream',
   method: { reason: '`tasks.create`, `tasks.output` and `tasks.ended` do the same' },
-  fields: NEW_TASK,
+  fields: NEW_TASK_FIELDS,
 }
 
-export const listTasks: List<TaskFilter, ListedTask> = list({
+export const listTasks: ListOperation<TaskFilter, ListedTask> = defineListOperation({
   path: 'task/ls',
   method: 'tasks.list',
   filters: ['id', 'node', 'secret', 'service', 'state'],
 })
 
-export const inspectTask: Read<OneTask, TaskDetails> = {
+export const inspectTask: ReadOperation<TaskIdInput, TaskDetails> = {
   path: 'task/inspect',
   form: 'read',
   method: 'tasks.inspect',
-  fields: { id },
+  fields: { id: taskIdField },
 }
 
-export const awaitTask: Stream<OneTask & { readonly lostAfterMs?: number }, TaskAnswer> = {
+export const awaitTask: StreamOperation<TaskIdInput & { readonly lostAfterMs?: number }, TaskAnswer> = {
   path: 'task/wait',
   form: 'stream',
   method: 'tasks.ended',
-  fields: { id, lostAfterMs: { kind: 'number', optional: true } },
+  fields: { id: taskIdField, lostAfterMs: { kind: 'number', optional: true } },
 }
 
-export const readOutput: Stream<OneTask & { readonly follow?: boolean }, TaskLine> = {
+export const readOutput: StreamOperation<TaskIdInput & { readonly follow?: boolean }, TaskLine> = {
   path: 'task/logs',
   form: 'stream',
   method: 'tasks.output',
-  fields: { id, follow: { kind: 'boolean', optional: true, flag: '--follow', help: 'go on until the task ends' } },
+  fields: {
+    id: taskIdField,
+    follow: { kind: 'boolean', optional: true, flag: '--follow', help: 'go on until the task ends' },
+  },
 }
 
-export const removeTask: Call<OneTask, Removed> = {
+export const removeTask: CallOperation<TaskIdInput, RemovalAnswer> = {
   path: 'task/rm',
   form: 'call',
   method: 'tasks.remove',
-  fields: { id },
+  fields: { id: taskIdField },
 }
 
 /** The calls for tasks. */
@@ -168,15 +187,15 @@ export interface TaskMethods<Where extends Place = 'here'> {
   readonly remove: (id: string) => Promise<void>
 }
 
-export const taskCalls = <Where extends Place>({
+export const createTaskCalls = <Where extends Place>({
   call,
   read,
   list,
   follow,
-}: Caller<Where>): Omit<TaskMethods<Where>, 'create'> => ({
+}: OperationCaller<Where>): Omit<TaskMethods<Where>, 'create'> => ({
   list: (filter) => list(listTasks, filter),
   inspect: (id) => read(inspectTask, { id }),
-  ended: async (id, options) => await firstPart(follow(awaitTask, { id }, options)),
+  ended: async (id, options) => await readFirstPart(follow(awaitTask, { id }, options)),
   output: (id, options) => follow(readOutput, { id }, options),
   remove: async (id) => {
     await call(removeTask, { id })

@@ -1,6 +1,12 @@
-import type { NewTokenAnswer, Removed, TokenAnswer } from '../answers.ts'
-import type { Caller, Place, Reading } from '../caller.ts'
-import { type Call, type Fields, type List, list, type None } from '../operation.ts'
+import type { NewTokenAnswer, RemovalAnswer, TokenAnswer } from '../answers.ts'
+import type { OperationCaller, Place, Reading } from '../caller.ts'
+import {
+  type CallOperation,
+  defineListOperation,
+  type ListOperation,
+  type NoFields,
+  type OperationFields,
+} from '../operation.ts'
 
 /** Options of a new join token. */
 export interface NewToken {
@@ -25,7 +31,7 @@ export interface TokenRotation extends NewToken {
   readonly overlapMs?: number
 }
 
-const NEW_TOKEN: Fields<NewToken> = {
+const NEW_TOKEN_FIELDS: OperationFields<NewToken> = {
   role: { kind: 'role', argument: 'worker|manager' },
   lifetimeMs: {
     kind: 'duration',
@@ -54,14 +60,14 @@ const NEW_TOKEN: Fields<NewToken> = {
   },
 }
 
-export const createToken: Call<NewToken, NewTokenAnswer> = {
+export const createToken: CallOperation<NewToken, NewTokenAnswer> = {
   path: 'token/create',
   form: 'call',
   method: 'tokens.create',
-  fields: NEW_TOKEN,
+  fields: NEW_TOKEN_FIELDS,
 }
 
-export const rotateToken: Call<TokenRotation, NewTokenAnswer> = {
+export const rotateToken: CallOperation<TokenRotation, NewTokenAnswer> = {
   path: 'token/rotate',
   form: 'call',
   method: 'tokens.rotate',
@@ -72,14 +78,18 @@ export const rotateToken: Call<TokenRotation, NewTokenAnswer> = {
       flag: '--overlap 10m',
       help: 'how long the older tokens still work',
     },
-    ...NEW_TOKEN,
+    ...NEW_TOKEN_FIELDS,
     zone: { kind: 'string', optional: true },
   },
 }
 
-export const listTokens: List<None, TokenAnswer> = list({ path: 'token/ls', method: 'tokens.list', filters: [] })
+export const listTokens: ListOperation<NoFields, TokenAnswer> = defineListOperation({
+  path: 'token/ls',
+  method: 'tokens.list',
+  filters: [],
+})
 
-export const revokeToken: Call<{ readonly id: string }, Removed> = {
+export const revokeToken: CallOperation<{ readonly id: string }, RemovalAnswer> = {
   path: 'token/revoke',
   form: 'call',
   method: 'tokens.revoke',
@@ -107,7 +117,7 @@ export interface TokenMethods<Where extends Place = 'here'> {
   readonly revoke: (id: string) => Promise<void>
 }
 
-export const tokenCalls = <Where extends Place>({ call, list }: Caller<Where>): TokenMethods<Where> => ({
+export const createTokenCalls = <Where extends Place>({ call, list }: OperationCaller<Where>): TokenMethods<Where> => ({
   create: async (token) => await call(createToken, {}, token),
   rotate: async (token) => await call(rotateToken, {}, token),
   list: (...filter) => list(listTokens, ...filter),

@@ -3,7 +3,7 @@ import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
-export const validityOf = ({
+export const certificateValidity = ({
   certificateChain,
 }: ManagerIdentity): { readonly notBefore: number; readonly notAfter: number } => {
   const leaf = certificateChain === null ? undefined : parseCertificateChain(certificateChain)[0]
@@ -12,14 +12,14 @@ export const validityOf = ({
 }
 
 /** Whether the certificate has a SPIFFE ID. */
-export const isWorkload = ({ certificateChain }: ManagerIdentity): boolean =>
+export const hasSpiffeId = ({ certificateChain }: ManagerIdentity): boolean =>
   parseCertificateChain(certificateChain ?? '')[0]?.altNames.some(({ kind }) => kind === 'uri') === true
 
-export const tlsOf = ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): TlsIdentity => ({
+export const toTlsIdentity = ({ privateKey, certificateChain, trustBundle }: ManagerIdentity): TlsIdentity => ({
   privateKey,
   certificateChain: certificateChain ?? '',
   trustBundle,
 })
 
-export const clientIdentityOf = ({ privateKey, certificateChain }: ManagerIdentity): ClientIdentity | null =>
+export const toClientIdentity = ({ privateKey, certificateChain }: ManagerIdentity): ClientIdentity | null =>
   certificateChain === null ? null : { privateKey, certificateChain }

@@ -17,7 +17,7 @@ import { ClusterError } from '../../errors.ts'
 // - join token | letting a machine join | nothing: the operator has it; the log has a hash | by `token rotate`
 
 /** The name of the key file entry that holds the log's encrypted data keys. */
-export const RING = 'raftlog'
+export const LOG_KEYRING_NAME = 'raftlog'
 
 /** A node's key, certificate and trust bundle. */
 export type ManagerIdentity = Omit<KeyFileContent, 'companion'>
@@ -47,7 +47,7 @@ export interface ManagerKeys {
   readonly companion: (name: string) => Uint8Array | null
   /**
    * Saves a companion (an extra entry) in the key file. If `wrapper` is given, the file is encrypted with it. The same
-   * write saves the identity of {@link withIdentity}.
+   * write saves the identity of {@link withReplicaIdentity}.
    */
   readonly saveCompanion: (name: string, bytes: Uint8Array, wrapper?: KeyWrapper) => Promise<void>
   /**
@@ -71,15 +71,15 @@ export interface ManagerKeys {
   readonly withIdentity: <T>(identity: ManagerIdentity, change: () => Promise<T>) => Promise<T>
 }
 
-export interface ManagerKeysStart {
+export interface ManagerKeysOptions {
   readonly file: KeyFile
   readonly wrapper: KeyWrapper
   readonly content: KeyFileContent
-  /** The result of {@link openSealed}. */
+  /** The result of {@link unwrapSealedValues}. */
   readonly sealed?: ReadonlyMap<string, Uint8Array>
 }
 
-const CLEAR = 'clear'
+const UNLOCKED_WRAPPER_ID = 'clear'
 // The name prefix of the key file entries that this module encrypts. The key file authenticates its extra entries, but
 // does not encrypt them.
 const SEALED_PREFIX = 'sealed-'
@@ -89,7 +89,7 @@ const SEALED_PREFIX = 'sealed-'
  *
  * @throws ClusterError `JOURNAL_UNREADABLE` when the file and a sealed value are wrapped with different keys.
  */
-export async function openSealed(
+export async function unwrapSealedValues(
   { companion }: KeyFileContent,
   wrapper: KeyWrapper,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -111,7 +111,7 @@ export async function openSealed(
  * Returns the key file's extra entries, with the encrypted values replaced by those of `sealed`. `wrapper` encrypts
  * each value.
  */
-async function withSealed(
+async function replaceSealedValues(
   companion: KeyFileContent['companion'],
   sealed: ReadonlyMap<string, Uint8Array>,
   wrapper: KeyWrapper,
@@ -121,12 +121,12 @@ async function withSealed(
   return Object.fromEntries([...plain, ...(await Promise.all(wrapped))])
 }
 
-export function managerKeys({
+export function createManagerKeys({
   file,
   wrapper: startWrapper,
   content: startContent,
   sealed: startSealed = new Map(),
-}: ManagerKeysStart): ManagerKeys {
+}: ManagerKeysOptions): ManagerKeys {
   let content = startContent
   let sealed = startSealed
   let wrapper = startWrapper
@@ -134,11 +134,14 @@ export function managerKeys({
   /** Writes run one at a time. Each write starts from the result of the previous one. */
   const inTurn = createSerialQueue()
 
-  const replace = async (change: () => Omit<ManagerKeysStart, 'file'>): Promise<void> => {
+  const replace = async (change: () => Omit<ManagerKeysOptions, 'file'>): Promise<void> => {
     await inTurn(async () => {
       const next = change()
       const secret = next.sealed ?? sealed
-      const written = { ...next.content, companion: await withSealed(next.content.companion, secret, next.wrapper) }
+      const written = {
+        ...next.content,
+        companion: await replaceSealedValues(next.content.companion, secret, next.wrapper),
+      }
       await file.save(written, next.wrapper)
       content = written
       wrapper = next.wrapper
@@ -157,7 +160,7 @@ export function managerKeys({
 
   return {
     identity: () => content,
-    locked: () => wrapper.id !== CLEAR,
+    locked: () => wrapper.id !== UNLOCKED_WRAPPER_ID,
     wrapper: () => wrapper,
     companion: (name) => content.companion[name] ?? null,
     saveCompanion,
@@ -169,14 +172,14 @@ export function managerKeys({
       })
     },
     keyStore: {
-      load: () => Promise.resolve(content.companion[RING] ?? null),
+      load: () => Promise.resolve(content.companion[LOG_KEYRING_NAME] ?? null),
       save: async (keys, nextWrapper) => {
-        await saveCompanion(RING, keys, nextWrapper)
+        await saveCompanion(LOG_KEYRING_NAME, keys, nextWrapper)
       },
     },
     checkOpens: async (tried) => {
       const found = await file.load(tried)
-      if (found !== null) await openSealed(found, tried)
+      if (found !== null) await unwrapSealedValues(found, tried)
     },
     saveIdentity: async (identity) => {
       await replace(() => ({ content: { ...identity, companion: content.companion }, wrapper }))

@@ -12,11 +12,14 @@ import {
 } from '@leastwise/identity'
 import { openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { Signed } from '../state/parts/issuer-list.ts'
+import type { SignedStatement } from '../state/parts/issuer-list.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 
 /** Signs a statement with the manager's node key. */
-export function signed(statement: Uint8Array, { privateKey, certificateChain }: ManagerIdentity): Signed {
+export function signStatement(
+  statement: Uint8Array,
+  { privateKey, certificateChain }: ManagerIdentity,
+): SignedStatement {
   return { statement, signature: openSigner(privateKey).sign(statement), chain: certificateChain ?? '' }
 }
 
@@ -24,8 +27,8 @@ export function signed(statement: Uint8Array, { privateKey, certificateChain }: 
  * Returns the manager of this cluster that signed the statement with a certificate that is valid now. Returns null for
  * any other signer.
  */
-export async function managerBehind(
-  { statement, signature, chain }: Signed,
+export async function verifySigningManager(
+  { statement, signature, chain }: SignedStatement,
   against: { readonly trustBundle: string; readonly clusterId: ClusterId; readonly now: number },
 ): Promise<PeerIdentity | null> {
   try {
@@ -40,7 +43,7 @@ export async function managerBehind(
       digest: systemDigest,
     })
     const leaf = certificates[0]
-    return peer.role === 'manager' && leaf !== undefined && isSigned(leaf, statement, signature) ? peer : null
+    return peer.role === 'manager' && leaf !== undefined && isSignatureValid(leaf, statement, signature) ? peer : null
   } catch (error) {
     if (error instanceof IdentityError) return null
     throw error
@@ -48,17 +51,17 @@ export async function managerBehind(
 }
 
 /**
- * Like `managerBehind`, but the signer must also be a manager in `state`. A certificate only shows the role that its
- * node had when it was issued.
+ * Like `verifySigningManager`, but the signer must also be a manager in `state`. A certificate only shows the role that
+ * its node had when it was issued.
  */
-export async function managerNowBehind(
-  record: Signed,
+export async function verifyCurrentManager(
+  record: SignedStatement,
   { authority, membership }: ClusterState,
   now: number,
 ): Promise<PeerIdentity | null> {
   if (authority.phase === 'unfounded') return null
   const clusterId = parseClusterId(authority.clusterId)
-  const peer = await managerBehind(record, { trustBundle: trustBundleOf(authority), clusterId, now })
+  const peer = await verifySigningManager(record, { trustBundle: trustBundleOf(authority), clusterId, now })
   try {
     if (peer !== null) member(() => membership, { digest: systemDigest })(peer)
     return peer
@@ -71,5 +74,5 @@ export async function managerNowBehind(
 /**
  * Verifies the signature of a statement. Managers have P-256 keys, so a certificate with another key type is refused.
  */
-const isSigned = ({ keyType, publicKey }: Certificate, statement: Uint8Array, signature: Uint8Array): boolean =>
+const isSignatureValid = ({ keyType, publicKey }: Certificate, statement: Uint8Array, signature: Uint8Array): boolean =>
   keyType === 'p256' && systemVerifier.verify({ keyType, publicKey }, 'ecdsa-sha256', statement, signature)

@@ -1,21 +1,21 @@
 import { createSerialQueue } from '@leastwise/base'
 import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
 import { systemClock } from '@leastwise/raftlog/node'
-import { codeOf } from '../../errors.ts'
-import { unsignedIn } from '../ca/issuing/unsigned.ts'
+import { errorCodeOf } from '../../errors.ts'
+import { listUnsignedNodeIds } from '../ca/issuing/unsigned.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
-import type { BackgroundWork, Engine } from '../ports/engine.ts'
+import type { BackgroundDependencies, LogEngine } from '../ports/engine.ts'
 import { openStore } from '../state/store.ts'
 
-const FINISH_MS = 1000
+const KEY_CHANGE_RETRY_MS = 1000
 
 /** Creates the default log engine: a single manager keeps the log in its data directory. */
-export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
+export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
   // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
   let isUnfinished = log.rotating
   const take = createSerialQueue()
   let next: Promise<void> | null = null
-  const finish = async ({ store, announce }: BackgroundWork, signal: AbortSignal): Promise<void> => {
+  const finish = async ({ store, announce }: BackgroundDependencies, signal: AbortSignal): Promise<void> => {
     for (;;) {
       if (isUnfinished)
         try {
@@ -23,12 +23,12 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
           isUnfinished = false
         } catch (error) {
           if (signal.aborted) return
-          const code = codeOf(error) ?? 'INTERNAL'
+          const code = errorCodeOf(error) ?? 'INTERNAL'
           announce({ event: 'background-failed', code })
           // No more writes are possible. The next start continues the change.
           if (code === 'LOG_FAILED' || code === 'LOG_CLOSED') return
         }
-      await systemClock.sleep(FINISH_MS, { signal })
+      await systemClock.sleep(KEY_CHANGE_RETRY_MS, { signal })
     }
   }
   return {
@@ -47,7 +47,7 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
         // The key file is already encrypted with the new unlock key. If this call threw, the operator would never get
         // that key.
         isUnfinished = true
-        return codeOf(error) ?? 'INTERNAL'
+        return errorCodeOf(error) ?? 'INTERNAL'
       }
     },
     unlock: async () => {
@@ -72,7 +72,7 @@ export function fileEngine(log: SealedLog, keys: ManagerKeys): Engine {
       await Promise.resolve()
     },
     background: async (work, { signal }) => {
-      await Promise.all([finish(work, signal), work.issuing.issueAll(unsignedIn(work.store))])
+      await Promise.all([finish(work, signal), work.issuing.issueAll(listUnsignedNodeIds(work.store))])
     },
     close: async () => {
       await log.close()

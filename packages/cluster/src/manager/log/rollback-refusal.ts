@@ -4,7 +4,7 @@ import { RaftLogError } from '@leastwise/raftlog'
  * Rethrows an error from opening a log. If the rollback anchor refused the log, the message also names the option that
  * accepts the log, and the risk of that option.
  */
-export function throwWithWayOut(error: unknown): never {
+export function rethrowWithRollbackHint(error: unknown): never {
   if (!(error instanceof RaftLogError && (error.code === 'ROLLED_BACK' || error.code === 'ANCHOR_EMPTY'))) throw error
   const { code, message, rollback } = error
   const [epoch, cost] =

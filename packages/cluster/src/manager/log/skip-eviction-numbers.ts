@@ -1,6 +1,6 @@
 import type { SealedLog } from '@leastwise/raftlog'
-import { encodePlain } from '../../storage/plain-data.ts'
-import { decide } from '../state/cluster-decider.ts'
+import { encodePlainData } from '../../storage/plain-data.ts'
+import { decideCluster } from '../state/cluster-decider.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { openStore } from '../state/store.ts'
 
@@ -13,5 +13,5 @@ export const SKIP_EVICTION_NUMBERS: ClusterCommand = { part: 'evictions', comman
 /** Skips eviction numbers in a log on disk that has no open store. `more` commands go into the same entry. */
 export async function skipEvictionNumbers(log: SealedLog, ...more: readonly ClusterCommand[]): Promise<void> {
   const { state } = await openStore(log)
-  await log.append([encodePlain(decide(state(), [SKIP_EVICTION_NUMBERS, ...more]))])
+  await log.append([encodePlainData(decideCluster(state(), [SKIP_EVICTION_NUMBERS, ...more]))])
 }

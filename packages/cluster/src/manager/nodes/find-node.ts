@@ -1,29 +1,29 @@
 import { changedNodes, membership as life, listNodes, type NodeRecord, nodeOf, type Role } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The shortest accepted prefix of a node id. A shorter prefix is probably a typing error. */
 export const MIN_PREFIX_CHARS = 4
-const SOME = 3
+const MAX_LISTED_IDS = 3
 
 /** Options for finding a node. */
-export interface Wanted {
+export interface FindNodeOptions {
   /** Searches only the nodes with this role. */
   readonly role?: Role
   /**
    * Supplies host names for the error message. A node is never found by its host name, because it chooses that name
    * itself. It could otherwise take the name of another node and get that node's tasks and rights.
    */
-  readonly presence?: Pick<PresenceBoard, 'seen'>
+  readonly presence?: Pick<PresenceTracker, 'seen'>
 }
 
 /** Lists the ids of the nodes that report this host name. */
-function idsOfHost(state: ClusterState, host: string, { role, presence }: Wanted): string {
+function formatNodeIdsOfHost(state: ClusterState, host: string, { role, presence }: FindNodeOptions): string {
   const ids = listNodes(state.membership).flatMap((node) =>
     (role === undefined || node.role === role) && presence?.seen(node.nodeId).host === host ? [node.nodeId] : [],
   )
-  return `${ids.slice(0, SOME).join(', ')}${ids.length > SOME ? ', ...' : ''}`
+  return `${ids.slice(0, MAX_LISTED_IDS).join(', ')}${ids.length > MAX_LISTED_IDS ? ', ...' : ''}`
 }
 
 /**
@@ -31,7 +31,7 @@ function idsOfHost(state: ClusterState, host: string, { role, presence }: Wanted
  *
  * @throws ClusterError `NOT_FOUND`
  */
-export function findNode(state: ClusterState, given: string, wanted: Wanted = {}): NodeRecord {
+export function findNode(state: ClusterState, given: string, wanted: FindNodeOptions = {}): NodeRecord {
   const { membership } = state
   const { role } = wanted
   const found: NodeRecord[] = []
@@ -45,7 +45,7 @@ export function findNode(state: ClusterState, given: string, wanted: Wanted = {}
     for (const id of changedNodes(life.initial, membership)) if (id.startsWith(given)) look(id)
   const [node, ...others] = found
   if (node === undefined) {
-    const called = idsOfHost(state, given, wanted)
+    const called = formatNodeIdsOfHost(state, given, wanted)
     throw new ClusterError(
       'NOT_FOUND',
       called === ''

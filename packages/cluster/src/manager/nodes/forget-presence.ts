@@ -1,11 +1,11 @@
 import { changedNodes, type Membership, nodeOf } from '@leastwise/identity'
-import type { PresenceBoard } from '../state/presence-board.ts'
-import type { Store } from '../state/store.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import type { ClusterStore } from '../state/store.ts'
 import { watchMembers } from './watch-members.ts'
 
-export interface ForgettingPresence {
-  readonly store: Store
-  readonly presence: Pick<PresenceBoard, 'forget'>
+export interface ForgetPresenceOptions {
+  readonly store: ClusterStore
+  readonly presence: Pick<PresenceTracker, 'forget'>
   readonly signal: AbortSignal
 }
 
@@ -13,7 +13,7 @@ export interface ForgettingPresence {
  * Removes the connection state of nodes that are no longer members, until the signal aborts. Otherwise the stored
  * states would grow without limit in a cluster whose nodes often change.
  */
-export async function forgetPresence({ store, presence, signal }: ForgettingPresence): Promise<void> {
+export async function forgetPresenceOfRemovedNodes({ store, presence, signal }: ForgetPresenceOptions): Promise<void> {
   let seen: Membership | null = null
   for await (const { membership } of watchMembers(store, signal)) {
     if (seen !== null)

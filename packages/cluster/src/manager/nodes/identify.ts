@@ -13,14 +13,14 @@ import {
   verifyPeerSync,
 } from '@leastwise/identity'
 import { type PeerTrust, peerOf, systemDigest, systemVerifier } from '@leastwise/identity/node'
-import { codeOf } from '../../errors.ts'
-import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
+import { errorCodeOf } from '../../errors.ts'
+import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { spiffeIdOfNode } from '../state/parts/trust-domain.ts'
-import { revokedIssuers } from '../state/revoked-issuers.ts'
+import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
 
 /** Identifies the peer of a connection, and checks that the issuer of its certificate is still valid. */
-export interface Identifying {
+export interface PeerIdentifier {
   /**
    * Authenticates the peer. Returns null for a peer without a certificate.
    *
@@ -57,7 +57,7 @@ function knownIssuers(state: ClusterState, { subject }: Certificate): readonly C
   ]
 }
 
-export interface IdentifyingOptions {
+export interface PeerIdentifierOptions {
   readonly state: () => ClusterState
   readonly clusterId: ClusterId
   /** Returns the same array while the trusted roots do not change. */
@@ -65,8 +65,8 @@ export interface IdentifyingOptions {
   readonly now: () => number
 }
 
-export function createIdentifying({ state, clusterId, trustedRoots, now }: IdentifyingOptions): Identifying {
-  const isRevokedIssuer = revokedIssuers(state, now)
+export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: PeerIdentifierOptions): PeerIdentifier {
+  const isRevokedIssuer = createRevokedIssuerCheck(state, now)
   const sockets = new WeakMap<PeerIdentity, TLSSocket>()
   const trust = (roots: readonly Certificate[]): PeerTrust => {
     const { spiffe } = state()
@@ -90,9 +90,9 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
       'peer certificate carries the spiffe id of another workload than the node that it names; renew it',
     )
   }
-  const isRevoked = (error: unknown): boolean => codeOf(error) === 'PEER_ISSUER_REVOKED'
+  const isRevoked = (error: unknown): boolean => errorCodeOf(error) === 'PEER_ISSUER_REVOKED'
 
-  const verify: Identifying['verify'] = (socket, roots) => peerOf(socket, { ...trust(roots), isRevokedIssuer })
+  const verify: PeerIdentifier['verify'] = (socket, roots) => peerOf(socket, { ...trust(roots), isRevokedIssuer })
 
   const renewing = (socket: TLSSocket, roots: readonly Certificate[], refusal: unknown): PeerIdentity | null => {
     const peer = peerOf(socket, trust(roots))
@@ -100,7 +100,7 @@ export function createIdentifying({ state, clusterId, trustedRoots, now }: Ident
     const recorded = node?.certificate ?? null
     const last = recorded === null ? undefined : parseCertificateChain(recorded)[0]
     const shown = peer?.fingerprint
-    if (last !== undefined && shown === fingerprintOf(last)) return peer
+    if (last !== undefined && shown === certificateFingerprint(last)) return peer
     if (node?.certificates.some(({ serial }) => serial === peer?.serial) === true) return null
     throw refusal
   }

@@ -1,26 +1,31 @@
 import { createSerialQueue } from '@leastwise/base'
 import { listNodes } from '@leastwise/identity'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { type NodeSighting, openSightings, type SightingsFile, sealSightings } from './sightings-file.ts'
+import {
+  decryptLastSeenRecords,
+  encryptLastSeenRecords,
+  type LastSeenFile,
+  type NodeLastSeen,
+} from './sightings-file.ts'
 
 /** The interval at which the time of the last contact with each connected node is saved. */
-const REFRESH_MS = 60_000
+const SAVE_INTERVAL_MS = 60_000
 /** Changes within this time share one write. In a large cluster the pause is one millisecond for each node. */
-const PAUSE_MS = 500
+const WRITE_DEBOUNCE_MS = 500
 
-export interface SightingsOptions
+export interface LastSeenOptions
   extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity'>
-  readonly file: SightingsFile
+  readonly file: LastSeenFile
 }
 
 /**
  * Saves each node's host name and time of last contact, so that they survive a restart. A failed write never stops the
  * manager.
  */
-export interface SightingsKeeper {
+export interface LastSeenSaver {
   /**
    * Saves the records. If the manager is about to use the identity `next`, the key of that identity can also decrypt
    * the file.
@@ -31,10 +36,12 @@ export interface SightingsKeeper {
 }
 
 /** Loads the host names and times of last contact from the previous run, and returns the object that saves them. */
-export async function loadSightings(options: SightingsOptions): Promise<SightingsKeeper> {
+export async function loadLastSeenRecords(options: LastSeenOptions): Promise<LastSeenSaver> {
   const { announce, file, keys, nodeId: self, now, presence, sleep, store } = options
   const stored = await file.read().catch(() => new Uint8Array(0))
-  for (const { nodeId, ...sighting } of stored === null ? [] : openSightings(stored, keys.identity().privateKey))
+  for (const { nodeId, ...sighting } of stored === null
+    ? []
+    : decryptLastSeenRecords(stored, keys.identity().privateKey))
     if (nodeId !== self) presence.recall(nodeId, sighting)
 
   const inTurn = createSerialQueue()
@@ -46,7 +53,7 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
   let isFailing = false
   let hasEnded = false
 
-  const collect = (): readonly NodeSighting[] => {
+  const collect = (): readonly NodeLastSeen[] => {
     const at = now()
     return listNodes(store.state().membership).flatMap(({ nodeId }) => {
       const { host, heardAt: before } = presence.seen(nodeId)
@@ -63,10 +70,10 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
     const list = JSON.stringify(sightings)
     if (written?.list === list && [0, 1].every((at) => written?.nodeKeys[at] === nodeKeys[at])) return
     written = null
-    await file.write(count === 0 ? null : sealSightings(sightings, nodeKeys))
+    await file.write(count === 0 ? null : encryptLastSeenRecords(sightings, nodeKeys))
     written = { list, nodeKeys }
   }
-  const save: SightingsKeeper['save'] = async (next) => {
+  const save: LastSeenSaver['save'] = async (next) => {
     if (hasEnded) return
     await inTurn(async () => {
       nextKey = next?.privateKey ?? nextKey
@@ -74,7 +81,7 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
         await write()
         isFailing = false
       } catch (error) {
-        if (!isFailing) announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+        if (!isFailing) announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
         isFailing = true
       }
     })
@@ -84,14 +91,14 @@ export async function loadSightings(options: SightingsOptions): Promise<Sighting
     run: async (signal) => {
       const refresh = async (): Promise<never> => {
         for (;;) {
-          await sleep(REFRESH_MS, { signal })
+          await sleep(SAVE_INTERVAL_MS, { signal })
           await save()
         }
       }
       const follow = async (): Promise<never> => {
         for (;;) {
           await save()
-          if (count > 0) await sleep(Math.max(PAUSE_MS, count), { signal })
+          if (count > 0) await sleep(Math.max(WRITE_DEBOUNCE_MS, count), { signal })
           await presence.untilSighting({ signal })
         }
       }

@@ -1,6 +1,6 @@
 import { membership, type PeerIdentity } from '@leastwise/identity'
 import type { ClusterCommand } from '../state/cluster-state.ts'
-import type { Store } from '../state/store.ts'
+import type { ClusterStore } from '../state/store.ts'
 
 /**
  * Stops accepting a node's earlier certificates when the node connects with its newest one. Before that, the node may
@@ -8,7 +8,7 @@ import type { Store } from '../state/store.ts'
  *
  * If the write fails, the earlier certificates are accepted until the node connects again.
  */
-export function noteUse(store: Store, peer: PeerIdentity): void {
+export function recordCertificateUse(store: ClusterStore, peer: PeerIdentity): void {
   const command = { type: 'use-certificate', nodeId: peer.nodeId, certificate: peer } as const
   // Most connections change nothing.
   if (membership.decide(store.state().membership, command).length === 0) return

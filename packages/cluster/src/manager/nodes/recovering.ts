@@ -4,26 +4,26 @@ import type { RecoveryPort } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { checkOneHolder } from './two-holders.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { checkIdentityNotDuplicated } from './two-holders.ts'
 
-export type RecoveringOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
+export type RecoveryPortOptions = Pick<ManagerParts, 'issuing' | 'now' | 'store'>
 
 /** Restores the identity of nodes whose certificate has expired, or makes them wait for an operator's approval. */
-export function createRecovering({ store, issuing, now }: RecoveringOptions): RecoveryPort {
+export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions): RecoveryPort {
   const challenges = createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
   return {
     challenge: () => challenges.create(now()),
     recover: async (request) => {
       const asked = { ...request, csr: new TextDecoder('utf-8').decode(request.csr) }
       const state = store.state()
-      const clusterId = parseClusterId(foundedCluster(state).clusterId)
+      const clusterId = parseClusterId(requireFoundedAuthority(state).clusterId)
       const world = { challenges, verifier: systemVerifier, digest: systemDigest, now: now() }
       const proven = await proveRecovery(asked, { ...world, ...state, clusterId })
       const publicKeyHash = hashPublicKey(proven.publicKey, systemDigest)
       const outcome: { refusal: Error | null } = { refusal: null }
       await store.commit((latest): readonly ClusterCommand[] => {
-        checkOneHolder(latest, proven.nodeId)
+        checkIdentityNotDuplicated(latest, proven.nodeId)
         const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
         outcome.refusal = plan.refusal
         return [

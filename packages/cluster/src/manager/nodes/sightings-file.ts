@@ -1,9 +1,9 @@
 import { readFile, rm, stat } from 'node:fs/promises'
 import { replaceAtomically, systemRandom } from '@leastwise/base/node'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
-import { codeOf } from '../../errors.ts'
-import { decodePlain, encodePlain, fieldsIn } from '../../storage/plain-data.ts'
-import type { Sighting } from '../state/presence-board.ts'
+import { errorCodeOf } from '../../errors.ts'
+import { decodePlainData, encodePlainData, readTypedFields } from '../../storage/plain-data.ts'
+import type { LastSeen } from '../state/presence-board.ts'
 
 // The file is the plain data `[LABEL, boxes]`. Each box is `{ salt, body, tag }`: the host name and time of last
 // contact of every node, encrypted with AES-256-GCM. Its key is derived by HKDF-SHA256 from the manager's node key and
@@ -14,19 +14,19 @@ import type { Sighting } from '../state/presence-board.ts'
  * The file in which a manager stores the host name and time of last contact of each node. Null means that there is no
  * file.
  */
-export interface SightingsFile {
+export interface LastSeenFile {
   readonly read: () => Promise<Uint8Array | null>
   /** Replaces the content atomically. */
   readonly write: (bytes: Uint8Array | null) => Promise<void>
 }
 
-export interface NodeSighting extends Sighting {
+export interface NodeLastSeen extends LastSeen {
   readonly nodeId: string
 }
 
-const LABEL = 'leastwise sightings v1'
-const INFO = new TextEncoder().encode(LABEL)
-const NONCE = new Uint8Array(12)
+const FILE_FORMAT_LABEL = 'leastwise sightings v1'
+const HKDF_INFO = new TextEncoder().encode(FILE_FORMAT_LABEL)
+const ZERO_NONCE = new Uint8Array(12)
 const KEY_BYTES = 32
 /**
  * The size limit for reading the file. It fits two encrypted copies of a list of 100,000 nodes with the longest host
@@ -34,15 +34,15 @@ const KEY_BYTES = 32
  */
 const MAX_FILE_BYTES = 128 * 1024 * 1024
 /** The latest timestamp that JavaScript supports. */
-const LAST_INSTANT = 8.64e15
+const MAX_TIMESTAMP = 8.64e15
 
-export const sightingsFileAt = (path: string): SightingsFile => ({
+export const openLastSeenFile = (path: string): LastSeenFile => ({
   read: async () => {
     try {
       const facts = await stat(path)
       return facts.isFile() && facts.size <= MAX_FILE_BYTES ? await readFile(path) : new Uint8Array(0)
     } catch (error) {
-      if (codeOf(error) === 'ENOENT') return null
+      if (errorCodeOf(error) === 'ENOENT') return null
       throw error
     }
   },
@@ -53,29 +53,32 @@ export const sightingsFileAt = (path: string): SightingsFile => ({
   },
 })
 
-function cipherOf(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof nodeCipherSuite.aead> {
-  const key = nodeCipherSuite.hkdf(nodeKey, salt, INFO, KEY_BYTES)
+function deriveCipher(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof nodeCipherSuite.aead> {
+  const key = nodeCipherSuite.hkdf(nodeKey, salt, HKDF_INFO, KEY_BYTES)
   const cipher = nodeCipherSuite.aead(key)
   key.fill(0)
   return cipher
 }
 
 /** Encrypts the records, so that each of the given node keys can decrypt them. */
-export function sealSightings(sightings: readonly NodeSighting[], nodeKeys: readonly Uint8Array[]): Uint8Array {
-  const plain = encodePlain(sightings)
+export function encryptLastSeenRecords(
+  sightings: readonly NodeLastSeen[],
+  nodeKeys: readonly Uint8Array[],
+): Uint8Array {
+  const plain = encodePlainData(sightings)
   const boxes = nodeKeys.map((nodeKey) => {
     const salt = systemRandom.bytes(KEY_BYTES)
-    return { salt, ...cipherOf(nodeKey, salt).seal(NONCE, INFO, plain) }
+    return { salt, ...deriveCipher(nodeKey, salt).seal(ZERO_NONCE, HKDF_INFO, plain) }
   })
-  return encodePlain([LABEL, boxes])
+  return encodePlainData([FILE_FORMAT_LABEL, boxes])
 }
 
-const listIn = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
+const arrayOrEmpty = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
-function parseSighting(value: unknown): readonly NodeSighting[] {
+function parseLastSeenRecord(value: unknown): readonly NodeLastSeen[] {
   const { nodeId, host, heardAt } = Object(value) as Readonly<Record<string, unknown>>
   const isHost = host === null || typeof host === 'string'
-  const isTime = heardAt === null || (typeof heardAt === 'number' && Math.abs(heardAt) <= LAST_INSTANT)
+  const isTime = heardAt === null || (typeof heardAt === 'number' && Math.abs(heardAt) <= MAX_TIMESTAMP)
   return typeof nodeId === 'string' && isHost && isTime ? [{ nodeId, host, heardAt }] : []
 }
 
@@ -83,13 +86,13 @@ function parseSighting(value: unknown): readonly NodeSighting[] {
  * Decrypts the records in a file. Returns none if the file is damaged, or if the node key cannot decrypt it. That
  * happens when an older release replaces the key without updating the file.
  */
-export function openSightings(bytes: Uint8Array, nodeKey: Uint8Array): readonly NodeSighting[] {
+export function decryptLastSeenRecords(bytes: Uint8Array, nodeKey: Uint8Array): readonly NodeLastSeen[] {
   try {
-    const [label, boxes] = listIn(decodePlain(bytes))
-    for (const each of label === LABEL ? listIn(boxes) : []) {
-      const box = fieldsIn(each, { salt: 'bytes', body: 'bytes', tag: 'bytes' })
-      const plain = box === null ? null : cipherOf(nodeKey, box.salt).open(NONCE, INFO, box.body, box.tag)
-      if (plain !== null) return listIn(decodePlain(plain)).flatMap(parseSighting)
+    const [label, boxes] = arrayOrEmpty(decodePlainData(bytes))
+    for (const each of label === FILE_FORMAT_LABEL ? arrayOrEmpty(boxes) : []) {
+      const box = readTypedFields(each, { salt: 'bytes', body: 'bytes', tag: 'bytes' })
+      const plain = box === null ? null : deriveCipher(nodeKey, box.salt).open(ZERO_NONCE, HKDF_INFO, box.body, box.tag)
+      if (plain !== null) return arrayOrEmpty(decodePlainData(plain)).flatMap(parseLastSeenRecord)
     }
   } catch {
     // The manager works without these records, and collects them again.

@@ -10,10 +10,10 @@ import {
   type PeerIdentity,
 } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 
 /** Decides which peers may call, and which connections stay open. */
-export interface Standing {
+export interface PeerAuthorization {
   readonly authorize: Authorizer
   /** Authorizes the calls by which a node learns that it must renew, and by which it renews. */
   readonly authorizeRenewal: Authorizer
@@ -44,11 +44,11 @@ export interface Standing {
 }
 
 /** @param issuerCounts - A further check for certificates that are used for more than a renewal. */
-export function createStanding(
+export function createPeerAuthorization(
   clusterId: ClusterId,
   members: () => Membership,
   issuerCounts: Authorizer = () => undefined,
-): Standing {
+): PeerAuthorization {
   const known = { digest: systemDigest }
   const authorize = allOf(inCluster(clusterId), member(members, known), issuerCounts)
   const authorizeRenewal = allOf(inCluster(clusterId), mayRenew(members, known))
@@ -82,17 +82,17 @@ export function createStanding(
       return 'current'
     } catch (error) {
       const isSameRole = epochs.has(peer) && epochs.get(peer) === nodeOf(members(), peer.nodeId)?.roleEpoch
-      if (codeOf(error) === 'PEER_UNKNOWN' && isSameRole && (isListed(peer) || ofFormerRole.has(peer)))
+      if (errorCodeOf(error) === 'PEER_UNKNOWN' && isSameRole && (isListed(peer) || ofFormerRole.has(peer)))
         return 'superseded'
       throw error
     }
   }
-  const judgeOpen: Standing['judgeOpen'] = (peer) => {
+  const judgeOpen: PeerAuthorization['judgeOpen'] = (peer) => {
     const standing = judgeBy(authorize, peer)
     if (standing === 'superseded') issuerCounts(peer)
     return standing
   }
-  const judgeRenewing: Standing['judgeOpen'] = (peer) => judgeBy(authorizeRenewal, peer)
+  const judgeRenewing: PeerAuthorization['judgeOpen'] = (peer) => judgeBy(authorizeRenewal, peer)
   const graces = new WeakMap<PeerIdentity, { readonly isOver: boolean }>()
   let nextGrace = { isOver: false }
   return {

@@ -17,7 +17,7 @@ export interface TokenRequest {
 }
 
 /** Creates a join token. Returns the command that stores only its hash, and the answer that shows the token once. */
-export function newToken(
+export function prepareJoinToken(
   trustBundle: Uint8Array,
   { role, ttlMs, maxUses, overlapMs, ...forNodes }: TokenRequest,
   now: number,

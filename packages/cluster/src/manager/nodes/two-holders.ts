@@ -6,29 +6,33 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
  * approval, like a node that returns too late. The difference is that a late node asks after its certificate has
  * expired.
  */
-export function hasTwoHolders({ membership, recoveries }: ClusterState, nodeId: string): boolean {
+export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, nodeId: string): boolean {
   const claim = recoveryClaimOf(recoveries, nodeId)
   const notAfter = nodeOf(membership, nodeId)?.notAfter ?? null
   return claim?.approvedUntil === null && notAfter !== null && claim.askedAt <= notAfter
 }
 
 /** Returns the commands that make a node wait for an operator's approval, or none if it waits already. */
-export function twoHoldersSeen(state: ClusterState, nodeId: string, now: number): readonly ClusterCommand[] {
+export function duplicatedIdentityCommands(
+  state: ClusterState,
+  nodeId: string,
+  now: number,
+): readonly ClusterCommand[] {
   const node = nodeOf(state.membership, nodeId)
-  if (node?.serial == null || hasTwoHolders(state, nodeId)) return []
+  if (node?.serial == null || hasDuplicatedIdentity(state, nodeId)) return []
   return [
     { part: 'recoveries', command: { type: 'forget-recovery', nodeId } },
     { part: 'recoveries', command: { type: 'claim-recovery', nodeId: node.nodeId, serial: node.serial, now } },
   ]
 }
 
-export const twoHolders = (): IdentityError =>
+export const duplicatedIdentityError = (): IdentityError =>
   new IdentityError(
     'RECOVERY_AWAITS_APPROVAL',
     'two machines use the identity of this node; switch one of them off and approve the node, or remove it and let both join anew',
   )
 
 /** @throws IdentityError `RECOVERY_AWAITS_APPROVAL` */
-export function checkOneHolder(state: ClusterState, nodeId: string): void {
-  if (hasTwoHolders(state, nodeId)) throw twoHolders()
+export function checkIdentityNotDuplicated(state: ClusterState, nodeId: string): void {
+  if (hasDuplicatedIdentity(state, nodeId)) throw duplicatedIdentityError()
 }

@@ -1,9 +1,9 @@
 import type { Membership } from '@leastwise/identity'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { followUntil } from '../state/follow-until.ts'
-import type { Store } from '../state/store.ts'
+import { followUntilAborted } from '../state/follow-until.ts'
+import type { ClusterStore } from '../state/store.ts'
 
-const concerned = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const affectedFollowers = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.membership === after.membership ? [] : null
 
 /**
@@ -11,7 +11,7 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
  * state are ignored.
  */
 export const watchMembers = (
-  store: Pick<Store, 'follow'>,
+  store: Pick<ClusterStore, 'follow'>,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly membership: Membership }, void, void> =>
-  followUntil(store, concerned, { name: '', look: ({ membership }) => ({ membership }) }, signal)
+  followUntilAborted(store, affectedFollowers, { name: '', look: ({ membership }) => ({ membership }) }, signal)

@@ -11,12 +11,12 @@ import {
 import { systemClock } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import type { Standing } from './standing.ts'
+import type { PeerAuthorization } from './standing.ts'
 import { watchMembers } from './watch-members.ts'
 
-export interface MembershipWatch
+export interface MembershipWatchOptions
   extends Pick<ManagerParts, 'nodeId' | 'recheck' | 'store'>,
-    Pick<Standing, 'beginGrace'> {
+    Pick<PeerAuthorization, 'beginGrace'> {
   readonly signal: AbortSignal
   /** The default is the system's `sleep`. */
   readonly sleep?: Clock['sleep']
@@ -26,18 +26,18 @@ export interface MembershipWatch
 export const SUPERSEDED_GRACE_MS = 30_000
 
 /** All renewals within this many milliseconds share one check of all connections. */
-const BATCH_MS = 1000
+const RECHECK_BATCH_MS = 1000
 
-type Loss = 'standing' | 'superseded'
+type LostRight = 'standing' | 'superseded'
 
-const BEFORE_FIRST_LOOK: ReadonlySet<Loss> = new Set(['standing'])
+const LOST_RIGHTS_AT_START: ReadonlySet<LostRight> = new Set(['standing'])
 
 /**
  * Returns the kinds of rights that existing members have lost between two states. A join removes no right. A node that
  * connects with a newer certificate loses only the use of the earlier certificate, which is routine.
  */
-function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
-  const lost = new Set<Loss>()
+function findLostRights(before: Membership, after: Membership): ReadonlySet<LostRight> {
+  const lost = new Set<LostRight>()
   for (const nodeId of changedNodes(before, after)) {
     const [had, has] = [nodeOf(before, nodeId), nodeOf(after, nodeId)]
     if (had === null) continue
@@ -53,7 +53,7 @@ function taken(before: Membership, after: Membership): ReadonlySet<Loss> {
 }
 
 /** Closes each connection with a superseded certificate after its own grace period. Runs until the signal aborts. */
-async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promise<never> {
+async function closeSupersededConnections(options: MembershipWatchOptions, wake: Trigger['wake']): Promise<never> {
   const { signal, recheck, beginGrace, sleep = systemClock.sleep } = options
   for (;;) {
     await wake({ signal })
@@ -66,7 +66,7 @@ async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promi
       },
       () => undefined,
     )
-    await sleep(BATCH_MS, { signal })
+    await sleep(RECHECK_BATCH_MS, { signal })
   }
 }
 
@@ -76,13 +76,13 @@ async function endGraces(options: MembershipWatch, wake: Trigger['wake']): Promi
  * @throws {@link IdentityError} `NODE_EVICTED` when this manager itself was evicted, {@link ClusterError}
  * `NODE_DEMOTED` when it was demoted.
  */
-export async function watchMembership(options: MembershipWatch): Promise<void> {
+export async function watchMembership(options: MembershipWatchOptions): Promise<void> {
   const { store, nodeId, signal, recheck } = options
   const superseded = createTrigger()
-  endGraces(options, superseded.wake).catch(() => undefined)
+  closeSupersededConnections(options, superseded.wake).catch(() => undefined)
   let seen: Membership | null = null
   for await (const { membership } of watchMembers(store, signal)) {
-    const lost = seen === null ? BEFORE_FIRST_LOOK : taken(seen, membership)
+    const lost = seen === null ? LOST_RIGHTS_AT_START : findLostRights(seen, membership)
     seen = membership
     if (lost.has('superseded')) superseded.request()
     if (!lost.has('standing')) continue

@@ -3,18 +3,25 @@ import { createBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, systemRandom, writeBackupFile } from '@leastwise/raftlog/node'
 import { writeBackup } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
-import { encodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { type Handler, handle } from './handler.ts'
+import { BACKUP_IDENTITY_ENTRY_NAME, encodeManagerIdentity } from '../keys/node-companion.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
  * Creates the backup operation. A backup is one file with the log and this manager's identity, encrypted with the
  * unlock key.
  */
-export function backupOperations({ engine, eraser, keys, store, nodeId, now }: OperationContext): readonly Handler[] {
+export function backupOperations({
+  engine,
+  eraser,
+  keys,
+  store,
+  nodeId,
+  now,
+}: OperationContext): readonly OperationHandler[] {
   return [
-    handle(writeBackup, async ({ file }) => {
+    defineHandler(writeBackup, async ({ file }) => {
       if (!isAbsolute(file)) throw new ClusterError('USAGE', 'name the file by its whole path')
       if (!keys.locked())
         throw new ClusterError(
@@ -23,7 +30,7 @@ export function backupOperations({ engine, eraser, keys, store, nodeId, now }: O
         )
       // Pending erasures run first, so that the backup does not contain a secret value that was just removed.
       await eraser.flush()
-      const { clusterId } = foundedCluster(store.state())
+      const { clusterId } = requireFoundedAuthority(store.state())
       const making = createBackup(engine.source, {
         clusterId,
         logId: nodeId,
@@ -31,7 +38,7 @@ export function backupOperations({ engine, eraser, keys, store, nodeId, now }: O
         suite: nodeCipherSuite,
         random: systemRandom,
         now: now(),
-        companions: [{ name: NODE_COMPANION, bytes: encodeNode(keys.identity()) }],
+        companions: [{ name: BACKUP_IDENTITY_ENTRY_NAME, bytes: encodeManagerIdentity(keys.identity()) }],
       })
       const { last, digest } = await writeBackupFile(file, making)
       return { file, entries: Number(last.index), digest: Buffer.from(digest).toString('hex') }

@@ -4,31 +4,31 @@ import { systemDigest } from '@leastwise/tokens/node'
 import type { CaAnswer } from '../../contract/answers.ts'
 import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
 import { ClusterError } from '../../errors.ts'
-import { issuerInForce } from '../ca/root/root-at-hand.ts'
-import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
-import { issuersIn } from '../state/parts/issuer-list.ts'
-import { type Handler, handle } from './handler.ts'
-import { wholeList } from './lists.ts'
+import { openCurrentIssuer } from '../ca/root/root-at-hand.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { listActiveIssuers } from '../state/parts/issuer-list.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** How often clients should fetch the trust bundle again. This is the default of the SPIFFE standard. */
 const REFRESH_HINT_MS = 300_000
 /** The default validity of a CRL is one day. Clients fetch a new CRL every few hours. */
-const CRL_LIFE_MS = 86_400_000
+const DEFAULT_CRL_LIFETIME_MS = 86_400_000
 /** The longest validity of a CRL. An older list gives no protection, and X.509 dates end with the year 9999. */
-const MAX_CRL_LIFE_MS = 3_650 * CRL_LIFE_MS
+const MAX_CRL_LIFETIME_MS = 3_650 * DEFAULT_CRL_LIFETIME_MS
 /** A CRL is dated back by this time, so that a client whose clock is slightly behind accepts it. */
-const BACKDATE_MS = 300_000
+const CRL_BACKDATE_MS = 300_000
 
 /** Describes the CA, and serves its trust bundle and its CRL to other software. */
-export function caOperations(context: OperationContext): readonly Handler[] {
+export function caOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, issuing, externalCa, rootSigner, own, now } = context
   let lastNumber = 0
   return [
-    handle(readCa, (): CaAnswer => {
+    defineHandler(readCa, (): CaAnswer => {
       const state = store.state()
-      const { clusterId, lifetimeMs, roots } = foundedCluster(state)
-      const root = rootOf(state)
+      const { clusterId, lifetimeMs, roots } = requireFoundedAuthority(state)
+      const root = currentRootCertificate(state)
       const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
       return {
         clusterId,
@@ -50,10 +50,10 @@ export function caOperations(context: OperationContext): readonly Handler[] {
         certificate: roots[0].certificate,
       }
     }),
-    handle(listIssuers, (input) =>
-      wholeList(
+    defineHandler(listIssuers, (input) =>
+      answerUnpagedList(
         input,
-        issuersIn(store.state().issuers).map(({ managerId, issued, pending }) => ({
+        listActiveIssuers(store.state().issuers).map(({ managerId, issued, pending }) => ({
           manager: managerId,
           serial: issued.at(-1)?.serial ?? null,
           notAfter: issued.at(-1)?.notAfter ?? null,
@@ -61,14 +61,14 @@ export function caOperations(context: OperationContext): readonly Handler[] {
         })),
       ),
     ),
-    handle(readBundle, () => {
+    defineHandler(readBundle, () => {
       const { spiffe } = store.state()
       if (spiffe === null)
         throw new ClusterError(
           'NOT_FOUND',
           'this cluster has no SPIFFE trust domain; start its managers with --spiffe-trust-domain DOMAIN',
         )
-      const authority = foundedCluster(store.state())
+      const authority = requireFoundedAuthority(store.state())
       const { roots } = parseTrustBundle(trustBundleOf(authority))
       // Each target of a rotation has a higher number, and has two bundles: first with two roots, and then with one. So
       // different bundles never share a sequence number.
@@ -76,16 +76,16 @@ export function caOperations(context: OperationContext): readonly Handler[] {
       const bundle = formatSpiffeBundle({ sequence: BigInt(sequence), refreshHintMs: REFRESH_HINT_MS, roots })
       return { trustDomain: spiffe, sequence, bundle }
     }),
-    handle(signCrl, async ({ lifetimeMs: lifeMs = CRL_LIFE_MS }) => {
-      if (lifeMs === 0 || lifeMs > MAX_CRL_LIFE_MS)
+    defineHandler(signCrl, async ({ lifetimeMs: lifeMs = DEFAULT_CRL_LIFETIME_MS }) => {
+      if (lifeMs === 0 || lifeMs > MAX_CRL_LIFETIME_MS)
         throw new ClusterError('USAGE', 'a CRL has to be valid for more than 0 s and at most ten years')
       const state = store.state()
-      const authority = await issuerInForce(
-        foundedCluster(state),
+      const authority = await openCurrentIssuer(
+        requireFoundedAuthority(state),
         rootSigner,
         ', which makes its lists itself; node evictions says what belongs on them',
       )
-      const [thisUpdate, nextUpdate] = [now() - BACKDATE_MS, now() + lifeMs]
+      const [thisUpdate, nextUpdate] = [now() - CRL_BACKDATE_MS, now() + lifeMs]
       // Each list has its own number (RFC 5280 section 5.2.3), even within one millisecond and when nothing was evicted
       // in between.
       const number = Math.max(thisUpdate, lastNumber + 1)

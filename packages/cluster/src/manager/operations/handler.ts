@@ -1,9 +1,9 @@
 import type { ListPage } from '../../contract/answers.ts'
-import type { AnyOperation, Operation, Received } from '../../contract/operation.ts'
-import type { Parts } from '../../contract/wire-form.ts'
+import type { AnyOperation, HandlerInput, OperationDefinition } from '../../contract/operation.ts'
+import type { StreamedAnswer } from '../../contract/wire-form.ts'
 
 /** The implementation of one operation. Its input is validated before it runs. */
-export interface Handler {
+export interface OperationHandler {
   readonly operation: AnyOperation
   readonly run: (input: never) => unknown
   /**
@@ -14,18 +14,21 @@ export interface Handler {
 }
 
 /** The result type of a handler, for each form of operation. */
-interface Results<Answer> {
+interface HandlerResultByForm<Answer> {
   readonly call: Answer | Promise<Answer>
   readonly read: Answer
   readonly list: Answer | ListPage<Answer extends readonly (infer Item)[] ? Item : never>
-  readonly stream: Parts<Answer> | Promise<Parts<Answer>>
+  readonly stream: StreamedAnswer<Answer> | Promise<StreamedAnswer<Answer>>
 }
 
 /** Connects an operation with its code. The compiler checks input and answer against the definition. */
-export const handle = <Input, Answer, Form extends AnyOperation['form']>(
-  operation: Operation<Input, Answer> & { readonly form: Form },
-  run: (input: Received<NoInfer<Input>>) => Results<NoInfer<Answer>>[NoInfer<Form>],
-): Handler => ({ operation, run })
+export const defineHandler = <Input, Answer, Form extends AnyOperation['form']>(
+  operation: OperationDefinition<Input, Answer> & { readonly form: Form },
+  run: (input: HandlerInput<NoInfer<Input>>) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],
+): OperationHandler => ({ operation, run })
 
 /** Lets an operation run on the state that this manager already has, without reading the log first. */
-export const withoutLog = (handler: Handler): Handler => ({ ...handler, catchUp: () => Promise.resolve() })
+export const withoutLogCatchUp = (handler: OperationHandler): OperationHandler => ({
+  ...handler,
+  catchUp: () => Promise.resolve(),
+})

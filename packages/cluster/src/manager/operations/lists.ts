@@ -5,32 +5,35 @@ import { ClusterError } from '../../errors.ts'
 /** The size of a page in characters. A page exceeds it by at most one item. */
 const PAGE_CHARS = 4 * 1024 * 1024
 /** The digits of the latest timestamp that JavaScript supports. */
-const INSTANT_DIGITS = 16
+const TIMESTAMP_DIGITS = 16
 
 /** A filter with a fixed set of values. */
-interface Choice<Item> {
+interface EnumFilter<Item> {
   readonly values: readonly string[]
   readonly of: (item: Item) => string
 }
 
 /** The definition of a list that operators can request: its items, sort key and filters. */
-export interface Listing<Item, Answer> {
+export interface ListDefinition<Item, Answer> {
   readonly items: Iterable<Item>
   /** The sort key, which is unique for each item. */
   readonly keyOf: (item: Item) => string
   readonly answerOf: (item: Item) => Answer
   /** The filters by name. Each decides whether an item matches a value. */
-  readonly filters: Readonly<Record<string, Choice<Item> | ((item: Item, value: string) => boolean)>>
+  readonly filters: Readonly<Record<string, EnumFilter<Item> | ((item: Item, value: string) => boolean)>>
 }
 
 /** A key that sorts items by time, and by id if their times are equal. */
-export const placeInTime = (at: number, id: string): string => `${String(at).padStart(INSTANT_DIGITS, '0')} ${id}`
+export const timeSortKey = (at: number, id: string): string => `${String(at).padStart(TIMESTAMP_DIGITS, '0')} ${id}`
 
 /**
  * Returns a function that tests an item against the filters. As in Docker, an item must match every filter name, and
  * one of the values given for that name.
  */
-function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readonly string[]): (item: Item) => boolean {
+function createFilterPredicate<Item>(
+  filters: ListDefinition<Item, unknown>['filters'],
+  given: readonly string[],
+): (item: Item) => boolean {
   const wanted = new Map<string, string[]>()
   for (const filter of given) {
     const [name = ''] = filter.split('=', 1)
@@ -57,11 +60,11 @@ function chooser<Item>(filters: Listing<Item, unknown>['filters'], given: readon
  * after the key in `after`, which is empty for the first page. Only the remaining items are sorted, so finding one item
  * costs a single scan.
  */
-export function answerList<Item, Answer>(
+export function answerListRequest<Item, Answer>(
   { after, filters: given = [] }: ListInput,
-  { items, keyOf, answerOf, filters }: Listing<Item, Answer>,
+  { items, keyOf, answerOf, filters }: ListDefinition<Item, Answer>,
 ): readonly Answer[] | ListPage<Answer> {
-  const isChosen = chooser(filters, given)
+  const isChosen = createFilterPredicate(filters, given)
   const left: { readonly key: string; readonly item: Item }[] = []
   for (const item of items) {
     if (!isChosen(item)) continue
@@ -82,7 +85,7 @@ export function answerList<Item, Answer>(
 }
 
 /** Answers a list that is short, and has neither filters nor pages. */
-export function wholeList<Answer>({ filters = [] }: ListInput, answers: readonly Answer[]): readonly Answer[] {
+export function answerUnpagedList<Answer>({ filters = [] }: ListInput, answers: readonly Answer[]): readonly Answer[] {
   if (filters.length > 0) throw new ClusterError('USAGE', 'this list has no filters; leave them out')
   return answers
 }

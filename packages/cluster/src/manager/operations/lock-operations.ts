@@ -4,9 +4,9 @@ import { systemRandom } from '@leastwise/tokens/node'
 import type { AutolockAnswer } from '../../contract/answers.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
-import { lockWith, wrapperOf } from '../../storage/lock-wrapper.ts'
-import { unpins } from '../ca/issuing/pinned-key.ts'
-import { type Handler, handle } from './handler.ts'
+import { createLockWrapper, wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
+import { unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
@@ -14,9 +14,9 @@ import type { OperationContext } from './operation-context.ts'
  * the manager does. A caller that sends no key gets one only in the answer. The key's bytes are wiped before any other
  * code runs, so that no copy is made.
  */
-function newLock(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
+function prepareUnlockKey(given: string | undefined): { readonly wrapper: KeyWrapper; readonly unlockKey: string } {
   using key = given === undefined ? createUnlockKey(systemRandom) : parseUnlockKey(given)
-  const wrapper = lockWith(key)
+  const wrapper = createLockWrapper(key)
   wrapper.forget()
   return { wrapper, unlockKey: formatUnlockKey(key) }
 }
@@ -25,9 +25,16 @@ function newLock(given: string | undefined): { readonly wrapper: KeyWrapper; rea
  * The autolock operations. Each key that was stored unprotected, or under a retired unlock key, is replaced and
  * invalidated: the node's key and certificate, the log's data key, and this manager's issuing key.
  */
-export function lockOperations({ engine, keys, store, own, identity, recheck }: OperationContext): readonly Handler[] {
+export function lockOperations({
+  engine,
+  keys,
+  store,
+  own,
+  identity,
+  recheck,
+}: OperationContext): readonly OperationHandler[] {
   const lock = async (given: string | undefined, check: () => void): Promise<AutolockAnswer> => {
-    const { wrapper, unlockKey } = newLock(given)
+    const { wrapper, unlockKey } = prepareUnlockKey(given)
     return await identity.change(async ({ renew, endFormer }) => {
       // An earlier call in the queue may have changed the lock meanwhile.
       check()
@@ -42,7 +49,7 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
         recheck()
         return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
       }
-      const unpinned = unpins(keys)
+      const unpinned = unpinnedAnswerField(keys)
       await own?.expose()
       let oldKeyStays: string | null = null
       await renew(async (next) => {
@@ -52,13 +59,13 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
       oldKeyStays = (await endFormer()) ?? oldKeyStays
       recheck()
       // Tests the unlock key in its text form, as the operator will type it at the next start.
-      const typed = wrapperOf(new TextEncoder().encode(unlockKey))
+      const typed = wrapperFromUnlockKey(new TextEncoder().encode(unlockKey))
       await keys.checkOpens(typed).finally(typed.forget)
       return { autolock: true, unlockKey, ...unpinned, ...(oldKeyStays === null ? {} : { oldKeyStays }) }
     })
   }
   return [
-    handle(
+    defineHandler(
       startAutolock,
       async ({ unlockKey }) =>
         await lock(unlockKey, () => {
@@ -66,7 +73,7 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
             throw new ClusterError('ALREADY_LOCKED', 'autolock is on already; autolock rotate makes a new unlock key')
         }),
     ),
-    handle(rotateAutolock, async ({ unlockKey }) => {
+    defineHandler(rotateAutolock, async ({ unlockKey }) => {
       const before = keys.wrapper()
       return await lock(unlockKey, () => {
         if (!keys.locked()) throw new ClusterError('NOT_LOCKED', 'autolock is off; switch it on first')
@@ -75,7 +82,7 @@ export function lockOperations({ engine, keys, store, own, identity, recheck }: 
           throw new ClusterError('ALREADY_LOCKED', 'another caller has just changed the unlock key')
       })
     }),
-    handle(
+    defineHandler(
       stopAutolock,
       async () =>
         await identity.change(async () => {

@@ -1,17 +1,17 @@
 import type { NodeRecord } from '@leastwise/identity'
 import type { NodeAnswer } from '../../contract/answers.ts'
-import { hasTwoHolders } from '../nodes/two-holders.ts'
+import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { OperationContext } from './operation-context.ts'
 
-type Context = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
+type NodeAnswerContext = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
 
-export function nodeStateOf({ nodeId: self, presence, store }: Context, nodeId: string): NodeAnswer['state'] {
-  if (hasTwoHolders(store.state(), nodeId)) return 'duplicated'
+export function nodeStateOf({ nodeId: self, presence, store }: NodeAnswerContext, nodeId: string): NodeAnswer['state'] {
+  if (hasDuplicatedIdentity(store.state(), nodeId)) return 'duplicated'
   return nodeId === self ? 'ready' : (presence.get(nodeId) ?? 'unknown')
 }
 
 /** Converts a node's record to its description for operators. */
-export function nodeAnswer(context: Context, node: NodeRecord): NodeAnswer {
+export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): NodeAnswer {
   const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
   return {
     id: nodeId,

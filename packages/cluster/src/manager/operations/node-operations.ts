@@ -17,28 +17,28 @@ import {
   renewNode,
 } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { pinKey, unpins } from '../ca/issuing/pinned-key.ts'
-import { rootExposedBy } from '../ca/root/exposed-root.ts'
+import { pinKey, unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
+import { exposedRootCommands } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
-import { hasTwoHolders } from '../nodes/two-holders.ts'
+import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import { evictionCommands } from '../state/eviction-commands.ts'
-import { requestRenewalsBelow } from '../state/withdraw-intermediates.ts'
-import { type Handler, handle } from './handler.ts'
-import { answerList, placeInTime, wholeList } from './lists.ts'
-import { nodeAnswer, nodeStateOf } from './node-answer.ts'
+import { requestRenewalsOfIssuedNodes } from '../state/withdraw-intermediates.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
+import { nodeStateOf, toNodeAnswer } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** Removes a node, and returns its id and the number of connections that were cut. */
-export async function evict(
+export async function removeNodeAndDisconnect(
   { store, now, nodeId: self, presence, recheck, connectionsOf, engine }: OperationContext,
   given: string,
 ): Promise<{ readonly id: string; readonly cutSessions: number }> {
   const { nodeId: id } = findNode(store.state(), given, { presence })
   if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
-  await requestRenewalsBelow(store, id, now())
+  await requestRenewalsOfIssuedNodes(store, id, now())
   const open = connectionsOf(id)
   await store.commit((state) => [
-    ...rootExposedBy(state, id, engine, now()),
+    ...exposedRootCommands(state, id, engine, now()),
     ...evictionCommands(state, id, 'removed by the operator', now()),
   ])
   // The membership watcher may have closed the connections already.
@@ -47,14 +47,14 @@ export async function evict(
   return { id, cutSessions }
 }
 
-export function nodeOperations(context: OperationContext): readonly Handler[] {
+export function nodeOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, nodeId: self, identity, keys, presence } = context
   return [
-    handle(listNodes, (input) =>
-      answerList(input, {
+    defineHandler(listNodes, (input) =>
+      answerListRequest(input, {
         items: nodesIn(store.state().membership),
-        keyOf: ({ admittedAt, nodeId }) => placeInTime(admittedAt, nodeId),
-        answerOf: (node) => nodeAnswer(context, node),
+        keyOf: ({ admittedAt, nodeId }) => timeSortKey(admittedAt, nodeId),
+        answerOf: (node) => toNodeAnswer(context, node),
         filters: {
           id: ({ nodeId }, value) => nodeId.startsWith(value),
           role: { values: ['manager', 'worker'], of: ({ role }) => role },
@@ -64,10 +64,10 @@ export function nodeOperations(context: OperationContext): readonly Handler[] {
         },
       }),
     ),
-    handle(renewNode, async ({ id: given }) => {
+    defineHandler(renewNode, async ({ id: given }) => {
       const { nodeId: id } = findNode(store.state(), given, { presence })
       if (id === self) {
-        const unpinned = unpins(keys)
+        const unpinned = unpinnedAnswerField(keys)
         await identity.renew('new')
         return { id, ...unpinned }
       }
@@ -76,9 +76,12 @@ export function nodeOperations(context: OperationContext): readonly Handler[] {
       ])
       return { id }
     }),
-    handle(pinManagerKey, async () => ({ id: self, key: await identity.change(async () => await pinKey(keys)) })),
-    handle(evictNode, async ({ id }) => await evict(context, id)),
-    handle(readEvictions, () => {
+    defineHandler(pinManagerKey, async () => ({
+      id: self,
+      key: await identity.change(async () => await pinKey(keys)),
+    })),
+    defineHandler(evictNode, async ({ id }) => await removeNodeAndDisconnect(context, id)),
+    defineHandler(readEvictions, () => {
       const { membership, evictions } = store.state()
       const certificates = [...evictionsIn(evictions)].flatMap((eviction) =>
         eviction.kind === 'node'
@@ -90,20 +93,20 @@ export function nodeOperations(context: OperationContext): readonly Handler[] {
         certificates: certificates.sort((a, b) => a.at - b.at || (a.serial < b.serial ? -1 : 1)),
       }
     }),
-    handle(listWaitingNodes, (input) => {
+    defineHandler(listWaitingNodes, (input) => {
       const { membership, recoveries } = store.state()
       const waiting = listRecoveryClaims(recoveries).flatMap(({ nodeId, askedAt, approvedUntil }) => {
         const node = nodeOf(membership, nodeId)
         return node === null ? [] : [{ id: nodeId, role: node.role, notAfter: node.notAfter, askedAt, approvedUntil }]
       })
-      return wholeList(input, waiting)
+      return answerUnpagedList(input, waiting)
     }),
-    handle(approveNode, async ({ id }) => {
+    defineHandler(approveNode, async ({ id }) => {
       const { nodeId } = findNode(store.state(), id, { presence })
       const state = await store.commit((latest) => [
         // Two machines have used this identity. By approving, the operator confirms that one machine is gone. The
         // remaining machine has a valid certificate.
-        hasTwoHolders(latest, nodeId)
+        hasDuplicatedIdentity(latest, nodeId)
           ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
           : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },
       ])

@@ -3,16 +3,16 @@ import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
-import type { Outside } from '../secrets/sources/outside.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
+import type { ExternalSources } from '../secrets/sources/outside.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The dependencies of the operations of an unlocked manager. */
 export interface OperationContext extends Omit<ManagerParts, 'announce' | 'presence'> {
   /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceBoard, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
+  readonly presence: Pick<PresenceTracker, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
   /** The sources of secret values that are stored outside the cluster. */
-  readonly outside: Outside
+  readonly outside: ExternalSources
   /** Reads the output of tasks. */
   readonly logs: Pick<LogBroker, 'read'>
   /** Makes the manager trust the system clock again, without waiting for a correction. */

@@ -20,13 +20,13 @@ import { createId } from '@leastwise/tokens'
 import { issueOperator, listOperators, removeOperator } from '../../contract/operations/operators.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatEvictions } from '../../operator/known-evictions.ts'
-import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
-import { issuerInForce, system } from '../ca/root/root-at-hand.ts'
+import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
+import { openCurrentIssuer, systemCrypto } from '../ca/root/root-at-hand.ts'
 import type { RootSigner } from '../ports/root-signer.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { type Handler, handle } from './handler.ts'
-import { wholeList } from './lists.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
 const MIN_PREFIX_CHARS = 4
@@ -42,7 +42,7 @@ function findOperator({ operators }: ClusterState, given: string): OperatorRecor
   return found
 }
 
-async function issue(
+async function signOperatorRequest(
   founded: FoundedAuthority,
   rootSigner: RootSigner | null,
   csr: Csr,
@@ -55,34 +55,34 @@ async function issue(
     const { signal } = new AbortController()
     return await rootSigner.ca(parseCertificate(certificate)).issueOperator(csr, grant, { now, signal })
   }
-  const authority = await issuerInForce(founded, rootSigner, '; use the socket of the manager on its own machine')
-  return await issueOperatorCertificate(authority, csr, grant, { now, ...system })
+  const authority = await openCurrentIssuer(founded, rootSigner, '; use the socket of the manager on its own machine')
+  return await issueOperatorCertificate(authority, csr, grant, { now, ...systemCrypto })
 }
 
 /** Creates the operations that manage the identities of remote operators. */
-export function operatorOperations({ store, now, rootSigner }: OperationContext): readonly Handler[] {
+export function operatorOperations({ store, now, rootSigner }: OperationContext): readonly OperationHandler[] {
   return [
-    handle(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
+    defineHandler(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
       if (name.length > MAX_OPERATOR_NAME_LENGTH)
         throw new ClusterError('USAGE', `the name has at most ${MAX_OPERATOR_NAME_LENGTH} characters`)
       if (lifetimeMs < 1000 || lifetimeMs > MAX_OPERATOR_LIFETIME_MS)
         throw new ClusterError('USAGE', 'an operator identity is valid for at most a day; give a shorter time')
       const csr = parseCsr(request)
       const state = store.state()
-      const clusterId = parseClusterId(foundedCluster(state).clusterId)
+      const clusterId = parseClusterId(requireFoundedAuthority(state).clusterId)
       // If an operator with this name exists, that operator gets an additional certificate.
       const known = operatorsIn(state.operators).find((each) => each.eviction === null && each.name === name)
       const operatorId = known?.operatorId ?? parseNodeId(createId(systemRandom))
       const grant = { operatorId, clusterId, lifetimeMs }
-      const certificate = await issue(foundedCluster(state), rootSigner, csr, grant, now())
+      const certificate = await signOperatorRequest(requireFoundedAuthority(state), rootSigner, csr, grant, now())
       const { serial, notAfter } = certificate
-      const recorded = { serial, notAfter, fingerprint: fingerprintOf(certificate) }
+      const recorded = { serial, notAfter, fingerprint: certificateFingerprint(certificate) }
       await store.commit(() => [
         { part: 'operators', command: { type: 'prune', now: now() } },
         { part: 'operators', command: { type: 'admit', operatorId, name, now: now() } },
         { part: 'operators', command: { type: 'record-certificate', operatorId, ...recorded } },
       ])
-      const trustBundle = trustBundleOf(foundedCluster(store.state()))
+      const trustBundle = trustBundleOf(requireFoundedAuthority(store.state()))
       return {
         id: operatorId,
         name,
@@ -92,8 +92,8 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
         evictions: formatEvictions(store.state().evictions, clusterId),
       }
     }),
-    handle(listOperators, (input) =>
-      wholeList(
+    defineHandler(listOperators, (input) =>
+      answerUnpagedList(
         input,
         operatorsIn(store.state().operators).map(({ operatorId, name, admittedAt, certificates, eviction }) => ({
           id: operatorId,
@@ -109,7 +109,7 @@ export function operatorOperations({ store, now, rootSigner }: OperationContext)
         })),
       ),
     ),
-    handle(removeOperator, async ({ operator: given }) => {
+    defineHandler(removeOperator, async ({ operator: given }) => {
       let id = ''
       await store.commit((state) => {
         const { operatorId } = findOperator(state, given)

@@ -3,33 +3,33 @@ import type { RadiusStep } from '../../contract/answers.ts'
 import { findBlastRadius } from '../../contract/operations/nodes.ts'
 import { explainSecret } from '../../contract/operations/secrets.ts'
 import { findNode } from '../nodes/find-node.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { receiptsIn } from '../state/parts/receipt-book.ts'
-import { type Handler, handle } from './handler.ts'
-import { evict } from './node-operations.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { listStoredReceipts } from '../state/parts/receipt-book.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { removeNodeAndDisconnect } from './node-operations.ts'
 import type { OperationContext } from './operation-context.ts'
 import { stepsAfterTheft } from './reach/blast-radius.ts'
-import { readersOf } from './reach/explain-secret.ts'
+import { listSecretReaders } from './reach/explain-secret.ts'
 import { findSecret } from './secret-operations.ts'
-import { revoke } from './token-operations.ts'
+import { commitTokenRevocation } from './token-operations.ts'
 
 /** The operations that show which nodes, tasks and operators can access which secrets. */
-export function reachOperations(context: OperationContext): readonly Handler[] {
+export function secretAccessOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, now, outside } = context
   /** Finds a node. An evicted node is also found, as long as the receipts name it. */
   const known = (given: string): string => {
     const state = store.state()
     if (nodeOf(state.membership, given) === null)
-      for (const { nodeId } of receiptsIn(state.receipts)) if (nodeId === given) return given
+      for (const { nodeId } of listStoredReceipts(state.receipts)) if (nodeId === given) return given
     return findNode(state, given).nodeId
   }
   return [
-    handle(explainSecret, ({ secret: given }) => {
+    defineHandler(explainSecret, ({ secret: given }) => {
       const state = store.state()
       const secret = findSecret(state, given)
-      return { name: secret.name, readers: readersOf(state, secret, outside.copiesOf(state, secret.id)) }
+      return { name: secret.name, readers: listSecretReaders(state, secret, outside.copiesOf(state, secret.id)) }
     }),
-    handle(findBlastRadius, async ({ id, change = false }) => {
+    defineHandler(findBlastRadius, async ({ id, change = false }) => {
       const nodeId = known(id)
       const state = store.state()
       const facts = { node: nodeOf(state.membership, nodeId), locked: keys.locked(), now: now() }
@@ -38,10 +38,10 @@ export function reachOperations(context: OperationContext): readonly Handler[] {
       const after: RadiusStep[] = []
       for (const step of steps) {
         // These two steps are done automatically, because they need no decision by an operator.
-        if (step.kind === 'identity') await evict(context, step.id)
-        if (step.kind === 'token') await revoke(context, step.id)
+        if (step.kind === 'identity') await removeNodeAndDisconnect(context, step.id)
+        if (step.kind === 'token') await commitTokenRevocation(context, step.id)
         // The removal of a manager that could read the key of the root starts a rotation.
-        const isRotating = foundedCluster(store.state()).rotation?.policy.isExposed === true
+        const isRotating = requireFoundedAuthority(store.state()).rotation?.policy.isExposed === true
         const isDone = step.kind === 'identity' || step.kind === 'token' || (step.kind === 'root' && isRotating)
         after.push(isDone ? { ...step, done: true } : step)
       }

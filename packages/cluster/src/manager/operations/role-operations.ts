@@ -2,11 +2,11 @@ import { listNodes, type Role } from '@leastwise/identity'
 import type { RoleAnswer } from '../../contract/answers.ts'
 import { demoteNode, promoteNode } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { rootExposedBy } from '../ca/root/exposed-root.ts'
+import { exposedRootCommands } from '../ca/root/exposed-root.ts'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { requestRenewalsBelow, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
-import { type Handler, handle } from './handler.ts'
+import { requestRenewalsOfIssuedNodes, withdrawIntermediates } from '../state/withdraw-intermediates.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /**
@@ -21,14 +21,14 @@ export function roleOperations({
   connectionsOf,
   engine,
   presence,
-}: OperationContext): readonly Handler[] {
+}: OperationContext): readonly OperationHandler[] {
   const change = async (given: string, role: Role): Promise<RoleAnswer> => {
     const { nodeId } = findNode(store.state(), given, { presence })
-    if (role === 'worker') await requestRenewalsBelow(store, nodeId, now())
+    if (role === 'worker') await requestRenewalsOfIssuedNodes(store, nodeId, now())
     const open = connectionsOf(nodeId)
     await store.commit((state) => [
-      ...roleCommands(state, { nodeId, role, self, now: now() }),
-      ...(role === 'worker' ? rootExposedBy(state, nodeId, engine, now()) : []),
+      ...roleChangeCommands(state, { nodeId, role, self, now: now() }),
+      ...(role === 'worker' ? exposedRootCommands(state, nodeId, engine, now()) : []),
     ])
     // The membership watcher may have closed the connections already.
     const cutSessions = Math.max(open, recheck())
@@ -37,12 +37,12 @@ export function roleOperations({
     return { id: nodeId, role, cutSessions }
   }
   return [
-    handle(promoteNode, async ({ id }) => await change(id, 'manager')),
-    handle(demoteNode, async ({ id }) => await change(id, 'worker')),
+    defineHandler(promoteNode, async ({ id }) => await change(id, 'manager')),
+    defineHandler(demoteNode, async ({ id }) => await change(id, 'worker')),
   ]
 }
 
-interface Change {
+interface RoleChange {
   readonly nodeId: string
   readonly role: Role
   readonly self: string
@@ -50,7 +50,7 @@ interface Change {
 }
 
 /** This runs on the newest state. So if two managers demote each other at once, one stays a manager. */
-function roleCommands(state: ClusterState, { nodeId, role, self, now }: Change): readonly ClusterCommand[] {
+function roleChangeCommands(state: ClusterState, { nodeId, role, self, now }: RoleChange): readonly ClusterCommand[] {
   const node = findNode(state, nodeId)
   const managers = listNodes(state.membership).filter((each) => each.role === 'manager')
   if (!managers.some((each) => each.nodeId === self))

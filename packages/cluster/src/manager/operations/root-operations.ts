@@ -2,17 +2,17 @@ import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
 import type { RootAnswer } from '../../contract/answers.ts'
 import { abortRootRotation, awaitRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { ClusterError } from '../../errors.ts'
-import { rotationMembers } from '../ca/root/rotation-driver.ts'
+import { listRotationMembers } from '../ca/root/rotation-driver.ts'
 import { startRotation } from '../ca/root/start-rotation.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { type Handler, handle } from './handler.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** Returns the progress of the root rotation. */
 export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }: OperationContext): RootAnswer {
   const state = store.state()
-  const members = rotationMembers(state, nodeId, presence)
-  const plan = planRotation(foundedCluster(state), { members, load: issuing.load(), now: now() })
+  const members = listRotationMembers(state, nodeId, presence)
+  const plan = planRotation(requireFoundedAuthority(state), { members, load: issuing.load(), now: now() })
   const { phase, affected, converged, remaining, pacePerSecond, etaMs, stragglers, abort } = plan
   // If this manager has a root signer, it can sign for the root even though the key is not in the log.
   const blockers = plan.blockers.filter(({ code }) => rootSigner === null || code !== 'root-key-elsewhere')
@@ -20,12 +20,12 @@ export function rootStatus({ nodeId, store, presence, now, rootSigner, issuing }
 }
 
 /** The operator's commands for the root. The manager's rotation driver does the remaining work. */
-export function rootOperations(context: OperationContext, signal: AbortSignal): readonly Handler[] {
+export function rootOperations(context: OperationContext, signal: AbortSignal): readonly OperationHandler[] {
   const { store, now, rootSigner } = context
   const status = (): RootAnswer => rootStatus(context)
   return [
-    handle(readRoot, status),
-    handle(rotateRoot, async ({ exposed = false, evictAfterMs, tokenOverlapMs, certificates, privateKey }) => {
+    defineHandler(readRoot, status),
+    defineHandler(rotateRoot, async ({ exposed = false, evictAfterMs, tokenOverlapMs, certificates, privateKey }) => {
       if (certificates === undefined && privateKey !== undefined)
         throw new ClusterError('USAGE', 'the key of a root goes with its certificate; give both')
       const ownCa =
@@ -45,12 +45,12 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
       await startRotation(ownCa, policy, { store, rootSigner, now, signal })
       return status()
     }),
-    handle(awaitRootRotation, () => {
-      const { rotation, roots } = foundedCluster(store.state())
+    defineHandler(awaitRootRotation, () => {
+      const { rotation, roots } = requireFoundedAuthority(store.state())
       const oldRoot = rotation === null || rotation.phase === 'finishing' ? null : roots[0].certificate
       return async function* (until) {
         for await (const state of store.watch({ signal: until })) {
-          const { rotation, roots } = foundedCluster(state)
+          const { rotation, roots } = requireFoundedAuthority(state)
           if (rotation !== null && rotation.phase !== 'finishing' && rotation.phase !== 'reverting') continue
           if (roots[0].certificate === oldRoot)
             throw new ClusterError('ROTATION_STOPPED', 'the root rotation was aborted, and the old root stays')
@@ -60,7 +60,7 @@ export function rootOperations(context: OperationContext, signal: AbortSignal): 
         until.throwIfAborted()
       }
     }),
-    handle(abortRootRotation, async () => {
+    defineHandler(abortRootRotation, async () => {
       await store.commit(() => [{ part: 'authority', command: { type: 'abort-rotation', now: now() } }])
       return status()
     }),

@@ -1,17 +1,17 @@
 import { SecretsError, secretVersions } from '@leastwise/secrets'
 import { followRotation, offerValue, switchValue } from '../../contract/operations/secret-rotation.ts'
-import { originOf } from '../../contract/rotation-stage.ts'
+import { findOriginalVersion } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
-import { rotationOf } from '../secrets/secret-holders.ts'
-import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
+import { secretRotationProgress } from '../secrets/secret-holders.ts'
+import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { readersOf } from '../state/parts/grant-book.ts'
+import { activeReadersOf } from '../state/parts/grant-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { type Handler, handle } from './handler.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 import { findSecret } from './secret-operations.ts'
 
-type Catalogue = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
+type CatalogueCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 
 /**
  * The pause between two checks of a rotation, for each task of the secret. Every report of a task triggers a check that
@@ -29,7 +29,9 @@ function checkNotPinned(state: ClusterState, id: string): void {
   const pinning = users.find(({ taskId }) =>
     (findTask(state.tasks, taskId)?.secrets ?? []).some(
       ({ secretId, version }) =>
-        secretId === id && version !== undefined && originOf(versions, version) === originOf(versions, valueVersion),
+        secretId === id &&
+        version !== undefined &&
+        findOriginalVersion(versions, version) === findOriginalVersion(versions, valueVersion),
     ),
   )
   if (pinning === undefined) return
@@ -44,21 +46,21 @@ export function rotationOperations({
   store,
   now,
   sleep,
-}: Pick<OperationContext, 'now' | 'sleep' | 'store'>): readonly Handler[] {
-  const change = async (given: string, plan: (id: string, state: ClusterState) => readonly Catalogue[]) => {
+}: Pick<OperationContext, 'now' | 'sleep' | 'store'>): readonly OperationHandler[] {
+  const change = async (given: string, plan: (id: string, state: ClusterState) => readonly CatalogueCommand[]) => {
     await store.commit((state) =>
       plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),
     )
     return {}
   }
   return [
-    handle(followRotation, ({ secret }) => {
+    defineHandler(followRotation, ({ secret }) => {
       const { id, users } = findSecret(store.state(), secret)
-      const pauseMs = PAUSE_PER_TASK_MS * (users.length + readersOf(store.state().grants, id).length)
+      const pauseMs = PAUSE_PER_TASK_MS * (users.length + activeReadersOf(store.state().grants, id).length)
       return async function* (signal) {
         let said = ''
         for await (const state of store.watch({ signal })) {
-          const rotation = rotationOf(state, id)
+          const rotation = secretRotationProgress(state, id)
           const saying = JSON.stringify(rotation)
           if (saying !== said) yield rotation
           said = saying
@@ -66,12 +68,12 @@ export function rotationOperations({
         }
       }
     }),
-    handle(offerValue, async ({ secret, value, replaced }) => {
+    defineHandler(offerValue, async ({ secret, value, replaced }) => {
       let version = 0
       await change(secret, (id, state) => {
-        checkOwnValue(findSecret(state, id))
+        checkNotFromSource(findSecret(state, id))
         checkNotPinned(state, id)
-        const offered = rotationOf(state, id)
+        const offered = secretRotationProgress(state, id)
         // Two concurrent rotations would each make a different value valid at the source.
         if (offered !== null && offered.version !== replaced)
           throw new ClusterError(
@@ -86,7 +88,7 @@ export function rotationOperations({
       })
       return { version }
     }),
-    handle(
+    defineHandler(
       switchValue,
       async ({ secret, version: valueVersion }) =>
         await change(secret, (id) => [{ type: 'switch', id, valueVersion, now: now() }]),

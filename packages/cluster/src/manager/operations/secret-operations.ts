@@ -26,20 +26,20 @@ import {
 } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
 import { grantCommands, revokeCommands } from '../secrets/change-grants.ts'
-import { createOrKeep } from '../secrets/create-secret.ts'
+import { createOrKeepSecret } from '../secrets/create-secret.ts'
 import { importEnvFile } from '../secrets/import-secrets.ts'
-import { signedReceipts } from '../secrets/receipts-file.ts'
-import { versionHolders } from '../secrets/secret-holders.ts'
-import { checkOwnValue } from '../secrets/sources/sourced-secrets.ts'
+import { signedReceiptLines } from '../secrets/receipts-file.ts'
+import { listVersionHolders } from '../secrets/secret-holders.ts'
+import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { granteesOf } from '../state/parts/grant-book.ts'
-import { receiptsIn } from '../state/parts/receipt-book.ts'
-import { type Handler, handle } from './handler.ts'
-import { answerList, placeInTime } from './lists.ts'
+import { listStoredReceipts } from '../state/parts/receipt-book.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
-const secretAnswer = (state: ClusterState, given: string): SecretAnswer => {
+const toSecretAnswer = (state: ClusterState, given: string): SecretAnswer => {
   const secret = findSecret(state, given)
   const grants = granteesOf(state.grants, secret.id)
   const { id, name, labels, createdAt, updatedAt, valueVersion, sizeBytes, users } = secret
@@ -60,9 +60,9 @@ export function findSecret(state: ClusterState, given: string, target?: string):
   return found
 }
 
-type ValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
+type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
 
-export function secretOperations(context: OperationContext): readonly Handler[] {
+export function secretOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, eraser, conditions, now, keys, presence } = context
   /** Commits the commands for a secret, and returns the secret as it is afterwards. */
   const commit = async (
@@ -75,21 +75,21 @@ export function secretOperations(context: OperationContext): readonly Handler[] 
       id = secret.id
       return plan(current, secret)
     })
-    return secretAnswer(state, id)
+    return toSecretAnswer(state, id)
   }
-  const change = async (given: string, commandFor: (id: string) => ValueCommand): Promise<SecretAnswer> =>
+  const change = async (given: string, commandFor: (id: string) => SecretValueCommand): Promise<SecretAnswer> =>
     await commit(given, (_state, secret) => {
       const command = commandFor(secret.id)
-      if (command.type !== 'retire') checkOwnValue(secret)
+      if (command.type !== 'retire') checkNotFromSource(secret)
       return [{ part: 'secrets', command }]
     })
   return [
-    handle(createSecret, async (secret) => {
-      const { id, keptLimits } = await createOrKeep(context, secret)
-      const answer = secretAnswer(store.state(), id)
+    defineHandler(createSecret, async (secret) => {
+      const { id, keptLimits } = await createOrKeepSecret(context, secret)
+      const answer = toSecretAnswer(store.state(), id)
       return keptLimits ? { ...answer, keptLimits } : answer
     }),
-    handle(updateSecret, async ({ secret: given, value, keep, expiresInMs }) => {
+    defineHandler(updateSecret, async ({ secret: given, value, keep, expiresInMs }) => {
       if (keep !== undefined && keep > MAX_KEPT_VALUES)
         throw new ClusterError('USAGE', `a secret keeps at most ${MAX_KEPT_VALUES} former values`)
       const secret = await change(given, (id) => ({
@@ -104,34 +104,36 @@ export function secretOperations(context: OperationContext): readonly Handler[] 
       if (keep !== undefined) await eraser.eraseSoon()
       return secret
     }),
-    handle(
+    defineHandler(
       rollBackSecret,
       async ({ secret, to }) =>
         await change(secret, (id) => ({ type: 'rollback', id, now: now(), ...(to === undefined ? {} : { to }) })),
     ),
-    handle(retireVersion, async ({ secret: given, version: valueVersion }) => {
+    defineHandler(retireVersion, async ({ secret: given, version: valueVersion }) => {
       const secret = await change(given, (id) => ({ type: 'retire', id, valueVersion, now: now() }))
       await eraser.erase()
       return secret
     }),
-    handle(importSecrets, async (input) => await importEnvFile(context, input)),
-    handle(
+    defineHandler(importSecrets, async (input) => await importEnvFile(context, input)),
+    defineHandler(
       grantSecret,
       async ({ secret: given, ...to }) =>
         await commit(given, (state, secret) => grantCommands(state, secret, to, { presence, at: now() })),
     ),
-    handle(
+    defineHandler(
       revokeSecret,
       async ({ secret: given, ...to }) =>
         await commit(given, (state, { id }) => revokeCommands(state, id, to, { presence })),
     ),
-    handle(readVersions, ({ secret }) => secretVersions(store.state().secrets, findSecret(store.state(), secret).id)),
-    handle(listSecrets, (input) => {
+    defineHandler(readVersions, ({ secret }) =>
+      secretVersions(store.state().secrets, findSecret(store.state(), secret).id),
+    ),
+    defineHandler(listSecrets, (input) => {
       const state = store.state()
-      return answerList(input, {
+      return answerListRequest(input, {
         items: secretsIn(state.secrets),
         keyOf: ({ name }) => name,
-        answerOf: ({ id }) => secretAnswer(state, id),
+        answerOf: ({ id }) => toSecretAnswer(state, id),
         filters: {
           id: ({ id }, value) => id.startsWith(value),
           label: ({ labels }, value) => {
@@ -144,27 +146,27 @@ export function secretOperations(context: OperationContext): readonly Handler[] 
         },
       })
     }),
-    handle(inspectSecret, ({ secret: given, versions = false }) => {
+    defineHandler(inspectSecret, ({ secret: given, versions = false }) => {
       const state = store.state()
       const secret = findSecret(state, given)
-      const answer = secretAnswer(state, secret.id)
+      const answer = toSecretAnswer(state, secret.id)
       if (!versions) return answer
-      return { ...answer, versions: versionHolders(state, secret.id), conditions: conditions.ofSecret(secret) }
+      return { ...answer, versions: listVersionHolders(state, secret.id), conditions: conditions.ofSecret(secret) }
     }),
-    handle(listReceipts, (input) =>
-      answerList(input, {
-        items: receiptsIn(store.state().receipts),
-        keyOf: ({ number }) => placeInTime(number, ''),
+    defineHandler(listReceipts, (input) =>
+      answerListRequest(input, {
+        items: listStoredReceipts(store.state().receipts),
+        keyOf: ({ number }) => timeSortKey(number, ''),
         answerOf: (receipt) => receipt,
         filters: {},
       }),
     ),
-    handle(signReceipts, () => {
+    defineHandler(signReceipts, () => {
       const state = store.state()
-      const { clusterId } = foundedCluster(state)
-      return () => signedReceipts(state.receipts, { clusterId, identity: keys.identity(), now: now() })
+      const { clusterId } = requireFoundedAuthority(state)
+      return () => signedReceiptLines(state.receipts, { clusterId, identity: keys.identity(), now: now() })
     }),
-    handle(removeSecret, async ({ secret: given }) => {
+    defineHandler(removeSecret, async ({ secret: given }) => {
       let id = ''
       await store.commit((state) => {
         id = findSecret(state, given).id

@@ -3,31 +3,36 @@ import type { ClusterSettingsAnswer } from '../../contract/answers.ts'
 import { readSettings, updateSettings } from '../../contract/operations/settings.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { type Handler, handle } from './handler.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
-export function settingsOperations({ store, now }: OperationContext): readonly Handler[] {
+export function settingsOperations({ store, now }: OperationContext): readonly OperationHandler[] {
   const settings = (): ClusterSettingsAnswer => {
     const state = store.state()
-    const { lifetimeMs } = foundedCluster(state)
+    const { lifetimeMs } = requireFoundedAuthority(state)
     const overlong = overlongNodes(state.membership, { lifetimeMs, now: now() }).length
     const { graceMs: recoveryGraceMs } = state.recoveries
     return { nodeCertificateLifetimeMs: lifetimeMs, recoveryGraceMs, overlong, taskHistory: state.tasks.history }
   }
   return [
-    handle(readSettings, settings),
-    handle(updateSettings, async ({ nodeCertificateLifetimeMs: lifetimeMs, recoveryGraceMs: graceMs, taskHistory }) => {
-      if (lifetimeMs === 0) throw new ClusterError('USAGE', 'certificates cannot live for 0 s; choose a longer time')
-      if ((graceMs ?? 0) > MAX_RECOVERY_GRACE_MS)
-        throw new ClusterError('USAGE', 'the recovery grace has at most 7 days; choose a shorter time')
-      const commands: ClusterCommand[] = []
-      if (lifetimeMs !== undefined) commands.push({ part: 'authority', command: { type: 'set-lifetime', lifetimeMs } })
-      if (graceMs !== undefined) commands.push({ part: 'recoveries', command: { type: 'set-recovery-grace', graceMs } })
-      if (taskHistory !== undefined)
-        commands.push({ part: 'tasks', command: { type: 'set-history', limit: taskHistory } })
-      await store.commit(() => commands)
-      return settings()
-    }),
+    defineHandler(readSettings, settings),
+    defineHandler(
+      updateSettings,
+      async ({ nodeCertificateLifetimeMs: lifetimeMs, recoveryGraceMs: graceMs, taskHistory }) => {
+        if (lifetimeMs === 0) throw new ClusterError('USAGE', 'certificates cannot live for 0 s; choose a longer time')
+        if ((graceMs ?? 0) > MAX_RECOVERY_GRACE_MS)
+          throw new ClusterError('USAGE', 'the recovery grace has at most 7 days; choose a shorter time')
+        const commands: ClusterCommand[] = []
+        if (lifetimeMs !== undefined)
+          commands.push({ part: 'authority', command: { type: 'set-lifetime', lifetimeMs } })
+        if (graceMs !== undefined)
+          commands.push({ part: 'recoveries', command: { type: 'set-recovery-grace', graceMs } })
+        if (taskHistory !== undefined)
+          commands.push({ part: 'tasks', command: { type: 'set-history', limit: taskHistory } })
+        await store.commit(() => commands)
+        return settings()
+      },
+    ),
   ]
 }

@@ -2,7 +2,7 @@ import { nodeOf, parseZone } from '@leastwise/identity'
 import { parseService } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { AwaitedTask, ListedTask, TaskAnswer } from '../../contract/answers.ts'
+import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../contract/answers.ts'
 import {
   awaitTask,
   inspectTask,
@@ -15,25 +15,25 @@ import {
 } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
-import { valuesOf } from '../../storage/shared-map.ts'
+import { mapValues } from '../../storage/shared-map.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { parseSourcedReference } from '../secrets/sources/sourced-reference.ts'
-import type { TaskValues } from '../secrets/sources/take-values.ts'
+import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findTask, hasEnded, TASK_STATES, type TaskRecord, type TaskSecret } from '../state/parts/task-list.ts'
+import { findTask, hasTaskEnded, TASK_STATES, type TaskRecord, type TaskSecret } from '../state/parts/task-list.ts'
 import { chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
-import { taskLines } from '../tasks/task-lines.ts'
-import { environmentOf, templatesOf } from '../tasks/task-templates.ts'
-import { taskToItsEnd } from '../tasks/task-to-its-end.ts'
-import { waitForEnd } from '../tasks/wait-for-end.ts'
-import { type Handler, handle, withoutLog } from './handler.ts'
-import { answerList, placeInTime } from './lists.ts'
+import { readTaskLines } from '../tasks/task-lines.ts'
+import { parseTaskEnvironment, parseTaskTemplates } from '../tasks/task-templates.ts'
+import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
+import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
+import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
+import { answerListRequest, timeSortKey } from './lists.ts'
 import { nodeStateOf } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
 import { findSecret } from './secret-operations.ts'
 
-export const taskAnswer = (task: TaskRecord): TaskAnswer => ({
+export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   id: task.id,
   nodeId: task.nodeId,
   command: task.command,
@@ -51,7 +51,7 @@ export const taskAnswer = (task: TaskRecord): TaskAnswer => ({
 })
 
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
-function placeOf({ nodeId, zone }: TaskRequest, presence: OperationContext['presence']) {
+function createNodeChooser({ nodeId, zone }: TaskRequest, presence: OperationContext['presence']) {
   if (nodeId !== undefined && zone !== undefined)
     throw new ClusterError('USAGE', 'name the node of the task or its zone, not both')
   if (nodeId !== undefined)
@@ -60,19 +60,19 @@ function placeOf({ nodeId, zone }: TaskRequest, presence: OperationContext['pres
   return (state: ClusterState): string => chooseNode(state, parsed, presence)
 }
 
-export function taskOperations(context: OperationContext): readonly Handler[] {
+export function taskOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, outside } = context
-  const awaited = (task: TaskRecord): AwaitedTask => {
+  const awaited = (task: TaskRecord): TaskWithNodeState => {
     const nodeState = nodeStateOf(context, task.nodeId)
     // Without the reports of the other managers, the node may be connected to one of them.
     const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || presence.isCurrent())
-    return { ...taskAnswer(task), ...(isAway && !hasEnded(task) ? { nodeState } : {}) }
+    return { ...toTaskAnswer(task), ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
   }
   const listed = (task: TaskRecord): ListedTask => {
     const { host } = presence.seen(task.nodeId)
     return { ...awaited(task), ...(host === null ? {} : { host }) }
   }
-  const run = async (request: TaskRequest): Promise<AwaitedTask> => {
+  const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
     const { command = [], secrets = [], stopGraceMs } = request
     const references = secrets.map(parseSourcedReference)
     const spec = request.spec === undefined ? {} : { spec: JSON.stringify(request.spec) }
@@ -80,11 +80,14 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
     const signal = request.secretSignal === undefined ? {} : { secretSignal: parseSignal(request.secretSignal) }
     const grace = stopGraceMs === undefined ? {} : { stopGraceMs }
     const files = references.map(({ target }) => target)
-    const templates = await templatesOf(request.templates, files, command)
-    const env = await environmentOf(request.env, { secrets: files, templates: Object.keys(templates.templates ?? {}) })
+    const templates = await parseTaskTemplates(request.templates, files, command)
+    const env = await parseTaskEnvironment(request.env, {
+      secrets: files,
+      templates: Object.keys(templates.templates ?? {}),
+    })
     const id = createId(systemRandom)
-    const place = placeOf(request, presence)
-    const plan = (state: ClusterState, own: TaskValues): readonly ClusterCommand[] => {
+    const place = createNodeChooser(request, presence)
+    const plan = (state: ClusterState, own: FetchedTaskSecrets): readonly ClusterCommand[] => {
       const nodeId = place(state)
       const secrets: readonly TaskSecret[] = references.map((asked) => {
         const { source, from: _, ...reference } = asked
@@ -122,25 +125,27 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
     return awaited(task)
   }
   return [
-    handle(runTask, run),
-    handle(runTaskToItsEnd, async (request) => {
+    defineHandler(runTask, run),
+    defineHandler(runTaskToItsEnd, async (request) => {
       const { id } = await run(request)
-      return (signal: AbortSignal) => taskToItsEnd({ store, logs, now, answerOf: awaited }, id, signal)
+      return (signal: AbortSignal) => followTaskUntilEnd({ store, logs, now, answerOf: awaited }, id, signal)
     }),
-    withoutLog(
-      handle(
+    withoutLogCatchUp(
+      defineHandler(
         awaitTask,
         ({ id, lostAfterMs }) =>
           async function* (signal) {
-            const inspect = (): AwaitedTask => awaited(findTaskByPrefix(store.state().tasks, id))
-            yield taskAnswer(await waitForEnd({ store, clock: { now, sleep }, inspect }, { id, lostAfterMs }, signal))
+            const inspect = (): TaskWithNodeState => awaited(findTaskByPrefix(store.state().tasks, id))
+            yield toTaskAnswer(
+              await waitForTaskEnd({ store, clock: { now, sleep }, inspect }, { id, lostAfterMs }, signal),
+            )
           },
       ),
     ),
-    handle(listTasks, (input) =>
-      answerList(input, {
-        items: valuesOf(store.state().tasks.byId),
-        keyOf: ({ createdAt, id }) => placeInTime(createdAt, id),
+    defineHandler(listTasks, (input) =>
+      answerListRequest(input, {
+        items: mapValues(store.state().tasks.byId),
+        keyOf: ({ createdAt, id }) => timeSortKey(createdAt, id),
         answerOf: listed,
         filters: {
           id: ({ id }, value) => id.startsWith(value),
@@ -151,7 +156,7 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
         },
       }),
     ),
-    handle(inspectTask, ({ id }) => {
+    defineHandler(inspectTask, ({ id }) => {
       const { membership, tasks } = store.state()
       const task = findTaskByPrefix(tasks, id)
       const zone = nodeOf(membership, task.nodeId)?.zone
@@ -163,11 +168,11 @@ export function taskOperations(context: OperationContext): readonly Handler[] {
         endedAt,
       }
     }),
-    handle(readOutput, ({ id: given, follow = false }) => {
+    defineHandler(readOutput, ({ id: given, follow = false }) => {
       const { id } = findTaskByPrefix(store.state().tasks, given)
-      return (signal: AbortSignal) => taskLines({ store, logs }, id, { follow, signal })
+      return (signal: AbortSignal) => readTaskLines({ store, logs }, id, { follow, signal })
     }),
-    handle(removeTask, async ({ id: given }) => {
+    defineHandler(removeTask, async ({ id: given }) => {
       let id = ''
       await store.commit((state) => {
         id = findTaskByPrefix(state.tasks, given).id

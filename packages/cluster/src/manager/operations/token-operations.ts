@@ -4,24 +4,27 @@ import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { createToken, listTokens, type NewToken, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
 import { MAX_REMOVE_AFTER_MS, MIN_REMOVE_AFTER_MS } from '../../contract/temporary-nodes.ts'
 import { ClusterError } from '../../errors.ts'
-import { newToken } from '../nodes/tokens.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { type Handler, handle } from './handler.ts'
-import { wholeList } from './lists.ts'
+import { prepareJoinToken } from '../nodes/tokens.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
+import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 
-export async function revoke({ store, now }: Pick<OperationContext, 'now' | 'store'>, id: string): Promise<void> {
+export async function commitTokenRevocation(
+  { store, now }: Pick<OperationContext, 'now' | 'store'>,
+  id: string,
+): Promise<void> {
   await store.commit(() => [{ part: 'tokens', command: { type: 'revoke', id, now: now() } }])
 }
 
-function checkTemporary(role: NewToken['role'], removeAfterMs: number): void {
+function checkTemporaryTokenOptions(role: NewToken['role'], removeAfterMs: number): void {
   if (role === 'manager')
     throw new ClusterError('USAGE', 'only workers can be temporary; leave out the time away for a manager')
   if (removeAfterMs < MIN_REMOVE_AFTER_MS || removeAfterMs > MAX_REMOVE_AFTER_MS)
     throw new ClusterError('USAGE', 'a node is removed after 1 minute to 366 days away; choose a time in this range')
 }
 
-export function tokenOperations(context: OperationContext): readonly Handler[] {
+export function tokenOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now } = context
   const make = async (
     { role, lifetimeMs, uses, zone, removeAfterMs }: NewToken,
@@ -31,11 +34,11 @@ export function tokenOperations(context: OperationContext): readonly Handler[] {
     // A manager controls all zones, so it cannot belong to one zone.
     if (zone !== undefined && role === 'manager')
       throw new ClusterError('USAGE', 'a zone is for workers; leave it out for a manager')
-    if (removeAfterMs !== undefined) checkTemporary(role, removeAfterMs)
+    if (removeAfterMs !== undefined) checkTemporaryTokenOptions(role, removeAfterMs)
     const temporary = removeAfterMs === undefined ? {} : { removeAfterMs }
-    const bundle = new TextEncoder().encode(joinBundlesOf(foundedCluster(store.state()), now())[0])
+    const bundle = new TextEncoder().encode(joinBundlesOf(requireFoundedAuthority(store.state()), now())[0])
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
-    const { order, answer } = newToken(bundle, request, now())
+    const { order, answer } = prepareJoinToken(bundle, request, now())
     const { managers } = await store.commit(() =>
       // The evictions of temporary nodes expire by a trusted time in the log. This call by an operator sets its first
       // value; see `forgetEnded`.
@@ -46,11 +49,11 @@ export function tokenOperations(context: OperationContext): readonly Handler[] {
     return { ...answer, managers: [...managers.values()].map(({ address }) => address) }
   }
   return [
-    handle(createToken, async (token) => await make(token, null)),
-    handle(rotateToken, async (token) => await make(token, token.overlapMs ?? 0)),
-    handle(listTokens, (input) => wholeList(input, tokensIn(store.state().tokens, now()))),
-    handle(revokeToken, async ({ id }) => {
-      await revoke(context, id)
+    defineHandler(createToken, async (token) => await make(token, null)),
+    defineHandler(rotateToken, async (token) => await make(token, token.overlapMs ?? 0)),
+    defineHandler(listTokens, (input) => answerUnpagedList(input, tokensIn(store.state().tokens, now()))),
+    defineHandler(revokeToken, async ({ id }) => {
+      await commitTokenRevocation(context, id)
       return { id }
     }),
   ]

@@ -3,10 +3,10 @@ import type { BackupSource, SealedLog, SnapshotSource } from '@leastwise/raftlog
 import type { LogBroker, SwarmManager } from '@leastwise/swarm'
 import type { Announce } from '../../contract/events.ts'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
-import type { Store } from '../state/store.ts'
-import type { Issuing } from './issuing.ts'
-import type { Replicas } from './replicas.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import type { ClusterStore } from '../state/store.ts'
+import type { CertificateIssuing } from './issuing.ts'
+import type { ReplicaFeatures } from './replicas.ts'
 
 /** A manager that shares the log. */
 export interface LogMember {
@@ -20,18 +20,18 @@ export interface LogMember {
 }
 
 /** The dependencies of the background jobs that only the leader runs. */
-export interface BackgroundWork {
+export interface BackgroundDependencies {
   readonly announce: Announce
-  readonly issuing: Issuing
+  readonly issuing: CertificateIssuing
   readonly now: () => number
-  readonly store: Store
+  readonly store: ClusterStore
 }
 
 /** The dependencies for telling other managers which nodes are connected. */
-export interface PresenceWork {
+export interface PresenceDependencies {
   readonly announce: Announce
-  readonly presence: PresenceBoard
-  readonly store: Store
+  readonly presence: PresenceTracker
+  readonly store: ClusterStore
   /** Is notified when another running process has the identity of this manager. */
   readonly manager: Pick<SwarmManager, 'rival'>
   /** Reads the output of tasks from the nodes that are connected here. */
@@ -39,10 +39,10 @@ export interface PresenceWork {
 }
 
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
-export interface Engine {
+export interface LogEngine {
   readonly kind: 'etcd' | 'file' | 'postgres'
   /** The features of replicas. Absent for a manager with a key file. */
-  readonly replicas?: Replicas
+  readonly replicas?: ReplicaFeatures
   /** The log from which backups are made. It also gives the index of the oldest stored entry. */
   readonly source: BackupSource & Pick<SealedLog, 'firstIndex' | 'snapshotAt'>
   /** How many bytes of an unfinished write were dropped when the log was opened, or null. */
@@ -52,7 +52,7 @@ export interface Engine {
     readonly fail: (error: unknown) => void
     /** Called when no more writes are possible until the next start. Durable data can still be read. */
     readonly onBroken?: (error: Error) => void
-  }) => Promise<Store>
+  }) => Promise<ClusterStore>
   /**
    * Encrypts this manager's keys with another unlock key. Keys that were stored unprotected are replaced. The same
    * write saves `identity`. If the call rejects, the old unlock key stays valid.
@@ -77,8 +77,8 @@ export interface Engine {
    * Tells the other managers which nodes are connected to this one, and receives their lists, until the signal fires.
    * Rejects when another process with the identity of this manager was there first.
    */
-  readonly sharePresence: (work: PresenceWork, options: { readonly signal: AbortSignal }) => Promise<void>
+  readonly sharePresence: (work: PresenceDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
   /** Runs the background jobs that only one manager runs for the cluster, until they are done or the signal aborts. */
-  readonly background: (work: BackgroundWork, options: { readonly signal: AbortSignal }) => Promise<void>
+  readonly background: (work: BackgroundDependencies, options: { readonly signal: AbortSignal }) => Promise<void>
   readonly close: () => Promise<void>
 }

@@ -2,7 +2,7 @@
  * Erases removed secret values from the log, whose older entries still contain them. Each erasure writes the whole
  * state, so erasures have a time budget. One erasure covers all values that were removed before it.
  */
-export interface Eraser {
+export interface SecretEraser {
   /** Erases now, even if the time budget is used up. @throws ClusterError `ERASING_DELAYED` */
   readonly erase: () => Promise<void>
   /**

@@ -1,7 +1,7 @@
 import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwise/identity'
 
 /** Signs pending certificate requests. */
-export interface Issuing {
+export interface CertificateIssuing {
   /** Returns the current signing load. It is used to decide how many nodes are asked to renew. */
   readonly load: () => IssuingLoad
   /**

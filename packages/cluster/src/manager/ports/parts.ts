@@ -1,12 +1,12 @@
 import type { Clock, ClusterId } from '@leastwise/identity'
 import type { Announce } from '../../contract/events.ts'
 import type { ManagerKeys } from '../keys/manager-keys.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
-import type { Store } from '../state/store.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import type { ClusterStore } from '../state/store.ts'
 import type { ConditionBoard } from './condition-board.ts'
-import type { Engine } from './engine.ts'
-import type { Eraser } from './eraser.ts'
-import type { Issuing, OwnIssuer } from './issuing.ts'
+import type { LogEngine } from './engine.ts'
+import type { SecretEraser } from './eraser.ts'
+import type { CertificateIssuing, OwnIssuer } from './issuing.ts'
 import type { OwnIdentity } from './own-identity.ts'
 import type { RootSigner } from './root-signer.ts'
 
@@ -14,19 +14,19 @@ import type { RootSigner } from './root-signer.ts'
 export interface ManagerParts extends Clock {
   readonly nodeId: string
   readonly clusterId: ClusterId
-  readonly store: Store
-  readonly engine: Engine
-  readonly eraser: Eraser
+  readonly store: ClusterStore
+  readonly engine: LogEngine
+  readonly eraser: SecretEraser
   readonly conditions: ConditionBoard
   readonly keys: ManagerKeys
   /** This manager's own certificate. */
   readonly identity: OwnIdentity
-  readonly issuing: Issuing
+  readonly issuing: CertificateIssuing
   /** The intermediate CA of this manager; null if the manager issues only from the root. */
   readonly own: OwnIssuer | null
   /** Signs with the root key if that key is not in the log; otherwise null. */
   readonly rootSigner: RootSigner | null
-  readonly presence: PresenceBoard
+  readonly presence: PresenceTracker
   readonly announce: Announce
   /** Authorizes every open connection again, and returns how many were closed. */
   readonly recheck: () => number

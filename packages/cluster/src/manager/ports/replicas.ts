@@ -1,9 +1,9 @@
 import type { SnapshotSource } from '@leastwise/raftlog'
 import type { LogBroker } from '@leastwise/swarm'
-import type { PresenceBoard } from '../state/presence-board.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The additional parts of an engine whose processes are identical replicas of one manager. */
-export interface Replicas {
+export interface ReplicaFeatures {
   /** Resolves when this replica has first tried to exchange its list of nodes with the others. */
   readonly introduced: Promise<void>
   /**
@@ -15,6 +15,6 @@ export interface Replicas {
   /** Returns a reader of task output that asks the replica to which the node is connected. */
   readonly outputThrough: (
     here: Pick<LogBroker, 'read'>,
-    presence: Pick<PresenceBoard, 'here' | 'managerOf'>,
+    presence: Pick<PresenceTracker, 'here' | 'managerOf'>,
   ) => Pick<LogBroker, 'read'>
 }

@@ -24,7 +24,7 @@ export interface RootSigner {
 export type LocalRootSigner = AsyncDisposable & RootSigner & Required<Pick<RootSigner, 'createSigner' | 'signer'>>
 
 /** The location of the key of the current or next root, when that key is not in the log. */
-export interface KeyOutside {
+export interface ExternalRootKey {
   /** The settings of the external CA; null if there is none. */
   readonly externalCa: ExternalCaSettings | null
   /** The signer for a root key in an HSM or in a file; null if there is none. */

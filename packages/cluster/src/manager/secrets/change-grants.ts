@@ -2,27 +2,28 @@ import { type NodeRecord, parseZone } from '@leastwise/identity'
 import { type SecretSummary, SecretsError } from '@leastwise/secrets'
 import type { Grantee } from '../../contract/grantee.ts'
 import { ClusterError } from '../../errors.ts'
-import { findNode, type Wanted } from '../nodes/find-node.ts'
+import { type FindNodeOptions, findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findGrant, grantFor } from '../state/parts/grant-book.ts'
+import { findGrant, findGrantForNode } from '../state/parts/grant-book.ts'
 import { newestVersion } from './node-readers.ts'
-import { sourcedSecret } from './sources/sourced-secrets.ts'
+import { toSourcedSecret } from './sources/sourced-secrets.ts'
 
 /** The zone or the node, as a request names it. */
-interface Named {
+interface GranteeInput {
   readonly zone?: string
   readonly nodeId?: string
 }
 
-const needsOne = (): ClusterError => new ClusterError('USAGE', 'a grant is for a zone or for a node; name one of them')
+const zoneOrNodeNeededError = (): ClusterError =>
+  new ClusterError('USAGE', 'a grant is for a zone or for a node; name one of them')
 
 /** Returns null if the request names neither a zone nor a node. */
 function findGrantee(
   state: ClusterState,
-  { zone, nodeId }: Named,
-  wanted: Wanted,
+  { zone, nodeId }: GranteeInput,
+  wanted: FindNodeOptions,
 ): { readonly to: Grantee; readonly node: NodeRecord | null } | null {
-  if (zone !== undefined && nodeId !== undefined) throw needsOne()
+  if (zone !== undefined && nodeId !== undefined) throw zoneOrNodeNeededError()
   if (zone !== undefined) return { to: { zone: parseZone(zone) }, node: null }
   if (nodeId === undefined) return null
   const node = findNode(state, nodeId, wanted)
@@ -30,9 +31,9 @@ function findGrantee(
 }
 
 /** Refuses a grant that conflicts with the zone or service restrictions of the secret. */
-function checkLimits(secret: SecretSummary, zone: string | undefined): void {
+function checkGrantRestrictions(secret: SecretSummary, zone: string | undefined): void {
   const { zones, services } = secret
-  if ((sourcedSecret(secret)?.taskId ?? null) !== null)
+  if ((toSourcedSecret(secret)?.taskId ?? null) !== null)
     throw new ClusterError('USAGE', 'this secret was made for one task; create another one from the same source')
   if (services !== undefined)
     throw new SecretsError(
@@ -49,13 +50,13 @@ function checkLimits(secret: SecretSummary, zone: string | undefined): void {
 export function grantCommands(
   state: ClusterState,
   secret: SecretSummary,
-  named: Named,
-  { presence, at }: Required<Pick<Wanted, 'presence'>> & { readonly at: number },
+  named: GranteeInput,
+  { presence, at }: Required<Pick<FindNodeOptions, 'presence'>> & { readonly at: number },
 ): readonly ClusterCommand[] {
   const found = findGrantee(state, named, { presence, role: 'worker' })
-  if (found === null) throw needsOne()
+  if (found === null) throw zoneOrNodeNeededError()
   const { to, node } = found
-  checkLimits(secret, to.zone ?? node?.zone)
+  checkGrantRestrictions(secret, to.zone ?? node?.zone)
   const { id: secretId, name, valueVersion: version } = secret
   if (findGrant(state.grants, secretId, to) !== null) return []
   const receipt = { at, state: 'granted', secretId, secret: name, version, ...to } as const
@@ -68,11 +69,11 @@ export function grantCommands(
 export function revokeCommands(
   state: ClusterState,
   secretId: string,
-  named: Named,
-  wanted: Wanted,
+  named: GranteeInput,
+  wanted: FindNodeOptions,
 ): readonly ClusterCommand[] {
   const { to, node = null } = findGrantee(state, named, wanted) ?? {}
-  const zone = node === null ? undefined : grantFor(state.grants, secretId, node)?.to.zone
+  const zone = node === null ? undefined : findGrantForNode(state.grants, secretId, node)?.to.zone
   // The node still has the secret through its zone. A successful answer would wrongly suggest that it has lost access.
   if (to !== undefined && zone !== undefined)
     throw new ClusterError(

@@ -1,13 +1,13 @@
 import { systemRandom } from '@leastwise/identity/node'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { isChangeDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
+import { isKeyRotationDue, NETWORK_KEY_BYTES } from '../state/parts/network-ring.ts'
 
-const LOOK_EVERY_MS = 60_000
+const CHECK_INTERVAL_MS = 60_000
 
-async function changeKeys({ store, now }: Pick<ManagerParts, 'now' | 'store'>): Promise<void> {
+async function rotateNetworkKeysIfDue({ store, now }: Pick<ManagerParts, 'now' | 'store'>): Promise<void> {
   const { networkKeys, evictions } = store.state()
-  if (!isChangeDue(networkKeys, { evictions: evictions.sequence, now: now() })) return
+  if (!isKeyRotationDue(networkKeys, { evictions: evictions.sequence, now: now() })) return
   const fresh = Array.from({ length: 3 }, () => systemRandom.bytes(NETWORK_KEY_BYTES))
   await store.commit((state) => [
     { part: 'networkKeys', command: { type: 'change', fresh, evictions: state.evictions.sequence, now: now() } },
@@ -19,7 +19,7 @@ async function changeKeys({ store, now }: Pick<ManagerParts, 'now' | 'store'>): 
  *
  * @throws the reason of `signal`.
  */
-export async function keepChangingKeys(
+export async function keepRotatingNetworkKeys(
   {
     store,
     now,
@@ -31,9 +31,9 @@ export async function keepChangingKeys(
 ): Promise<void> {
   for (;;) {
     if (isAsked || store.state().networkKeys !== null)
-      await changeKeys({ store, now }).catch((error: unknown) => {
-        announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+      await rotateNetworkKeysIfDue({ store, now }).catch((error: unknown) => {
+        announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
       })
-    await sleep(LOOK_EVERY_MS, { signal })
+    await sleep(CHECK_INTERVAL_MS, { signal })
   }
 }

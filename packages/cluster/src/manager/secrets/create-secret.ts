@@ -3,16 +3,16 @@ import { parseZone } from '@leastwise/identity'
 import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { Received } from '../../contract/operation.ts'
+import type { HandlerInput } from '../../contract/operation.ts'
 import type { NewSecret } from '../../contract/operations/secrets.ts'
-import { ClusterError, codeOf } from '../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { Outside } from './sources/outside.ts'
-import { labelsFrom, sourcedSecret } from './sources/sourced-secrets.ts'
+import type { ExternalSources } from './sources/outside.ts'
+import { buildSourceLabels, toSourcedSecret } from './sources/sourced-secrets.ts'
 
-interface Parts extends Pick<ManagerParts, 'eraser' | 'now' | 'store'> {
-  readonly outside: Pick<Outside, 'takeForSecret'>
+interface CreateSecretDependencies extends Pick<ManagerParts, 'eraser' | 'now' | 'store'> {
+  readonly outside: Pick<ExternalSources, 'takeForSecret'>
 }
 
 /** The secret that a request has made or found. */
@@ -25,28 +25,28 @@ export interface CreatedSecret {
   readonly keptLimits: boolean
 }
 
-type Request = Received<NewSecret>
+type CreateSecretRequest = HandlerInput<NewSecret>
 
 const NO_VALUE = new Uint8Array(0)
 
 /** Returns a flat list of names. Each given string may hold several names, separated by commas. */
-const namesIn = (given: string | readonly string[] | undefined): readonly string[] | undefined =>
+const splitNameLists = (given: string | readonly string[] | undefined): readonly string[] | undefined =>
   given === undefined ? undefined : String(given).split(',')
 
 /** The zones and services that a request names. */
-export const requestedReach = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
-  reachOf({ zones: namesIn(zone)?.map(parseZone), services: namesIn(service) })
+export const requestedRestrictions = ({ zone, service }: Pick<NewSecret, 'service' | 'zone'>): Reach =>
+  reachOf({ zones: splitNameLists(zone)?.map(parseZone), services: splitNameLists(service) })
 
 /** Returns the secret if it exists exactly as requested. */
-function findSame(
+function findIdenticalSecret(
   { secrets }: ClusterState,
-  { name, value = NO_VALUE, from, labels = {}, replace = false }: Request,
+  { name, value = NO_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
   reach: Reach,
 ): CreatedSecret | null {
   const there = secretByName(secrets, name)
   if (there?.name !== name) return null
-  const { lease = null, failure = null } = sourcedSecret(there) ?? {}
-  const expected = from === undefined ? labels : labelsFrom(labels, { from, lease, failure, taskId: null })
+  const { lease = null, failure = null } = toSourcedSecret(there) ?? {}
+  const expected = from === undefined ? labels : buildSourceLabels(labels, { from, lease, failure, taskId: null })
   const isSame =
     isDeepStrictEqual(reachOf(there), { ...(replace ? reachOf(there) : {}), ...checkReach(reach) }) &&
     isDeepStrictEqual(there.labels, expected) &&
@@ -54,9 +54,9 @@ function findSame(
   return isSame ? { id: there.id, keptLimits: false } : null
 }
 
-async function create(
-  { store, eraser, outside, now }: Parts,
-  { name, value = NO_VALUE, from, labels = {}, replace = false }: Request,
+async function commitNewSecret(
+  { store, eraser, outside, now }: CreateSecretDependencies,
+  { name, value = NO_VALUE, from, labels = {}, replace = false }: CreateSecretRequest,
   given: Reach,
 ): Promise<CreatedSecret> {
   if (from !== undefined && value.length > 0)
@@ -84,16 +84,16 @@ async function create(
 }
 
 /** Creates a secret. With `keepsSame`, a secret that exists exactly as requested stays as it is. */
-export async function createOrKeep(
-  parts: Parts,
-  { keepsSame = false, ...request }: Request & { readonly keepsSame?: boolean },
+export async function createOrKeepSecret(
+  parts: CreateSecretDependencies,
+  { keepsSame = false, ...request }: CreateSecretRequest & { readonly keepsSame?: boolean },
 ): Promise<CreatedSecret> {
-  const reach = requestedReach(request)
-  const find = (): CreatedSecret | null => (keepsSame ? findSame(parts.store.state(), request, reach) : null)
+  const reach = requestedRestrictions(request)
+  const find = (): CreatedSecret | null => (keepsSame ? findIdenticalSecret(parts.store.state(), request, reach) : null)
   try {
-    return find() ?? (await create(parts, request, reach))
+    return find() ?? (await commitNewSecret(parts, request, reach))
   } catch (error) {
-    if (!keepsSame || codeOf(error) !== 'SECRET_EXISTS') throw error
+    if (!keepsSame || errorCodeOf(error) !== 'SECRET_EXISTS') throw error
     // Another program may have just created the same secret, for example if both programs started together.
     await parts.store.upToDate()
     const same = find()

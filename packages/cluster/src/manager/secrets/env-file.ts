@@ -9,18 +9,20 @@ export interface EnvEntry {
   readonly line: number
 }
 
-const QUOTED = ["'", '"', '`'].map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`).join('|')
+const QUOTED_VALUE_PATTERN = ["'", '"', '`']
+  .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
+  .join('|')
 /** Matches an assignment with a quoted value, which may have several lines. Otherwise it matches one line. */
-const STATEMENT = new RegExp(
-  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])[^\S\n]*(?:${QUOTED})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
+const STATEMENT_PATTERN = new RegExp(
+  String.raw`[^\S\n]*(?:export[^\S\n]+)?[\w.-]+(?:[^\S\n]*=|:[^\S\n])[^\S\n]*(?:${QUOTED_VALUE_PATTERN})[^\S\n]*(?:#[^\n]*)?\n|[^\n]*\n`,
   'gy',
 )
 
 /** An error message lists at most this many lines or names. */
-const SOME = 10
+const MAX_LISTED_ITEMS = 10
 
-export const listSome = (all: readonly (number | string)[]): string =>
-  `${all.slice(0, SOME).join(', ')}${all.length > SOME ? ` and ${all.length - SOME} more` : ''}`
+export const formatShortList = (all: readonly (number | string)[]): string =>
+  `${all.slice(0, MAX_LISTED_ITEMS).join(', ')}${all.length > MAX_LISTED_ITEMS ? ` and ${all.length - MAX_LISTED_ITEMS} more` : ''}`
 
 /**
  * Reads an .env file with `dotenv`. Of two variables with the same name, the later one counts. The file is parsed one
@@ -33,7 +35,7 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
   const entries = new Map<string, EnvEntry>()
   const unreadable: number[] = []
   let line = 1
-  for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT)) {
+  for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
     const text = statement.trim()
     if (text !== '' && !text.startsWith('#')) {
       const [found, ...more] = Object.entries(parse(text))
@@ -47,6 +49,6 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
   if (unreadable.length === 0) return [...entries.values()]
   throw new ClusterError(
     'USAGE',
-    `these lines of the .env file are not NAME=VALUE in UTF-8 or UTF-16: ${listSome(unreadable)}; correct them, and put a value of several lines in quotes`,
+    `these lines of the .env file are not NAME=VALUE in UTF-8 or UTF-16: ${formatShortList(unreadable)}; correct them, and put a value of several lines in quotes`,
   )
 }

@@ -1,5 +1,5 @@
-import { ClusterError, codeOf } from '../../errors.ts'
-import type { Eraser } from '../ports/eraser.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
+import type { SecretEraser } from '../ports/eraser.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 
 // Table (erasure of values):
@@ -12,11 +12,14 @@ import type { ManagerParts } from '../ports/parts.ts'
 
 /** Values that are removed within this time share one erasure, unless a caller waits for the erasure. */
 export const ERASE_AFTER_MS = 30_000
-/** Consecutive erasures may take this long in total. After that, they may use only the fraction `SHARE` of the time. */
-const BUDGET_MS = 2_000
-const SHARE = 0.1
+/**
+ * Consecutive erasures may take this long in total. After that, they may use only the fraction `ERASURE_TIME_FRACTION`
+ * of the time.
+ */
+const ERASURE_BUDGET_MS = 2_000
+const ERASURE_TIME_FRACTION = 0.1
 /** The measured duration of an erasure is capped at this value, because the clock may have jumped meanwhile. */
-const LONGEST_MS = 30_000
+const MAX_COUNTED_ERASURE_MS = 30_000
 
 export function createEraser({
   store,
@@ -24,7 +27,7 @@ export function createEraser({
   now,
   sleep,
   announce,
-}: Pick<ManagerParts, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): Eraser {
+}: Pick<ManagerParts, 'announce' | 'engine' | 'now' | 'sleep' | 'store'>): SecretEraser {
   const log = engine.source
   /** The newest removal whose value has been erased from the log. */
   let erased: object | null = null
@@ -32,10 +35,11 @@ export function createEraser({
   // values.
   let hasUnknown = log.firstIndex <= (log.snapshotAt?.index ?? 0n)
   let isOwed = false
-  let budget = { ms: BUDGET_MS, at: now() }
+  let budget = { ms: ERASURE_BUDGET_MS, at: now() }
 
   const isDue = (): boolean => hasUnknown || (store.state().lastDrop ?? erased) !== erased
-  const leftMs = (): number => Math.min(BUDGET_MS, budget.ms + Math.abs(now() - budget.at) * SHARE)
+  const leftMs = (): number =>
+    Math.min(ERASURE_BUDGET_MS, budget.ms + Math.abs(now() - budget.at) * ERASURE_TIME_FRACTION)
   const noteErased = (drop: object | null): void => {
     erased = drop
     hasUnknown = false
@@ -46,14 +50,14 @@ export function createEraser({
     await engine.erase({ snapshot: store.snapshot })
     // If several callers share one erasure, its duration is charged to the budget only once.
     const spentMs = Math.max(0, now() - Math.max(began, budget.at))
-    budget = { ms: leftMs() - Math.min(spentMs, LONGEST_MS), at: now() }
+    budget = { ms: leftMs() - Math.min(spentMs, MAX_COUNTED_ERASURE_MS), at: now() }
     noteErased(lastDrop)
   }
   const erase = async (): Promise<void> => {
     await eraseAll().catch((cause: unknown) => {
       throw new ClusterError(
         'ERASING_DELAYED',
-        `the change is made, but the log still holds the value (${codeOf(cause) ?? 'INTERNAL'}); the manager tries again`,
+        `the change is made, but the log still holds the value (${errorCodeOf(cause) ?? 'INTERNAL'}); the manager tries again`,
         { cause },
       )
     })
@@ -61,7 +65,7 @@ export function createEraser({
   const flush = async (): Promise<void> => {
     if (!isDue()) return
     await eraseAll().catch((error: unknown) => {
-      announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+      announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
     })
   }
   return {

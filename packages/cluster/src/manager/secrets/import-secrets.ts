@@ -13,26 +13,28 @@ import {
 } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { Received } from '../../contract/operation.ts'
+import type { HandlerInput } from '../../contract/operation.ts'
 import type { ImportedSecrets, SecretImport } from '../../contract/operations/secrets.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { requestedReach } from './create-secret.ts'
-import { type EnvEntry, listSome, readEnvFile } from './env-file.ts'
-import { checkOwnValue } from './sources/sourced-secrets.ts'
+import { requestedRestrictions } from './create-secret.ts'
+import { type EnvEntry, formatShortList, readEnvFile } from './env-file.ts'
+import { checkNotFromSource } from './sources/sourced-secrets.ts'
 
 // Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
-const MAX_IMPORTED = 1000
+const MAX_IMPORTED_SECRETS = 1000
 
 /**
  * Matches names that are safe to repeat in an error message. A name in mixed case may be the last line of a Base64
  * value, which looks like `NAME=`.
  */
-const PLAIN_NAME = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
+const PRINTABLE_NAME_PATTERN = /^(?:[A-Z0-9_.-]{1,80}|[a-z0-9_.-]{1,80})$/
 
-const describe = (entries: readonly EnvEntry[]): string =>
-  listSome(entries.map(({ name, line }) => (PLAIN_NAME.test(name) ? `${name} (line ${line})` : `line ${line}`)))
+const describeEntries = (entries: readonly EnvEntry[]): string =>
+  formatShortList(
+    entries.map(({ name, line }) => (PRINTABLE_NAME_PATTERN.test(name) ? `${name} (line ${line})` : `line ${line}`)),
+  )
 
 function hasInvalidName({ name }: EnvEntry): boolean {
   try {
@@ -45,31 +47,31 @@ function hasInvalidName({ name }: EnvEntry): boolean {
 
 /** Refuses the entries that cannot be secrets, and names them. */
 function checkEntries(entries: readonly EnvEntry[]): void {
-  if (entries.length > MAX_IMPORTED)
-    throw new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED} variables; split the file`)
+  if (entries.length > MAX_IMPORTED_SECRETS)
+    throw new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED_SECRETS} variables; split the file`)
   const invalid = entries.filter(hasInvalidName)
   if (invalid.length > 0)
     throw new SecretsError(
       'SECRET_NAME_INVALID',
-      `a secret name has at most 64 characters, with a letter or digit at both ends; rename ${describe(invalid)}`,
+      `a secret name has at most 64 characters, with a letter or digit at both ends; rename ${describeEntries(invalid)}`,
     )
   const unfit = entries.filter(({ value }) => value === '' || Buffer.byteLength(value) > MAX_SECRET_BYTES)
   if (unfit.length > 0)
     throw new SecretsError(
       'SECRET_VALUE_SIZE',
-      `a secret is not empty, and has at most ${MAX_SECRET_BYTES} bytes; correct or remove ${describe(unfit)}`,
+      `a secret is not empty, and has at most ${MAX_SECRET_BYTES} bytes; correct or remove ${describeEntries(unfit)}`,
     )
   const byKey = new Map(entries.map((entry) => [entry.name.toLowerCase(), entry]))
   const twins = entries.filter((entry) => byKey.get(entry.name.toLowerCase()) !== entry)
   if (twins.length > 0)
     throw new SecretsError(
       'SECRET_EXISTS',
-      `two names in the file differ only in upper and lower case; rename ${describe(twins)}`,
+      `two names in the file differ only in upper and lower case; rename ${describeEntries(twins)}`,
     )
 }
 
 /** Returns the command for one variable, or null if the secret has this value already. */
-function commandFor(
+function importCommandFor(
   { secrets }: ClusterState,
   { name, value }: { readonly name: string; readonly value: Uint8Array },
   reach: Reach,
@@ -81,7 +83,7 @@ function commandFor(
     if (!isDeepStrictEqual({ ...reachOf(before), ...reach }, reachOf(before)))
       throw new SecretsError('SECRET_EXISTS', 'the secret exists with other zones or services; remove it first')
     if (secretHasValue(secrets, before.id, value)) return null
-    checkOwnValue(before)
+    checkNotFromSource(before)
     const command = { type: 'update', id: before.id, value, now } as const
     // Each command is tested separately, because an error for the whole commit would not name the secret.
     for (const event of secretCatalogue.decide(secrets, command)) if ('value' in event) event.value?.fill(0)
@@ -96,16 +98,16 @@ function commandFor(
 /** Creates or updates a secret for each variable of an .env file, in one commit. */
 export async function importEnvFile(
   { store, now }: Pick<ManagerParts, 'now' | 'store'>,
-  { content, ...limits }: Received<SecretImport & { readonly content: Uint8Array }>,
+  { content, ...limits }: HandlerInput<SecretImport & { readonly content: Uint8Array }>,
 ): Promise<ImportedSecrets> {
-  const reach = checkReach(requestedReach(limits))
+  const reach = checkReach(requestedRestrictions(limits))
   const entries = await readEnvFile(content)
   checkEntries(entries)
   const values = entries.map(({ name, value }) => ({ name, value: new TextEncoder().encode(value) }))
   let commands: readonly (SecretCatalogueCommand | null)[] = []
   try {
     await store.commit((state) => {
-      commands = values.map((one) => commandFor(state, one, reach, now()))
+      commands = values.map((one) => importCommandFor(state, one, reach, now()))
       return commands.flatMap((command): readonly ClusterCommand[] =>
         command === null ? [] : [{ part: 'secrets', command }],
       )

@@ -1,73 +1,73 @@
 import { type ClusterId, IdentityError, parseClusterId } from '@leastwise/identity'
 import {
-  chainedHash,
+  nextChainHash,
   type Receipt,
   type ReceiptsCheck,
-  type ReceiptsHead,
-  type ReceiptsSeal,
+  type ReceiptsFileHeader,
+  type ReceiptsFileSignature,
 } from '../../contract/receipt.ts'
 import { ClusterError } from '../../errors.ts'
-import { encodePlain } from '../../storage/plain-data.ts'
-import { json } from '../../system/print.ts'
+import { encodePlainData } from '../../storage/plain-data.ts'
+import { toTerminalSafeJson } from '../../system/print.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { managerBehind, signed } from '../keys/signed-statements.ts'
-import { type ReceiptBook, receiptsIn } from '../state/parts/receipt-book.ts'
+import { signStatement, verifySigningManager } from '../keys/signed-statements.ts'
+import { listStoredReceipts, type ReceiptsState } from '../state/parts/receipt-book.ts'
 
-const LABEL = 'leastwise receipts v1'
+const RECEIPTS_SIGNATURE_LABEL = 'leastwise receipts v1'
 
-const statementOf = (
-  { clusterId, first, before }: ReceiptsHead,
-  { signedAt, last, hash }: Pick<ReceiptsSeal, 'hash' | 'last' | 'signedAt'>,
-): Uint8Array => encodePlain([LABEL, { clusterId, first, before, signedAt, last, hash }])
+const encodeSignedFields = (
+  { clusterId, first, before }: ReceiptsFileHeader,
+  { signedAt, last, hash }: Pick<ReceiptsFileSignature, 'hash' | 'last' | 'signedAt'>,
+): Uint8Array => encodePlainData([RECEIPTS_SIGNATURE_LABEL, { clusterId, first, before, signedAt, last, hash }])
 
 /** Yields the lines of a receipts file. The last line holds the manager's signature. */
-export function* signedReceipts(
-  book: ReceiptBook,
+export function* signedReceiptLines(
+  book: ReceiptsState,
   {
     clusterId,
     identity,
     now,
   }: { readonly clusterId: string; readonly identity: ManagerIdentity; readonly now: number },
-): Generator<Receipt | ReceiptsHead | ReceiptsSeal, void, void> {
+): Generator<Receipt | ReceiptsFileHeader | ReceiptsFileSignature, void, void> {
   const head = { clusterId, first: book.first, before: book.before }
   yield head
   let hash = book.before
-  for (const receipt of receiptsIn(book)) {
-    hash = chainedHash(hash, JSON.stringify(receipt))
+  for (const receipt of listStoredReceipts(book)) {
+    hash = nextChainHash(hash, JSON.stringify(receipt))
     yield receipt
   }
   const chain = { signedAt: now, last: book.next - 1, hash }
-  const { signature, chain: certificates } = signed(statementOf(head, chain), identity)
+  const { signature, chain: certificates } = signStatement(encodeSignedFields(head, chain), identity)
   yield { ...chain, signature: Buffer.from(signature).toString('base64'), certificates }
 }
 
-const altered = (what: string): ClusterError =>
+const receiptsAlteredError = (what: string): ClusterError =>
   new ClusterError('RECEIPTS_ALTERED', `${what}; this is not the file that a manager has written`)
 
 /**
  * Parses a line that is exactly as a manager wrote it. Any other spelling of the same data means that it was edited.
  */
-function lineIn(text: string, number: number): Readonly<Record<string, unknown>> {
+function parseReceiptLine(text: string, number: number): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
-    const isAsWritten = JSON.stringify(value) === text || json(value) === text
+    const isAsWritten = JSON.stringify(value) === text || toTerminalSafeJson(value) === text
     if (typeof value === 'object' && value !== null && isAsWritten) return value as Readonly<Record<string, unknown>>
   } catch {
     // The error below covers this case.
   }
-  throw altered(`line ${number} is damaged or was written anew`)
+  throw receiptsAlteredError(`line ${number} is damaged or was written anew`)
 }
 
-const textIn = (line: Readonly<Record<string, unknown>>, name: string): string => {
+const readStringField = (line: Readonly<Record<string, unknown>>, name: string): string => {
   const value = line[name]
   return typeof value === 'string' ? value : ''
 }
 
-function clusterIn(head: Readonly<Record<string, unknown>>): ClusterId {
+function readClusterId(head: Readonly<Record<string, unknown>>): ClusterId {
   try {
-    return parseClusterId(textIn(head, 'clusterId'))
+    return parseClusterId(readStringField(head, 'clusterId'))
   } catch (error) {
-    if (error instanceof IdentityError) throw altered('the first line names no cluster')
+    if (error instanceof IdentityError) throw receiptsAlteredError('the first line names no cluster')
     throw error
   }
 }
@@ -84,15 +84,15 @@ export async function checkReceipts(text: string, trustBundle: string, known?: s
   // Editors and Windows may add a byte order mark and change the line endings.
   const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
   while (lines.at(-1) === '') lines.pop()
-  if (lines.length < 2) throw altered('there are no signed receipts in the file')
-  const [head = {}, ...rest] = lines.map((line, at) => lineIn(line, at + 1))
+  if (lines.length < 2) throw receiptsAlteredError('there are no signed receipts in the file')
+  const [head = {}, ...rest] = lines.map((line, at) => parseReceiptLine(line, at + 1))
   const seal = rest.pop() ?? {}
-  const [clusterId, first, before] = [clusterIn(head), Number(head['first']), textIn(head, 'before')]
+  const [clusterId, first, before] = [readClusterId(head), Number(head['first']), readStringField(head, 'before')]
   let hash = before
   let isKnown = known === undefined || known === before
   for (const [at, receipt] of rest.entries()) {
-    if (receipt['number'] !== first + at) throw altered(`before line ${at + 2} a receipt is missing`)
-    hash = chainedHash(hash, JSON.stringify(receipt))
+    if (receipt['number'] !== first + at) throw receiptsAlteredError(`before line ${at + 2} a receipt is missing`)
+    hash = nextChainHash(hash, JSON.stringify(receipt))
     isKnown ||= known === hash
   }
   if (!isKnown)
@@ -100,18 +100,20 @@ export async function checkReceipts(text: string, trustBundle: string, known?: s
       'RECEIPTS_ALTERED',
       'this history does not go on from the hash that you gave: it was changed, or that one is older than what is kept',
     )
-  const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: textIn(seal, 'hash') }
+  const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: readStringField(seal, 'hash') }
   if (chain.hash !== hash || chain.last !== first + rest.length - 1)
-    throw altered('a receipt was changed or is missing, or the end of the file')
-  const statement = Number.isSafeInteger(chain.signedAt) ? statementOf({ clusterId, first, before }, chain) : null
+    throw receiptsAlteredError('a receipt was changed or is missing, or the end of the file')
+  const statement = Number.isSafeInteger(chain.signedAt)
+    ? encodeSignedFields({ clusterId, first, before }, chain)
+    : null
   const manager =
     statement === null
       ? null
-      : await managerBehind(
+      : await verifySigningManager(
           {
             statement,
-            signature: Buffer.from(textIn(seal, 'signature'), 'base64'),
-            chain: textIn(seal, 'certificates'),
+            signature: Buffer.from(readStringField(seal, 'signature'), 'base64'),
+            chain: readStringField(seal, 'certificates'),
           },
           { trustBundle, clusterId, now: chain.signedAt },
         )

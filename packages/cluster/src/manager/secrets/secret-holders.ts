@@ -1,15 +1,20 @@
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
 import type { VersionHolders } from '../../contract/answers.ts'
-import { type AwaitedReader, originOf, type SecretRotation, stageOf } from '../../contract/rotation-stage.ts'
-import { lookUp } from '../../storage/shared-map.ts'
+import {
+  findOriginalVersion,
+  findRotationStage,
+  type SecretRotation,
+  type TaskAwaitedByRotation,
+} from '../../contract/rotation-stage.ts'
+import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { readersOf } from '../state/parts/grant-book.ts'
-import { type HeldVersion, holdingOf, type Refusal } from '../state/parts/holdings.ts'
-import { keyOf } from '../state/parts/receipt-book.ts'
+import { activeReadersOf } from '../state/parts/grant-book.ts'
+import { type HeldVersion, heldSecretStateOf, type Refusal } from '../state/parts/holdings.ts'
+import { heldSecretKey } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { usesOf } from './secret-uses.ts'
+import { findSecretUses } from './secret-uses.ts'
 
-interface User {
+interface TaskUsingSecret {
   /** The id of the node, if the node reads the secret without a task. */
   readonly taskId: string
   readonly nodeId: string
@@ -21,8 +26,8 @@ interface User {
   readonly refusals: readonly Refusal[]
 }
 
-const hasIn =
-  (held: readonly HeldVersion[]): User['has'] =>
+const createVersionLookup =
+  (held: readonly HeldVersion[]): TaskUsingSecret['has'] =>
   (version) => {
     const ones = held.filter((one) => one.version === version)
     return ones.length === 0 ? null : ones.some(({ takenAt }) => takenAt !== undefined) ? 'taken' : 'held'
@@ -32,49 +37,51 @@ const hasIn =
  * Returns the tasks and nodes that use a secret now. A node that has a grant but has not asked for the secret is not
  * included.
  */
-function usersOf({ secrets, receipts, grants }: ClusterState, id: string): readonly User[] {
-  const nodes = readersOf(grants, id).map(
-    ({ nodeId, holding }): User => ({
+function listTasksUsingSecret({ secrets, receipts, grants }: ClusterState, id: string): readonly TaskUsingSecret[] {
+  const nodes = activeReadersOf(grants, id).map(
+    ({ nodeId, holding }): TaskUsingSecret => ({
       taskId: nodeId,
       nodeId,
       isNode: true,
       pins: [],
       follows: true,
       refusals: [],
-      has: hasIn(holding.held),
+      has: createVersionLookup(holding.held),
     }),
   )
   const tasks = (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
     const references = grantOf(secrets, taskId)?.references.filter(({ secretId }) => secretId === id) ?? []
-    const task = lookUp(receipts.tasks, taskId)
-    const held = [false, true].flatMap((pinned) => holdingOf(task, keyOf(id, pinned)).held)
+    const task = lookUpEntry(receipts.tasks, taskId)
+    const held = [false, true].flatMap((pinned) => heldSecretStateOf(task, heldSecretKey(id, pinned)).held)
     return {
       taskId,
       nodeId,
       pins: references.flatMap(({ version }) => version ?? []),
       follows: references.some(({ version }) => version === undefined),
-      refusals: holdingOf(task, keyOf(id, false)).refusals ?? [],
-      has: hasIn(held),
+      refusals: heldSecretStateOf(task, heldSecretKey(id, false)).refusals ?? [],
+      has: createVersionLookup(held),
     }
   })
   return [...tasks, ...nodes]
 }
 
-const VALID: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
+const VALID_VERSION_STATES: ReadonlySet<SecretVersion['state']> = new Set(['current', 'next', 'previous'])
 
 /**
  * Lists the versions of a secret, the newest first. Each version lists the tasks that should have it, that have it, and
  * that use it.
  */
-export function versionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
-  const users = usersOf(state, id)
+export function listVersionHolders(state: ClusterState, id: string): readonly VersionHolders[] {
+  const users = listTasksUsingSecret(state, id)
   return secretVersions(state.secrets, id).map((version) => {
     const { valueVersion } = version
-    const idsOf = (isMeant: (user: User) => boolean): readonly string[] =>
+    const idsOf = (isMeant: (user: TaskUsingSecret) => boolean): readonly string[] =>
       users.filter(isMeant).map(({ taskId }) => taskId)
     return {
       ...version,
-      granted: idsOf(({ pins, follows }) => pins.includes(valueVersion) || (follows && VALID.has(version.state))),
+      granted: idsOf(
+        ({ pins, follows }) => pins.includes(valueVersion) || (follows && VALID_VERSION_STATES.has(version.state)),
+      ),
       held: idsOf(({ has }) => has(valueVersion) !== null),
       taken: idsOf(({ has }) => has(valueVersion) === 'taken'),
     }
@@ -85,24 +92,24 @@ export function versionHolders(state: ClusterState, id: string): readonly Versio
  * Returns the progress of a secret's rotation; null if it is not being rotated. It is derived from the versions and
  * from the reports of nodes, so any manager can continue a rotation.
  */
-export function rotationOf(state: ClusterState, id: string): SecretRotation | null {
+export function secretRotationProgress(state: ClusterState, id: string): SecretRotation | null {
   const versions = secretVersions(state.secrets, id)
-  const stage = stageOf(versions)
+  const stage = findRotationStage(versions)
   if (stage === null) return null
   const { step, version } = stage
-  const origin = originOf(versions, version)
+  const origin = findOriginalVersion(versions, version)
   const sameValue = versions.flatMap(({ valueVersion }) =>
-    originOf(versions, valueVersion) === origin ? valueVersion : [],
+    findOriginalVersion(versions, valueVersion) === origin ? valueVersion : [],
   )
-  const waitsFor = usersOf(state, id).flatMap(
-    ({ taskId, nodeId, isNode, follows, has, refusals }): readonly AwaitedReader[] => {
+  const waitsFor = listTasksUsingSecret(state, id).flatMap(
+    ({ taskId, nodeId, isNode, follows, has, refusals }): readonly TaskAwaitedByRotation[] => {
       if (!follows) return []
       const waiting = { taskId, nodeId, hasIt: false, ...(isNode === undefined ? {} : { isNode }) }
       const refusal = refusals.find((one) => one.version === version)
       if (refusal !== undefined) return [{ ...waiting, refused: refusal.reason }]
       if (has(version) === null) return [waiting]
       if (step === 'offered' || has(version) === 'taken') return []
-      if (usesOf(findTask(state.tasks, taskId), id).variables.length === 0) return [{ ...waiting, hasIt: true }]
+      if (findSecretUses(findTask(state.tasks, taskId), id).variables.length === 0) return [{ ...waiting, hasIt: true }]
       // If a rotation is undone, an environment variable from before the rotation already has the right value.
       return sameValue.some((one) => has(one) === 'taken') ? [] : [{ ...waiting, inVariable: true }]
     },

@@ -8,7 +8,7 @@ export interface SecretUses {
   readonly variables: readonly string[]
 }
 
-export function usesOf(task: TaskRecord | null, secretId: string): SecretUses {
+export function findSecretUses(task: TaskRecord | null, secretId: string): SecretUses {
   const files = task?.secrets.flatMap((one) => (one.secretId === secretId ? one.target : [])) ?? []
   const namesIn = (all: Readonly<Record<string, Template>> = {}): readonly string[] =>
     Object.entries(all).flatMap(([name, template]) =>

@@ -1,14 +1,17 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { SecretReport } from '@leastwise/swarm'
-import { ALL_SECRETS } from '../../contract/labels.ts'
-import { lookUp } from '../../storage/shared-map.ts'
+import { ALL_SECRETS_ID } from '../../contract/labels.ts'
+import { lookUpEntry } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { keyOf, type Reported } from '../state/parts/receipt-book.ts'
+import { heldSecretKey, type ReportReceiptCommand } from '../state/parts/receipt-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { readerReportCommands } from './node-readers.ts'
 
 /** Parses the id of a secret in an assignment. Returns null if the id cannot belong to this task. */
-function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 'secretId'> | null {
+function parseAssignedSecretId(
+  taskId: string,
+  assigned: string,
+): Pick<ReportReceiptCommand, 'pinned' | 'secretId'> | null {
   const [secretId = '', own, ...more] = assigned.split('.')
   return more.length > 0 || (own ?? taskId) !== taskId ? null : { secretId, pinned: own !== undefined }
 }
@@ -17,28 +20,31 @@ function partsOf(taskId: string, assigned: string): Pick<Reported, 'pinned' | 's
  * Returns the name of a secret that a task of this node has, or had when the task was removed. Returns null for any
  * other secret.
  */
-function nameOf(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
+function findSecretNameOfTask(state: ClusterState, taskId: string, secretId: string, nodeId: string): string | null {
   const task = findTask(state.tasks, taskId)
   if (task !== null)
     return task.nodeId === nodeId ? (task.secrets.find((one) => one.secretId === secretId)?.name ?? null) : null
-  return lookUp(state.receipts.tasks, taskId)?.nodeId === nodeId
+  return lookUpEntry(state.receipts.tasks, taskId)?.nodeId === nodeId
     ? (inspectSecret(state.secrets, secretId)?.name ?? '')
     : null
 }
 
 /** Replaces each report about all secrets of a task by one report for each version that the task holds. */
-export const singleReports = ({ receipts }: ClusterState, reports: readonly SecretReport[]): readonly SecretReport[] =>
+export const expandAllSecretsReports = (
+  { receipts }: ClusterState,
+  reports: readonly SecretReport[],
+): readonly SecretReport[] =>
   reports.flatMap((report) => {
-    if (report.secretId !== ALL_SECRETS || report.state !== 'wiped') return [report]
-    return Object.entries(lookUp(receipts.tasks, report.taskId)?.secrets ?? {}).flatMap(([key, { held }]) => {
+    if (report.secretId !== ALL_SECRETS_ID || report.state !== 'wiped') return [report]
+    return Object.entries(lookUpEntry(receipts.tasks, report.taskId)?.secrets ?? {}).flatMap(([key, { held }]) => {
       const [id = ''] = key.split('.')
-      const secretId = key === keyOf(id, true) ? `${id}.${report.taskId}` : id
+      const secretId = key === heldSecretKey(id, true) ? `${id}.${report.taskId}` : id
       return held.map(({ version }) => ({ ...report, secretId, version }))
     })
   })
 
 /** Returns the commands for a node's reports about its own tasks and readers. Other reports are ignored. */
-export function reportCommands(
+export function secretReportCommands(
   state: ClusterState,
   nodeId: string,
   reports: readonly SecretReport[],
@@ -46,8 +52,8 @@ export function reportCommands(
 ): readonly ClusterCommand[] {
   const ofTasks = reports.flatMap(
     ({ taskId, secretId: assigned, at: nodeAt, ...report }): readonly ClusterCommand[] => {
-      const parts = partsOf(taskId, assigned)
-      const secret = parts === null ? null : nameOf(state, taskId, parts.secretId, nodeId)
+      const parts = parseAssignedSecretId(taskId, assigned)
+      const secret = parts === null ? null : findSecretNameOfTask(state, taskId, parts.secretId, nodeId)
       if (parts === null || secret === null) return []
       const newest = secretVersions(state.secrets, parts.secretId)[0]?.valueVersion ?? null
       if (newest !== null && report.version > newest) return []

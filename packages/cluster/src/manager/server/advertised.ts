@@ -4,7 +4,7 @@ import { ClusterError } from '../../errors.ts'
 import { type Address, formatAddress, parseHostAndPort } from '../../system/address.ts'
 
 /** The addresses at which nodes reach a manager. */
-export interface Advertised {
+export interface AdvertisedAddresses {
   /**
    * The address for nodes that are connected to this manager. If it names all interfaces, each node gets the address
    * through which it connected.
@@ -14,14 +14,15 @@ export interface Advertised {
   readonly elsewhere: string
 }
 
-const isEverywhere = (host: string): boolean => classifyAddress(host) === 'unspecified'
+const isWildcardHost = (host: string): boolean => classifyAddress(host) === 'unspecified'
 
 /**
  * Parses the address that a manager should advertise. Nodes store this address, so they must be able to connect to it.
  */
-export function parseAdvertised(text: string): Address {
+export function parseAdvertisedAddress(text: string): Address {
   const address = parseHostAndPort(text)
-  if (address.port !== 0 && !isEverywhere(address.host) && classifyAddress(address.host) !== 'multicast') return address
+  if (address.port !== 0 && !isWildcardHost(address.host) && classifyAddress(address.host) !== 'multicast')
+    return address
   throw new ClusterError(
     'ADDRESS_INVALID',
     `no node can dial the advertised address ${formatAddress(address)}; give the host and port by which nodes reach this manager, or leave the option out`,
@@ -29,7 +30,7 @@ export function parseAdvertised(text: string): Address {
 }
 
 /** Returns the first address of this machine that other machines can connect to, or loopback if there is no network. */
-function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
+function findReachableHost(interfaces: ReturnType<typeof networkInterfaces>): string {
   const reachable = Object.values(interfaces)
     .flatMap((addresses) => addresses ?? [])
     .filter(({ address, internal }) => !internal && classifyAddress(address) !== 'link-local')
@@ -38,8 +39,15 @@ function ownHost(interfaces: ReturnType<typeof networkInterfaces>): string {
 }
 
 /** Returns the addresses that a manager advertises. Nodes cannot connect to the wildcard address or to port 0. */
-export function advertisedAt(wanted: Address, boundPort: number, interfaces = networkInterfaces()): Advertised {
+export function chooseAdvertisedAddresses(
+  wanted: Address,
+  boundPort: number,
+  interfaces = networkInterfaces(),
+): AdvertisedAddresses {
   const port = wanted.port === 0 ? boundPort : wanted.port
   const here = formatAddress({ host: wanted.host, port })
-  return { here, elsewhere: isEverywhere(wanted.host) ? formatAddress({ host: ownHost(interfaces), port }) : here }
+  return {
+    here,
+    elsewhere: isWildcardHost(wanted.host) ? formatAddress({ host: findReachableHost(interfaces), port }) : here,
+  }
 }

@@ -11,7 +11,7 @@ import {
 import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
 import {
   ENV_LABEL,
-  REACH_LABEL,
+  RESTRICTIONS_LABEL,
   SIGNAL_LABEL,
   SPEC_LABEL,
   TEMPLATES_LABEL,
@@ -19,29 +19,29 @@ import {
 } from '../../contract/labels.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import type { Follower } from '../../storage/follow.ts'
-import { differencesOf, emptySharedMap, lookUp, type SharedMap } from '../../storage/shared-map.ts'
+import { diffMaps, emptySharedMap, lookUpEntry, type SharedMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { readersOf } from '../state/parts/grant-book.ts'
-import { byAge, hasEnded, type TaskRecord, tasksOn } from '../state/parts/task-list.ts'
-import type { Store } from '../state/store.ts'
-import { ReaderValues } from './reader-assignments.ts'
+import { activeReadersOf } from '../state/parts/grant-book.ts'
+import { compareByAge, hasTaskEnded, type TaskRecord, tasksOnNode } from '../state/parts/task-list.ts'
+import type { ClusterStore } from '../state/store.ts'
+import { SentReaderValues } from './reader-assignments.ts'
 
-const isLiving = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasEnded(task)
+const isActiveTask = (task: TaskRecord | null): task is TaskRecord => task !== null && !hasTaskEnded(task)
 
 /**
  * Returns the active tasks that were removed and added, the oldest first. A status report does not count as a change.
  */
-function changesBetween(before: SharedMap<TaskRecord>, after: SharedMap<TaskRecord>) {
+function diffActiveTasks(before: SharedMap<TaskRecord>, after: SharedMap<TaskRecord>) {
   const gone: TaskRecord[] = []
   const come: TaskRecord[] = []
-  for (const one of differencesOf(before, after)) {
+  for (const one of diffMaps(before, after)) {
     // After a status report, the task has the same `secrets` array. A different array means that a new task reuses the
     // id of a removed task.
-    if (one.before?.secrets === one.after?.secrets && isLiving(one.before) && isLiving(one.after)) continue
-    if (isLiving(one.before)) gone.push(one.before)
-    if (isLiving(one.after)) come.push(one.after)
+    if (one.before?.secrets === one.after?.secrets && isActiveTask(one.before) && isActiveTask(one.after)) continue
+    if (isActiveTask(one.before)) gone.push(one.before)
+    if (isActiveTask(one.after)) come.push(one.after)
   }
-  return { gone: gone.sort(byAge), come: come.sort(byAge) }
+  return { gone: gone.sort(compareByAge), come: come.sort(compareByAge) }
 }
 
 /**
@@ -54,7 +54,7 @@ const secretIdsOf = (tasks: readonly TaskRecord[]): readonly string[] =>
   ])
 
 /** The ids under which the second valid value of a secret is sent during a rotation. */
-const otherIdsOf = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
+const rotationValueIds = (id: string): readonly string[] => [`${id}.next`, `${id}.previous`]
 
 /** Tracks the secrets that a node has: the version of each, and the number of the node's tasks that need it. */
 class HeldSecrets {
@@ -82,7 +82,7 @@ class HeldSecrets {
       const one = this.#held.get(id)
       if (one === undefined) return []
       one.users -= 1
-      return one.users <= 0 ? [id, ...otherIdsOf(id)].flatMap(this.#drop) : []
+      return one.users <= 0 ? [id, ...rotationValueIds(id)].flatMap(this.#drop) : []
     })
   }
   /**
@@ -91,25 +91,25 @@ class HeldSecrets {
    */
   withdraw(ids: readonly string[], granted: readonly AssignedSecret[]): readonly string[] {
     return ids
-      .flatMap(otherIdsOf)
+      .flatMap(rotationValueIds)
       .filter((id) => !granted.some((secret) => secret.id === id))
       .flatMap(this.#drop)
   }
 }
 
-const isPlain = ([, template]: readonly [string, Template]): boolean => filesOf(template).length === 0
+const isTemplateWithoutSecrets = ([, template]: readonly [string, Template]): boolean => filesOf(template).length === 0
 
 /** Returns the restrictions on the task's secrets, so that its node can enforce them, too. */
-const reachesIn = (secrets: Secrets, task: TaskRecord): readonly Reach[] =>
+const secretRestrictionsOfTask = (secrets: SecretsState, task: TaskRecord): readonly Reach[] =>
   task.secrets.flatMap(({ secretId }) => {
     const reach = reachOf(inspectSecret(secrets, secretId) ?? {})
     return Object.keys(reach).length === 0 ? [] : [reach]
   })
 
-function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
+function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
   const { id, nodeId, command, spec, service = '', secrets, secretSignal, state, templates, env = {} } = task
   const variables = Object.entries(env)
-  const withSecrets = variables.filter((one) => !isPlain(one))
+  const withSecrets = variables.filter((one) => !isTemplateWithoutSecrets(one))
   return {
     id,
     nodeId,
@@ -120,7 +120,7 @@ function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
       image: '',
       labels: {
         ...(spec === undefined ? {} : { [SPEC_LABEL]: spec }),
-        ...(reaches.length === 0 ? {} : { [REACH_LABEL]: JSON.stringify(reaches) }),
+        ...(reaches.length === 0 ? {} : { [RESTRICTIONS_LABEL]: JSON.stringify(reaches) }),
         ...(secretSignal === undefined ? {} : { [SIGNAL_LABEL]: secretSignal }),
         ...(templates === undefined ? {} : { [TEMPLATES_LABEL]: JSON.stringify(templates) }),
         ...(withSecrets.length === 0 ? {} : { [ENV_LABEL]: JSON.stringify(Object.fromEntries(withSecrets)) }),
@@ -128,7 +128,7 @@ function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
       command,
       args: [],
       hostname: '',
-      env: variables.filter(isPlain).map(([name, value]) => `${name}=${value.map(String).join('')}`),
+      env: variables.filter(isTemplateWithoutSecrets).map(([name, value]) => `${name}=${value.map(String).join('')}`),
       dir: '',
       user: '',
       stopGraceMs: task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS,
@@ -147,7 +147,7 @@ function wireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
   }
 }
 
-const wireSecret = ({ id, name, value, valueVersion = 1 }: AssignedSecret): AssignedItem => ({
+const toWireSecret = ({ id, name, value, valueVersion = 1 }: AssignedSecret): AssignedItem => ({
   kind: 'secret',
   secret: {
     id,
@@ -157,49 +157,49 @@ const wireSecret = ({ id, name, value, valueVersion = 1 }: AssignedSecret): Assi
   },
 })
 
-const put = (item: AssignedItem): AssignmentChange => ({ action: 'update', item })
-const drop = (kind: 'secret' | 'task', id: string): AssignmentChange => ({
+const toUpdateChange = (item: AssignedItem): AssignmentChange => ({ action: 'update', item })
+const toRemoveChange = (kind: 'secret' | 'task', id: string): AssignmentChange => ({
   action: 'remove',
   item: { kind, id },
 })
 
-type Secrets = ClusterState['secrets']
+type SecretsState = ClusterState['secrets']
 
 /** The secrets that have a new value, and for each node the tasks that use one of them. */
-interface NewValues {
+interface ChangedSecrets {
   readonly secretIds: readonly string[]
   readonly taskIds: ReadonlyMap<string, ReadonlySet<string>>
 }
 
-const NO_VALUES: NewValues = { secretIds: [], taskIds: new Map() }
+const NO_CHANGED_SECRETS: ChangedSecrets = { secretIds: [], taskIds: new Map() }
 
 /**
  * A cache whose key is the later state. It refers to the earlier state only weakly. Otherwise a chain of old states and
  * their secret values would stay in memory.
  */
-const latest = new WeakMap<Secrets, NewValues & { readonly before: WeakRef<Secrets> }>()
+const changedSecretsCache = new WeakMap<SecretsState, ChangedSecrets & { readonly before: WeakRef<SecretsState> }>()
 
 /** The watchers of all nodes compare the same two states, so the result is computed once and cached. */
-function newValues(before: Secrets, after: Secrets): NewValues {
-  if (before === after) return NO_VALUES
-  const known = latest.get(after)
+function findChangedSecrets(before: SecretsState, after: SecretsState): ChangedSecrets {
+  if (before === after) return NO_CHANGED_SECRETS
+  const known = changedSecretsCache.get(after)
   if (known?.before.deref() === before) return known
   const secretIds = changedSecrets(before, after)
   const taskIds = new Map<string, Set<string>>()
   for (const { nodeId, taskId } of secretIds.flatMap((id) => inspectSecret(after, id)?.users ?? []))
     taskIds.set(nodeId, (taskIds.get(nodeId) ?? new Set()).add(taskId))
   const found = { before: new WeakRef(before), secretIds, taskIds }
-  latest.set(after, found)
+  changedSecretsCache.set(after, found)
   return found
 }
 
 /** Returns the nodes whose tasks or readers differ, or use a secret with a new value. */
-const concerned = (before: ClusterState, after: ClusterState): readonly string[] => [
-  ...[...differencesOf(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
-  ...[...differencesOf(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
-  ...newValues(before.secrets, after.secrets).taskIds.keys(),
-  ...newValues(before.secrets, after.secrets).secretIds.flatMap((id) =>
-    readersOf(after.grants, id).map(({ nodeId }) => nodeId),
+const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly string[] => [
+  ...[...diffMaps(before.tasks.byNode, after.tasks.byNode)].map(({ key }) => key),
+  ...[...diffMaps(before.grants.readersByNode, after.grants.readersByNode)].map(({ key }) => key),
+  ...findChangedSecrets(before.secrets, after.secrets).taskIds.keys(),
+  ...findChangedSecrets(before.secrets, after.secrets).secretIds.flatMap((id) =>
+    activeReadersOf(after.grants, id).map(({ nodeId }) => nodeId),
   ),
 ]
 
@@ -207,7 +207,7 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
   readonly #held = new HeldSecrets()
-  readonly #read = new ReaderValues()
+  readonly #read = new SentReaderValues()
   #tasks: SharedMap<TaskRecord> = emptySharedMap()
   #number = 0
 
@@ -215,27 +215,29 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     this.name = nodeId
   }
   look(state: ClusterState, before: ClusterState | null): AssignmentSet | null {
-    const tasks = tasksOn(state.tasks, this.name)
+    const tasks = tasksOnNode(state.tasks, this.name)
     // A task is granted its secrets when it is created, and loses them when it ends or is removed. So a node with the
     // same tasks has the same secrets, except for new values.
-    const { secretIds, taskIds } = newValues((before ?? state).secrets, state.secrets)
+    const { secretIds, taskIds } = findChangedSecrets((before ?? state).secrets, state.secrets)
     const changed = secretIds.filter(this.#held.has)
     const read = this.#read.look(state, this.name, secretIds)
     const isSame = tasks === this.#tasks && changed.length + read.fresh.length + read.idle.length === 0
     if (this.#number > 0 && isSame) return null
-    const { gone, come } = changesBetween(this.#tasks, tasks)
+    const { gone, come } = diffActiveTasks(this.#tasks, tasks)
     this.#tasks = tasks
-    const following = [...(taskIds.get(this.name) ?? [])].filter((id) => isLiving(lookUp(tasks, id)))
+    const following = [...(taskIds.get(this.name) ?? [])].filter((id) => isActiveTask(lookUpEntry(tasks, id)))
     const { secrets } = assignmentsOf(state.secrets, this.name, [...come.map(({ id }) => id), ...following])
     const fresh = [...this.#held.take(come, secrets), ...read.fresh]
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
     // A new task may reuse the id of a removed task.
     const stays = new Set(come.map(({ id }) => id))
     const changes = [
-      ...fresh.map((secret) => put(wireSecret(secret))),
-      ...come.map((task) => put({ kind: 'task', task: wireTask(task, reachesIn(state.secrets, task)) })),
-      ...gone.filter(({ id }) => !stays.has(id)).map(({ id }) => drop('task', id)),
-      ...idle.map((id) => drop('secret', id)),
+      ...fresh.map((secret) => toUpdateChange(toWireSecret(secret))),
+      ...come.map((task) =>
+        toUpdateChange({ kind: 'task', task: toWireTask(task, secretRestrictionsOfTask(state.secrets, task)) }),
+      ),
+      ...gone.filter(({ id }) => !stays.has(id)).map(({ id }) => toRemoveChange('task', id)),
+      ...idle.map((id) => toRemoveChange('secret', id)),
     ]
     if (this.#number > 0 && changes.length === 0) return null
     this.#number += 1
@@ -251,8 +253,8 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
  *
  * @param begin - Is awaited before the first set.
  */
-export const assignmentSets = (
-  store: Pick<Store, 'follow'>,
+export const followAssignmentSets = (
+  store: Pick<ClusterStore, 'follow'>,
   nodeId: string,
   begin?: () => Promise<void>,
-): AsyncIterableIterator<AssignmentSet, void, void> => store.follow(concerned, new NodeAssignments(nodeId), begin)
+): AsyncIterableIterator<AssignmentSet, void, void> => store.follow(affectedNodeIds, new NodeAssignments(nodeId), begin)

@@ -24,29 +24,29 @@ import {
 } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import { checkRoomForRemoval } from '../nodes/temporary/departure.ts'
-import { checkOneHolder } from '../nodes/two-holders.ts'
+import { checkIdentityNotDuplicated } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
-const textOf = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
+const encodeUtf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
+const decodeUtf8 = (bytes: Uint8Array): string => new TextDecoder('utf-8').decode(bytes)
 
 /** Returns the status of the node's certificate, or null for an unknown node. */
-function statusOf(state: ClusterState, nodeId: string): CertificateStatus | null {
+function certificateStatusOf(state: ClusterState, nodeId: string): CertificateStatus | null {
   const node = nodeOf(state.membership, nodeId)
   if (node === null) return null
   return {
     state: node.status,
     role: node.role,
-    csr: utf8(node.csr),
-    certificate: node.certificate === null ? null : utf8(node.certificate),
+    csr: encodeUtf8(node.csr),
+    certificate: node.certificate === null ? null : encodeUtf8(node.certificate),
     error: null,
   }
 }
 
 /** The calls of the node protocol with which a node joins and renews its certificate. */
-export function certificateCalls({
+export function createCertificateCalls({
   store,
   issuing,
   now,
@@ -56,19 +56,19 @@ export function certificateCalls({
 > {
   return {
     trustBundle: (wanted) => {
-      const authority = foundedCluster(store.state())
-      const bundles = joinBundlesOf(authority, now()).map(utf8)
+      const authority = requireFoundedAuthority(store.state())
+      const bundles = joinBundlesOf(authority, now()).map(encodeUtf8)
       const own = bundles.find((pem) => Buffer.from(trustDigestOf(pem, systemDigest)).toString('hex') === wanted)
-      return own ?? utf8(joinBundleAt(authority, now()))
+      return own ?? encodeUtf8(joinBundleAt(authority, now()))
     },
 
     enroll: async ({ csr, token, requestedRole, availability }) => {
-      const csrText = textOf(csr)
+      const csrText = decodeUtf8(csr)
       const request = parseCsr(csrText)
       await verifyCsr(request, systemVerifier)
       const parsed = parseJoinToken(token)
-      const digests = joinBundlesOf(foundedCluster(store.state()), now()).map((pem) =>
-        trustDigestOf(utf8(pem), systemDigest),
+      const digests = joinBundlesOf(requireFoundedAuthority(store.state()), now()).map((pem) =>
+        trustDigestOf(encodeUtf8(pem), systemDigest),
       )
       if (!digests.some((digest) => Buffer.compare(digest, parsed.trustDigest) === 0))
         throw new TokenError('TOKEN_UNKNOWN', 'the join token belongs to another cluster')
@@ -121,13 +121,13 @@ export function certificateCalls({
     },
 
     renew: async ({ caller, csr }) => {
-      const csrText = textOf(csr)
+      const csrText = decodeUtf8(csr)
       const request = parseCsr(csrText)
       await verifyCsr(request, systemVerifier)
       const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
       const asked = { nodeId: caller.nodeId, csr: csrText, publicKeyHash, by: caller, now: now() }
       await store.commit((state) => {
-        checkOneHolder(state, caller.nodeId)
+        checkIdentityNotDuplicated(state, caller.nodeId)
         return [{ part: 'membership', command: { type: 'renew', ...asked } }]
       })
       await issuing.issueOrRetry(caller.nodeId, request)
@@ -136,7 +136,7 @@ export function certificateCalls({
 
     certificateStatus: async (nodeId, _caller, { signal }) => {
       for await (const state of store.watch({ signal })) {
-        const status = statusOf(state, nodeId)
+        const status = certificateStatusOf(state, nodeId)
         if (status === null || status.state === 'issued' || status.state === 'failed' || status.state === 'rotate')
           return status
       }

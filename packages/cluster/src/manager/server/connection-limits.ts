@@ -8,7 +8,7 @@ export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'ma
 const MAX_UNKNOWN_BEHIND_PROXY = 2048
 
 /** Picks the connection limits that are defined in the options. */
-export const connectionLimits = ({
+export const pickConnectionLimits = ({
   url,
   maxConnections,
   maxConnectionsPerAddress = url === undefined ? undefined : MAX_UNKNOWN_BEHIND_PROXY,

@@ -1,14 +1,14 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { guardAddress } from '@leastwise/identity/node'
-import { asError, ClusterError, codeOf } from '../../errors.ts'
+import { asError, ClusterError, errorCodeOf } from '../../errors.ts'
 import type { Address } from '../../system/address.ts'
 
 /** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */
-async function guarded(where: Address): Promise<string> {
+async function resolveAllowedHost(where: Address): Promise<string> {
   try {
     return await guardAddress(where)
   } catch (error) {
-    const code = codeOf(error)
+    const code = errorCodeOf(error)
     if (code === 'ADDRESS_EXPOSED') {
       throw new ClusterError(
         'ADDRESS_REFUSED',
@@ -28,15 +28,15 @@ async function guarded(where: Address): Promise<string> {
  * How many connections the operating system queues until they are accepted; it also has its own limit. A client that
  * finds the queue full retries a second later, and all nodes may connect at once.
  */
-const BACKLOG = 4096
+const LISTEN_BACKLOG = 4096
 
 /** Makes the server listen. Throws a readable error if the machine refuses the address or a manager must not use it. */
-export async function listen(server: Server, where: Address): Promise<AddressInfo> {
+export async function listenOnAddress(server: Server, where: Address): Promise<AddressInfo> {
   const { port } = where
-  const host = await guarded(where)
+  const host = await resolveAllowedHost(where)
   return await new Promise((resolve, reject) => {
     server.once('error', (error) => {
-      const code = codeOf(error)
+      const code = errorCodeOf(error)
       if (code === 'EADDRINUSE')
         reject(
           new ClusterError(
@@ -54,7 +54,7 @@ export async function listen(server: Server, where: Address): Promise<AddressInf
       } else reject(asError(error))
     })
     // Without `exclusive`, the workers of node:cluster would share a port, and a node would reach any of their managers.
-    server.listen({ port, host, backlog: BACKLOG, exclusive: true }, () => {
+    server.listen({ port, host, backlog: LISTEN_BACKLOG, exclusive: true }, () => {
       resolve(server.address() as AddressInfo)
     })
   })
@@ -64,12 +64,12 @@ export async function listen(server: Server, where: Address): Promise<AddressInf
  * Checks that the manager can listen on all addresses at once. Call it before creating anything that a failure would
  * have to undo.
  */
-export async function proveAddresses([address, ...others]: readonly Address[]): Promise<void> {
+export async function checkAddressesAvailable([address, ...others]: readonly Address[]): Promise<void> {
   if (address === undefined) return
   const server = createServer()
-  await listen(server, address)
+  await listenOnAddress(server, address)
   try {
-    await proveAddresses(others)
+    await checkAddressesAvailable(others)
   } finally {
     await new Promise<void>((resolve) => {
       server.close(() => {

@@ -7,22 +7,22 @@ import {
   type PeerIdentity,
 } from '@leastwise/identity'
 import type { Announce } from '../../contract/events.ts'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import { PROOF_LIFETIME_MS } from '../../services/proofs/replay-guard.ts'
 import { createRequestVerifier, type OwnedRequestVerifier } from '../../services/proofs/request-verifier.ts'
 import type { ChangingTrust } from '../../services/service-connections.ts'
-import type { Identifying } from '../nodes/identify.ts'
-import type { Standing } from '../nodes/standing.ts'
+import type { PeerIdentifier } from '../nodes/identify.ts'
+import type { PeerAuthorization } from '../nodes/standing.ts'
 import { watchMembers } from '../nodes/watch-members.ts'
 import { SUPERSEDED_GRACE_MS } from '../nodes/watch-membership.ts'
-import { revokedIssuers } from '../state/revoked-issuers.ts'
-import type { Store } from '../state/store.ts'
+import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
+import type { ClusterStore } from '../state/store.ts'
 
 export interface ManagerProofsOptions {
   readonly origins: readonly string[]
-  readonly store: Store
-  readonly identifying: Identifying
-  readonly standing: Standing
+  readonly store: ClusterStore
+  readonly identifying: PeerIdentifier
+  readonly standing: PeerAuthorization
   readonly roots: ChangingTrust<readonly Certificate[]>
   readonly clock: Clock
   readonly announce: Announce
@@ -31,7 +31,10 @@ export interface ManagerProofsOptions {
 }
 
 /** Records when each certificate stopped being accepted, by its fingerprint, for as long as a proof may need it. */
-async function recordSuperseded(times: Map<string, number>, { store, clock, signal }: ManagerProofsOptions) {
+async function recordSupersededCertificates(
+  times: Map<string, number>,
+  { store, clock, signal }: ManagerProofsOptions,
+) {
   let before = store.state().membership
   for await (const { membership: after } of watchMembers(store, signal)) {
     const now = clock.now()
@@ -55,9 +58,9 @@ async function recordSuperseded(times: Map<string, number>, { store, clock, sign
 export function createManagerProofs(options: ManagerProofsOptions): OwnedRequestVerifier {
   const { origins, store, identifying, standing, roots, clock, announce } = options
   const startedAt = Promise.resolve(clock.now())
-  const isRevokedIssuer = revokedIssuers(store.state, clock.now)
+  const isRevokedIssuer = createRevokedIssuerCheck(store.state, clock.now)
   const supersededAt = new Map<string, number>()
-  if (origins.length > 0) recordSuperseded(supersededAt, options).catch(() => undefined)
+  if (origins.length > 0) recordSupersededCertificates(supersededAt, options).catch(() => undefined)
 
   /** A certificate is removed from the node's list when its key is revoked, and when the node's role changes. */
   const isOnlyRenewed = ({ nodeId, serial, fingerprint = '' }: PeerIdentity, madeAt: number | null): boolean =>
@@ -78,7 +81,7 @@ export function createManagerProofs(options: ManagerProofsOptions): OwnedRequest
       try {
         standing.authorize(peer)
       } catch (error) {
-        if (codeOf(error) !== 'PEER_UNKNOWN' || !isOnlyRenewed(peer, madeAt)) throw error
+        if (errorCodeOf(error) !== 'PEER_UNKNOWN' || !isOnlyRenewed(peer, madeAt)) throw error
       }
       if (chain.slice(1).some(isRevokedIssuer))
         throw new IdentityError(

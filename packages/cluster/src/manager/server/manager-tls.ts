@@ -1,8 +1,8 @@
 import type { Membership } from '@leastwise/identity'
 import type { RequestVerifier } from '../../services/proofs/proof-types.ts'
-import { type Door, trustOfConnection } from '../../services/service-connections.ts'
+import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../../services/service-connections.ts'
 import { createServiceTls, type OwnedServiceTls } from '../../services/service-tls.ts'
-import { tlsOf } from '../keys/identity-views.ts'
+import { toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { createManagerProofs, type ManagerProofsOptions } from './manager-proofs.ts'
 
@@ -16,8 +16,8 @@ export interface ManagerTls extends Pick<OwnedServiceTls, 'end' | 'recheck' | 't
 
 export function createManagerTls(first: ManagerIdentity, options: ManagerProofsOptions): ManagerTls {
   const { identifying, standing, store, roots, announce } = options
-  const door: Door = () => {
-    const verified = trustOfConnection(roots)
+  const door: CreateConnectionVerifier = () => {
+    const verified = createConnectionTrustCheck(roots)
     // A node may renew while this handshake is in progress.
     let atBegin: Membership | null = store.state().membership
     return {
@@ -34,7 +34,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofsO
       },
     }
   }
-  const services = createServiceTls(tlsOf(first), { door, announce })
+  const services = createServiceTls(toTlsIdentity(first), { door, announce })
   const proofs = createManagerProofs(options)
   const recheck = (): number => {
     proofs.recheck()
@@ -49,7 +49,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofsO
     },
     recheck,
     adopt: (identity) => {
-      services.update(tlsOf(identity))
+      services.update(toTlsIdentity(identity))
       recheck()
     },
   }

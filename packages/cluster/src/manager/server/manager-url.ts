@@ -5,7 +5,7 @@ import { ClusterError } from '../../errors.ts'
 import type { ManagerHttp } from './manager-http.ts'
 
 /** Creates the WebSocket server for the option `url`; null without that option. */
-export async function tunnelsAt(settings: {
+export async function createUrlTunnelServer(settings: {
   readonly url?: string
   readonly [dangerouslyExposeManagerToTheInternet]?: true
 }): Promise<TunnelServer | null> {
@@ -14,7 +14,7 @@ export async function tunnelsAt(settings: {
 }
 
 /** Returns {@link ManagerHttp.attach}. The signal aborts when the manager stops. */
-export const attachTo =
+export const createAttachMethod =
   (tunnels: TunnelServer | null, signal: AbortSignal): ManagerHttp['attach'] =>
   (server) => {
     if (!(server instanceof Server))

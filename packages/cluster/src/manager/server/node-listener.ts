@@ -2,7 +2,7 @@ import { createServer, type Server } from 'node:tls'
 import type { HotTls } from '@leastwise/identity/node'
 import { createSwarmServer, type SwarmServer, type SwarmServerOptions, type TunnelServer } from '@leastwise/swarm/node'
 import type { Address } from '../../system/address.ts'
-import { listen } from './listen.ts'
+import { listenOnAddress } from './listen.ts'
 
 /** The listener to which nodes connect. */
 export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
@@ -10,14 +10,14 @@ export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 's
   readonly port: number
 }
 
-/** Opens a manager's listener for nodes: {@link openNodeDoor}, or one that stays inside this process. */
-export type OpenNodeDoor = (
+/** Opens a manager's listener for nodes: {@link openNodeListener}, or one that stays inside this process. */
+export type OpenNodeListener = (
   where: Address | null,
   options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
 ) => Promise<NodeListener>
 
 /** Serves nodes on a port, at the manager's URL, or both. The limits count the connections of both together. */
-export const openNodeDoor: OpenNodeDoor = async (where, { tls, tunnels, ...options }) => {
+export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, ...options }) => {
   const swarm = createSwarmServer(options)
   const tlsServer = (): Server => {
     const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
@@ -26,5 +26,5 @@ export const openNodeDoor: OpenNodeDoor = async (where, { tls, tunnels, ...optio
     return server
   }
   tunnels?.serve('nodes', tlsServer())
-  return { ...swarm, port: where === null ? 0 : (await listen(tlsServer(), where)).port }
+  return { ...swarm, port: where === null ? 0 : (await listenOnAddress(tlsServer(), where)).port }
 }

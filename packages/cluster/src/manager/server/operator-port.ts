@@ -13,14 +13,14 @@ export interface OperatorPortOptions {
   /** Called once for each connection that is refused. */
   readonly onRefused: (address: string, code: string) => void
   readonly onRequest: (operatorId: string, request: IncomingMessage, response: ServerResponse) => void
-  readonly times?: typeof TIMES
+  readonly times?: typeof OPERATOR_TIMEOUTS
 }
 
 /**
  * The connection limits of the operator port. They are low because there are few operators. Each command uses one
  * connection.
  */
-const CONNECTIONS = {
+const CONNECTION_LIMITS = {
   // Limit (Connections to a manager): connections to the port for operators | $ | a stranger goes
   maxConnections: 1024,
   // Limit (Connections to a manager): callers that are not known yet, from one address to the port for operators | $ | one makes room
@@ -29,7 +29,7 @@ const CONNECTIONS = {
   maxConnectionsPerPeer: 64,
 }
 
-const TIMES = {
+const OPERATOR_TIMEOUTS = {
   handshakeMs: DEFAULT_SERVER_LIMITS.handshakeTimeoutMs,
   firstCallMs: DEFAULT_SERVER_LIMITS.firstCallTimeoutMs,
   // Limit (Connections to a manager): time for a request to arrive, from an operator | $ | the connection is closed
@@ -42,7 +42,7 @@ const KEEP_ALIVE_MS = 30_000
 /** Creates the HTTPS server for remote operators. It enforces the limits, and passes on only requests of operators. */
 export function createOperatorPort(
   tls: TlsOptions,
-  { identify, onRefused, onRequest, times = TIMES }: OperatorPortOptions,
+  { identify, onRefused, onRequest, times = OPERATOR_TIMEOUTS }: OperatorPortOptions,
 ): Server {
   const server = createServer({
     ...tls,
@@ -55,7 +55,7 @@ export function createOperatorPort(
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
   })
-  shareConnections(server, { ...CONNECTIONS, nameOf: identify })
+  shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
   const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
   const refused = new WeakSet<Socket>()
 

@@ -1,10 +1,15 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { isInParts, MAX_BODY_BYTES, type Parts, type Responder } from '../../contract/wire-form.ts'
+import {
+  isStreamedAnswer,
+  MAX_BODY_BYTES,
+  type RequestResponder,
+  type StreamedAnswer,
+} from '../../contract/wire-form.ts'
 import { ClusterError, toPublicError } from '../../errors.ts'
-import { listenAlone } from '../../system/listen-alone.ts'
-import { traceOf } from '../../system/print.ts'
-import { operatorSocket } from '../../system/socket-paths.ts'
+import { listenExclusively } from '../../system/listen-alone.ts'
+import { formatStackTrace } from '../../system/print.ts'
+import { operatorSocketPath } from '../../system/socket-paths.ts'
 
 /**
  * The labels of a secret are in the request's URL, where a quote takes six characters. This size fits the largest set
@@ -37,7 +42,7 @@ async function readBody(request: IncomingMessage): Promise<Uint8Array> {
 }
 
 /** Sends each part as one line, no faster than the client reads. */
-async function answerInParts(response: ServerResponse, parts: Parts): Promise<void> {
+async function sendStreamedAnswer(response: ServerResponse, parts: StreamedAnswer): Promise<void> {
   const gone = new AbortController()
   response.once('close', () => {
     gone.abort()
@@ -54,10 +59,10 @@ async function answerInParts(response: ServerResponse, parts: Parts): Promise<vo
 }
 
 /** Runs the operation that a request names, and answers. */
-export async function answerOperator(
+export async function answerOperatorRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  find: (path: string) => Responder | undefined,
+  find: (path: string) => RequestResponder | undefined,
   { isLocal }: { readonly isLocal: boolean },
 ): Promise<void> {
   let status = 200
@@ -69,14 +74,14 @@ export async function answerOperator(
     if (respond === undefined)
       throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
     const answer = await respond({ query: new URLSearchParams(query), bytes: await readBody(request), isLocal })
-    if (isInParts(answer)) {
-      await answerInParts(response, answer)
+    if (isStreamedAnswer(answer)) {
+      await sendStreamedAnswer(response, answer)
       return
     }
     text = JSON.stringify({ answer })
   } catch (error) {
     const face = toPublicError(error)
-    if (face.code === 'INTERNAL') process.stderr.write(`${traceOf(error)}\n`)
+    if (face.code === 'INTERNAL') process.stderr.write(`${formatStackTrace(error)}\n`)
     status = 400
     text = JSON.stringify({ error: face })
   }
@@ -88,13 +93,13 @@ export async function answerOperator(
  * Listens on the data directory's socket, which only its owner can reach. If several managers start at once, only one
  * gets the socket.
  */
-export async function serveOperator(
+export async function serveOperatorSocket(
   dataDirectory: string,
-  find: (path: string) => Responder | undefined,
+  find: (path: string) => RequestResponder | undefined,
 ): Promise<Server> {
   const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
-    void answerOperator(request, response, find, { isLocal: true })
+    void answerOperatorRequest(request, response, find, { isLocal: true })
   })
-  if (await listenAlone(server, operatorSocket(dataDirectory))) return server
+  if (await listenExclusively(server, operatorSocketPath(dataDirectory))) return server
   throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
 }

@@ -2,19 +2,19 @@ import { constants, existsSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { MetadataPort } from '@leastwise/swarm'
-import { ClusterError, codeOf } from '../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
 
 const PART_BYTES = 64 * 1024
 
 /** Matches the file names of published metadata. Nodes must not get any other file, inside or outside the directory. */
-const NAME = /^[\w.!~*'()%-]+\.json$/
+const METADATA_FILE_NAME_PATTERN = /^[\w.!~*'()%-]+\.json$/
 
-async function opened(path: string): Promise<FileHandle | null> {
+async function openFileOrNull(path: string): Promise<FileHandle | null> {
   try {
     // `O_NONBLOCK` keeps the call from blocking if the path is a pipe.
     return await open(path, constants.O_RDONLY | constants.O_NONBLOCK)
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return null
+    if (errorCodeOf(error) === 'ENOENT') return null
     throw error
   }
 }
@@ -25,7 +25,7 @@ async function opened(path: string): Promise<FileHandle | null> {
  * @param directory - The operators' directory `trust/public`, or a copy of it.
  * @throws ClusterError `USAGE` if it is another directory.
  */
-export function publicMetadata(directory: string): MetadataPort {
+export function createMetadataPort(directory: string): MetadataPort {
   if (!existsSync(join(directory, 'root.json')))
     throw new ClusterError(
       'USAGE',
@@ -33,7 +33,7 @@ export function publicMetadata(directory: string): MetadataPort {
     )
   return {
     read: async function* (name) {
-      const file = NAME.test(name) ? await opened(join(directory, name)) : null
+      const file = METADATA_FILE_NAME_PATTERN.test(name) ? await openFileOrNull(join(directory, name)) : null
       if (file === null) return
       // Under Jest and Yarn's Plug'n'Play, `using` cannot close a file handle.
       try {

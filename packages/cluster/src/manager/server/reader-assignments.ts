@@ -1,14 +1,14 @@
 import { type AssignedSecret, validValuesOf } from '@leastwise/secrets'
-import { idForReader } from '../../contract/grantee.ts'
-import { differencesOf, emptySharedMap, lookUp, type SharedMap } from '../../storage/shared-map.ts'
+import { valueIdForReader } from '../../contract/grantee.ts'
+import { diffMaps, emptySharedMap, lookUpEntry, type SharedMap } from '../../storage/shared-map.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { entriesOf, isReading, type NodeReader } from '../state/parts/grant-book.ts'
+import { indexEntriesOf, isReaderActive, type NodeReader } from '../state/parts/grant-book.ts'
 
-const NO_READERS = emptySharedMap<NodeReader>()
+const NO_NODE_READERS = emptySharedMap<NodeReader>()
 
 /** Tracks the values that were sent to a node because it reads them without a task. */
-export class ReaderValues {
-  #readers: SharedMap<NodeReader> = NO_READERS
+export class SentReaderValues {
+  #readers: SharedMap<NodeReader> = NO_NODE_READERS
   /** For each secret, the versions by the ids under which they were sent. */
   readonly #sent = new Map<string, ReadonlyMap<string, number | undefined>>()
 
@@ -22,17 +22,17 @@ export class ReaderValues {
     nodeId: string,
     changed: readonly string[],
   ): { readonly fresh: readonly AssignedSecret[]; readonly idle: readonly string[] } {
-    const readers = entriesOf(grants.readersByNode, nodeId)
-    const differing = [...differencesOf(this.#readers, readers)].map(({ key }) => key)
+    const readers = indexEntriesOf(grants.readersByNode, nodeId)
+    const differing = [...diffMaps(this.#readers, readers)].map(({ key }) => key)
     this.#readers = readers
     const fresh: AssignedSecret[] = []
     const idle: string[] = []
     for (const secretId of new Set([...differing, ...changed.filter((id) => this.#sent.has(id))])) {
-      const reader = lookUp(readers, secretId)
+      const reader = lookUpEntry(readers, secretId)
       const values =
-        reader === null || !isReading(reader)
+        reader === null || !isReaderActive(reader)
           ? []
-          : validValuesOf(secrets, secretId).map((one) => ({ ...one, id: idForReader(reader.readerId, one.id) }))
+          : validValuesOf(secrets, secretId).map((one) => ({ ...one, id: valueIdForReader(reader.readerId, one.id) }))
       const before = this.#sent.get(secretId)
       const after = new Map(values.map(({ id, valueVersion }) => [id, valueVersion]))
       // A large set is sent in parts. The previous value goes first, so that the node has it without a gap.

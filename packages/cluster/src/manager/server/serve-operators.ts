@@ -3,19 +3,19 @@ import { activeOperator, IdentityError, type OperatorIdentity } from '@leastwise
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { Announce } from '../../contract/events.ts'
 import { awaitRootRotation } from '../../contract/operations/root.ts'
-import { isInParts, type Responder } from '../../contract/wire-form.ts'
+import { isStreamedAnswer, type RequestResponder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { Store } from '../state/store.ts'
-import { askedBy } from './asking.ts'
+import type { ClusterStore } from '../state/store.ts'
+import { runWithCallerCheck } from './asking.ts'
 import { createOperatorPort } from './operator-port.ts'
-import { answerOperator } from './operator-server.ts'
+import { answerOperatorRequest } from './operator-server.ts'
 
 /** The dependencies of the endpoint for remote operators. */
 export interface OperatorEndpointOptions {
   readonly tls: HotTls
   readonly trust: () => OperatorTrust
-  readonly store: Store
+  readonly store: ClusterStore
   readonly announce: Announce
 }
 
@@ -30,7 +30,7 @@ export interface OperatorEndpoint {
  * active operator at the time of each request. Nodes are refused, including managers.
  */
 export function createOperatorEndpoint(
-  find: (path: string) => Responder | undefined,
+  find: (path: string) => RequestResponder | undefined,
   { tls, trust, store, announce }: OperatorEndpointOptions,
 ): OperatorEndpoint {
   const judge = (operator: OperatorIdentity, state: ClusterState): void => {
@@ -50,16 +50,16 @@ export function createOperatorEndpoint(
   }
   /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
-    (socket: unknown, path: string, respond: Responder): Responder =>
+    (socket: unknown, path: string, respond: RequestResponder): RequestResponder =>
     async (request) => {
       const operator = operatorBehind(socket)
-      const answer = await askedBy(
+      const answer = await runWithCallerCheck(
         (state) => {
           judge(operator, state)
         },
         () => respond(request),
       )
-      if (!isInParts(answer)) return answer
+      if (!isStreamedAnswer(answer)) return answer
       return async function* (signal: AbortSignal) {
         const over = new AbortController()
         const until = AbortSignal.any([signal, over.signal])
@@ -95,11 +95,11 @@ export function createOperatorEndpoint(
     onRequest: (operator, request, response) => {
       const [path = ''] = (request.url ?? '').split('?')
       announce({ event: 'operator-call', operator, path: path.slice(1) })
-      const findJudged = (asked: string): Responder | undefined => {
+      const findJudged = (asked: string): RequestResponder | undefined => {
         const respond = find(asked)
         return respond === undefined ? undefined : judgedAgain(request.socket, asked, respond)
       }
-      void answerOperator(request, response, findJudged, { isLocal: false })
+      void answerOperatorRequest(request, response, findJudged, { isLocal: false })
     },
   })
   // A renewed certificate of this manager, or a new trust bundle, applies from the next connection.

@@ -10,57 +10,58 @@ import type {
   Waiting,
 } from '@leastwise/swarm'
 import { READER_LABEL } from '../../contract/grantee.ts'
-import { WORKER_STOPS } from '../../contract/task-message.ts'
+import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
-import { formerRootsDrain } from '../ca/root/exposed-root.ts'
-import { createRecovering } from '../nodes/recovering.ts'
-import { createDeparture, noteReturn } from '../nodes/temporary/departure.ts'
-import { checkOneHolder, hasTwoHolders, twoHoldersSeen } from '../nodes/two-holders.ts'
+import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
+import { createRecoveryPort } from '../nodes/recovering.ts'
+import { createDeparturePort, recordNodeReturn } from '../nodes/temporary/departure.ts'
+import { checkIdentityNotDuplicated, duplicatedIdentityCommands, hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { answerRequest, endEarlierReaders } from '../secrets/node-readers.ts'
-import { reportCommands, singleReports } from '../secrets/take-reports.ts'
+import { answerSecretRequest, endEarlierReaders } from '../secrets/node-readers.ts'
+import { expandAllSecretsReports, secretReportCommands } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
-import { wireKeys } from '../state/parts/network-ring.ts'
-import { findTask, hasEnded } from '../state/parts/task-list.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
-import { assignmentSets } from './assignment-sets.ts'
-import { certificateCalls } from './certificate-calls.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { toWireKeys } from '../state/parts/network-ring.ts'
+import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import { followAssignmentSets } from './assignment-sets.ts'
+import { createCertificateCalls } from './certificate-calls.ts'
 
 /** The longest time until all managers know that a node has moved from one manager to another. */
-const LONGEST_MOVE_MS = 25_000
-const LOOK_MS = 250
+const MAX_NODE_MOVE_DELAY_MS = 25_000
+const POLL_INTERVAL_MS = 250
 
 export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'> {
   /** Returns the manager addresses that are sent to nodes. The list is never empty. */
   readonly managers: () => ManagerList
-  readonly presence: Pick<PresenceBoard, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
+  readonly presence: Pick<PresenceTracker, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
 }
 
 /** The number of task updates in one log entry. Each update may add a message of 3 KiB. */
 const UPDATES_PER_ENTRY = 100
 
-const bundles = new WeakMap<ClusterState['authority'], Uint8Array>()
+const trustBundleCache = new WeakMap<ClusterState['authority'], Uint8Array>()
 
 /** Returns the trust bundle for members. During a root rotation it has both roots. */
-function bundleOf(state: ClusterState): Uint8Array {
-  const bundle = bundles.get(state.authority) ?? new TextEncoder().encode(trustBundleOf(foundedCluster(state)))
-  bundles.set(state.authority, bundle)
+function encodeTrustBundle(state: ClusterState): Uint8Array {
+  const bundle =
+    trustBundleCache.get(state.authority) ?? new TextEncoder().encode(trustBundleOf(requireFoundedAuthority(state)))
+  trustBundleCache.set(state.authority, bundle)
   return bundle
 }
 
 /** The fields of a session update that are the same for all sessions. */
-type CommonNews = Omit<SessionUpdate, 'availability' | 'certificate'>
+type CommonSessionFields = Omit<SessionUpdate, 'availability' | 'certificate'>
 
 /** Returns the same object while its content is unchanged, so that thousands of sessions share one copy. */
-function createCommonNews(managers: () => ManagerList): (state: ClusterState) => CommonNews {
-  let last: { readonly said: string; readonly news: CommonNews } | null = null
+function createCommonFieldsCache(managers: () => ManagerList): (state: ClusterState) => CommonSessionFields {
+  let last: { readonly said: string; readonly news: CommonSessionFields } | null = null
   return (state) => {
     const news = {
       managers: managers(),
-      trustBundle: bundleOf(state),
-      formerRootsDrain: formerRootsDrain(foundedCluster(state)),
-      ...(state.networkKeys === null ? {} : { networkKeys: wireKeys(state.networkKeys) }),
+      trustBundle: encodeTrustBundle(state),
+      formerRootsDrain: shouldDrainFormerRoots(requireFoundedAuthority(state)),
+      ...(state.networkKeys === null ? {} : { networkKeys: toWireKeys(state.networkKeys) }),
     }
     const times = news.networkKeys?.map(({ lamportTime }) => String(lamportTime))
     const said = JSON.stringify([news.managers, times, news.formerRootsDrain])
@@ -70,14 +71,14 @@ function createCommonNews(managers: () => ManagerList): (state: ClusterState) =>
 }
 
 /** Produces the updates of one session. */
-class SessionNews implements Follower<ClusterState, SessionUpdate> {
+class SessionUpdateFollower implements Follower<ClusterState, SessionUpdate> {
   readonly name: string
-  readonly #commonNews: (state: ClusterState) => CommonNews
-  #common: CommonNews | null = null
+  readonly #commonNews: (state: ClusterState) => CommonSessionFields
+  #common: CommonSessionFields | null = null
   #certificate: IssuanceState = 'pending'
   #availability: Availability = 'active'
 
-  constructor(nodeId: string, commonNews: (state: ClusterState) => CommonNews) {
+  constructor(nodeId: string, commonNews: (state: ClusterState) => CommonSessionFields) {
     this.name = nodeId
     this.#commonNews = commonNews
   }
@@ -87,7 +88,7 @@ class SessionNews implements Follower<ClusterState, SessionUpdate> {
       throw isEvicted(state.membership, this.name)
         ? new IdentityError('NODE_EVICTED', 'this node was removed from the cluster')
         : new IdentityError('NODE_UNKNOWN', 'this node is not a member of the cluster')
-    checkOneHolder(state, this.name)
+    checkIdentityNotDuplicated(state, this.name)
     const { status: certificate, availability } = node
     const common = this.#commonNews(state)
     if (common === this.#common && certificate === this.#certificate && availability === this.#availability) return null
@@ -99,7 +100,7 @@ class SessionNews implements Follower<ClusterState, SessionUpdate> {
 }
 
 /** Returns the nodes whose sessions a change affects, or null for all. */
-const concerned = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
+const affectedNodeIds = (before: ClusterState, after: ClusterState): Iterable<string> | null =>
   before.authority === after.authority &&
   before.managers === after.managers &&
   before.networkKeys === after.networkKeys &&
@@ -110,20 +111,20 @@ const concerned = (before: ClusterState, after: ClusterState): Iterable<string> 
 /** The manager's side of the node protocol: the effect of each call on the cluster's state. */
 export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   const { store, issuing, managers, presence, now, announce } = options
-  const commonNews = createCommonNews(managers)
+  const commonNews = createCommonFieldsCache(managers)
   const rival = async (nodeId: string): Promise<void> => {
-    const isKnown = hasTwoHolders(store.state(), nodeId)
-    const state = await store.commit((latest) => twoHoldersSeen(latest, nodeId, now()))
-    if (!isKnown && hasTwoHolders(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
+    const isKnown = hasDuplicatedIdentity(store.state(), nodeId)
+    const state = await store.commit((latest) => duplicatedIdentityCommands(latest, nodeId, now()))
+    if (!isKnown && hasDuplicatedIdentity(state, nodeId)) announce({ event: 'identity-duplicated', nodeId })
   }
   /**
    * Waits until no other manager reports the node. A node that has moved soon disappears from its previous manager. If
    * it does not, a second machine uses its identity.
    */
   const aloneHere = async (nodeId: string, options: Waiting): Promise<void> => {
-    for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += LOOK_MS) {
-      if (waitedMs >= LONGEST_MOVE_MS) await rival(nodeId)
-      await pause(LOOK_MS, undefined, { signal: options.signal })
+    for (let waitedMs = 0; presence.managerOf(nodeId) !== null; waitedMs += POLL_INTERVAL_MS) {
+      if (waitedMs >= MAX_NODE_MOVE_DELAY_MS) await rival(nodeId)
+      await pause(POLL_INTERVAL_MS, undefined, { signal: options.signal })
     }
   }
   const hear = (nodeId: string, seen: NodePresence, heardAt?: number): void => {
@@ -134,34 +135,36 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     }
     const before = presence.get(nodeId) ?? 'disconnected'
     presence.set(nodeId, seen, heardAt)
-    if (seen === 'ready') noteReturn(store, nodeId)
+    if (seen === 'ready') recordNodeReturn(store, nodeId)
     if ((before === 'ready') !== (seen === 'ready'))
       announce({ event: seen === 'ready' ? 'node-connected' : 'node-disconnected', nodeId })
   }
   return {
-    ...certificateCalls(options),
+    ...createCertificateCalls(options),
 
     session: ({ nodeId }, { hostname, labels, plugins }) => {
       // Only Docker engines report this network driver. They reject any task that is not a container.
       const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
       presence.named(nodeId, hostname, isEngine)
       const begin = endEarlierReaders(options, nodeId, labels[READER_LABEL])
-      return store.follow(concerned, new SessionNews(nodeId, commonNews), begin)
+      return store.follow(affectedNodeIds, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 
     assignments: ({ nodeId }, options) =>
-      assignmentSets(store, nodeId, async () => {
+      followAssignmentSets(store, nodeId, async () => {
         await aloneHere(nodeId, options)
         // Another manager may have evicted the node, or revoked its access to a secret.
         await store.upToDate()
-        checkOneHolder(store.state(), nodeId)
+        checkIdentityNotDuplicated(store.state(), nodeId)
       }),
 
     taskStatus: async ({ nodeId }, updates) => {
       // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.
       if (updates.length === 0) await store.upToDate()
       // Complete tasks are ignored here. Their message is the result of a function, and could be any string.
-      const isStopping = updates.some(({ state, message }) => message === WORKER_STOPS && state !== 'complete')
+      const isStopping = updates.some(
+        ({ state, message }) => message === WORKER_STOPPING_MESSAGE && state !== 'complete',
+      )
       // Marks the node as disconnected, so that a task which the application retries at once is not assigned to this
       // node.
       if (isStopping) hear(nodeId, 'disconnected')
@@ -170,7 +173,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
         await store.commit((state) =>
           updates.slice(at, at + UPDATES_PER_ENTRY).flatMap(({ taskId, state: reached, exitCode, message, error }) => {
             const task = findTask(state.tasks, taskId)
-            if (task?.nodeId !== nodeId || hasEnded(task)) return []
+            if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
             const report = {
               type: 'report',
               id: taskId,
@@ -181,7 +184,7 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
               now: now(),
             } as const
             // An ended task no longer needs its secrets, so its grant is released in the same entry.
-            const ended = hasEnded({ ...task, state: reached })
+            const ended = hasTaskEnded({ ...task, state: reached })
             return ended
               ? [
                   { part: 'tasks' as const, command: report },
@@ -193,18 +196,20 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
     },
 
     secretReports: async (nodeId, given) => {
-      const reports = singleReports(store.state(), given)
+      const reports = expandAllSecretsReports(store.state(), given)
       for (let at = 0; at < reports.length; at += UPDATES_PER_ENTRY)
-        await store.commit((state) => reportCommands(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()))
+        await store.commit((state) =>
+          secretReportCommands(state, nodeId, reports.slice(at, at + UPDATES_PER_ENTRY), now()),
+        )
     },
 
-    secretRequests: async ({ nodeId }, request) => await answerRequest(options, nodeId, request),
+    secretRequests: async ({ nodeId }, request) => await answerSecretRequest(options, nodeId, request),
 
     rival,
 
-    recovery: createRecovering({ store, issuing, now }),
+    recovery: createRecoveryPort({ store, issuing, now }),
 
-    departure: createDeparture({ store, now }),
+    departure: createDeparturePort({ store, now }),
 
     presence: hear,
   }

@@ -1,9 +1,9 @@
 import type { ClusterState } from '../state/cluster-state.ts'
-import { followUntil } from '../state/follow-until.ts'
+import { followUntilAborted } from '../state/follow-until.ts'
 import type { ManagerListCommand } from '../state/parts/manager-list.ts'
-import type { Store } from '../state/store.ts'
+import type { ClusterStore } from '../state/store.ts'
 
-const concerned = (before: ClusterState, after: ClusterState): readonly string[] | null =>
+const affectedFollowers = (before: ClusterState, after: ClusterState): readonly string[] | null =>
   before.managers === after.managers ? [] : null
 
 /**
@@ -13,14 +13,14 @@ const concerned = (before: ClusterState, after: ClusterState): readonly string[]
  *
  * @throws the reason of `signal`.
  */
-export async function announceAgain(
-  store: Store,
+export async function repeatGenerationAnnouncement(
+  store: ClusterStore,
   own: ManagerListCommand & { readonly type: 'announce' },
   signal: AbortSignal,
 ): Promise<void> {
   let known: ReadonlySet<string> | null = null
   const follower = { name: '', look: ({ managers }: ClusterState) => ({ managers }) }
-  for await (const { managers } of followUntil(store, concerned, follower, signal)) {
+  for await (const { managers } of followUntilAborted(store, affectedFollowers, follower, signal)) {
     const current = new Set([...managers].filter(([, { reads }]) => reads > 1).map(([nodeId]) => nodeId))
     const before: ReadonlySet<string> = known ?? current
     const isNew = [...current].some((nodeId) => !before.has(nodeId))

@@ -1,26 +1,26 @@
-import { keepRenewed } from '../ca/issuing/keep-renewed.ts'
-import { keepLivesShort } from '../ca/issuing/shortening.ts'
+import { keepOwnCertificateRenewed } from '../ca/issuing/keep-renewed.ts'
+import { renewOverlongCertificates } from '../ca/issuing/shortening.ts'
 import { signForManagers } from '../ca/issuing/sign-for-managers.ts'
-import { forgetEnded } from '../nodes/eviction/forgetting.ts'
-import { revokeOutside } from '../nodes/eviction/revoke-outside.ts'
-import { forgetPresence } from '../nodes/forget-presence.ts'
-import { removeAbsent } from '../nodes/temporary/remove-absent.ts'
+import { removeExpiredEntries } from '../nodes/eviction/forgetting.ts'
+import { revokeAtExternalCa } from '../nodes/eviction/revoke-outside.ts'
+import { forgetPresenceOfRemovedNodes } from '../nodes/forget-presence.ts'
+import { removeAbsentNodes } from '../nodes/temporary/remove-absent.ts'
 import { watchMembership } from '../nodes/watch-membership.ts'
 import type { ConditionBoard } from '../ports/condition-board.ts'
-import type { Eraser } from '../ports/eraser.ts'
-import { keepChangingKeys } from '../secrets/change-keys.ts'
-import type { Outside } from '../secrets/sources/outside.ts'
-import { announceAgain } from './announce-again.ts'
-import type { Listening } from './listen-for-nodes.ts'
+import type { SecretEraser } from '../ports/eraser.ts'
+import { keepRotatingNetworkKeys } from '../secrets/change-keys.ts'
+import type { ExternalSources } from '../secrets/sources/outside.ts'
+import { repeatGenerationAnnouncement } from './announce-again.ts'
+import type { ListenerParts } from './listen-for-nodes.ts'
 import type { ManagerSettings } from './manager-settings.ts'
-import type { OpenParts } from './open-parts.ts'
+import type { LocalManagerParts } from './open-parts.ts'
 
 /** The parts that the background jobs use. */
-export interface JobParts extends OpenParts, Listening {
+export interface BackgroundJobParts extends LocalManagerParts, ListenerParts {
   readonly settings: ManagerSettings
-  readonly eraser: Eraser
+  readonly eraser: SecretEraser
   readonly conditions: ConditionBoard
-  readonly outside: Outside
+  readonly outside: ExternalSources
 }
 
 /**
@@ -29,7 +29,11 @@ export interface JobParts extends OpenParts, Listening {
  *
  * @returns a promise that resolves when the jobs that use keys have ended. The manager closes its log only then.
  */
-export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (error: unknown) => void): Promise<void> {
+export function runBackgroundJobs(
+  parts: BackgroundJobParts,
+  signal: AbortSignal,
+  fail: (error: unknown) => void,
+): Promise<void> {
   const { nodeId, address, store, engine, keys, identity, issuing, rootSigner, presence, manager } = parts
   const { settings, renewal, recheck, standing, clock, now, sleep, announce } = parts
   const supervise = async (jobs: readonly Promise<unknown>[]): Promise<void> => {
@@ -43,25 +47,25 @@ export function runBackgroundJobs(parts: JobParts, signal: AbortSignal, fail: (e
   const usingKeys = supervise([
     parts.rotation.run(signal),
     parts.sightings.run(signal),
-    keepLivesShort({ nodeId, store, presence, renewSelf: renewal.request, now, announce }, signal),
-    keepRenewed({ nodeId, keys, identity, announce, clock, wake: renewal.wake }, signal),
+    renewOverlongCertificates({ nodeId, store, presence, renewSelf: renewal.request, now, announce }, signal),
+    keepOwnCertificateRenewed({ nodeId, keys, identity, announce, clock, wake: renewal.wake }, signal),
     parts.own?.run(signal) ?? Promise.resolve(),
     signForManagers({ store, rootSigner, issuing, now, announce }, signal),
   ])
   void supervise([
     engine.background({ store, issuing, announce, now }, { signal }),
     watchMembership({ store, nodeId, signal, recheck, beginGrace: standing.beginGrace }),
-    forgetPresence({ store, presence, signal }),
+    forgetPresenceOfRemovedNodes({ store, presence, signal }),
     issuing.run(signal),
     sharing,
-    forgetEnded({ ...clock, store, announce }, signal),
-    removeAbsent({ store, presence, clock, announce }, signal),
+    removeExpiredEntries({ ...clock, store, announce }, signal),
+    removeAbsentNodes({ store, presence, clock, announce }, signal),
     parts.pushing.run(signal),
     parts.eraser.run(signal),
     parts.conditions.run(signal),
-    keepChangingKeys({ store, now, sleep, announce, isAsked: settings.networkKeys === true }, signal),
-    announceAgain(store, { type: 'announce', nodeId, address }, signal),
-    revokeOutside({ store, rootSigner, sleep, announce }, signal),
+    keepRotatingNetworkKeys({ store, now, sleep, announce, isAsked: settings.networkKeys === true }, signal),
+    repeatGenerationAnnouncement(store, { type: 'announce', nodeId, address }, signal),
+    revokeAtExternalCa({ store, rootSigner, sleep, announce }, signal),
     parts.outside.follow(),
   ])
   return usingKeys

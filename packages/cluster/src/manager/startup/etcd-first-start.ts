@@ -3,23 +3,23 @@ import { clearWrapper, openKeyFile, systemClock, systemRandom } from '@leastwise
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
-import { joinPatiently } from '../../contract/join-patiently.ts'
-import { type ManagerIdentity, managerKeys } from '../keys/manager-keys.ts'
+import { joinWithRetries } from '../../contract/join-patiently.ts'
+import { createManagerKeys, type ManagerIdentity } from '../keys/manager-keys.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
 import { memberIdOf } from '../log/etcd/member-id.ts'
 import { LOG_ID } from '../log/etcd/open-member.ts'
-import { encodeMembership, MEMBERSHIP, type OwnMembership } from '../log/etcd/own-membership.ts'
+import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnMembership } from '../log/etcd/own-membership.ts'
 import { openSharedStore } from '../log/etcd/shared-store.ts'
-import { type FoundOptions, makeState } from './found.ts'
-import { newCluster } from './genesis.ts'
+import { createStateDirectory, type FoundClusterOptions } from './found.ts'
+import { createNewCluster } from './genesis.ts'
 import type { SharedLog as ManagersLog } from './shared-log.ts'
 
-const FIRST = 1
+const FIRST_BOX_KEY_NUMBER = 1
 
-async function keep(founding: string, identity: ManagerIdentity, own: OwnMembership): Promise<void> {
+async function saveManagerKeyFile(founding: string, identity: ManagerIdentity, own: OwnMembership): Promise<void> {
   const file = await openKeyFile(join(founding, 'node.key'))
-  const keys = managerKeys({ file, wrapper: clearWrapper, content: { ...identity, companion: {} } })
-  await keys.saveCompanion(MEMBERSHIP, await encodeMembership(own, clearWrapper))
+  const keys = createManagerKeys({ file, wrapper: clearWrapper, content: { ...identity, companion: {} } })
+  await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(own, clearWrapper))
 }
 
 /**
@@ -31,21 +31,21 @@ async function keep(founding: string, identity: ManagerIdentity, own: OwnMembers
 export async function foundInEtcd(
   dataDirectory: string,
   etcd: EtcdClient,
-  { now, signal, ...options }: FoundOptions,
+  { now, signal, ...options }: FoundClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
   await refuseSecondCluster(etcd, { signal })
-  return await makeState(dataDirectory, async (founding) => {
-    const { clusterId, nodeId, identity, orders, tokens } = await newCluster(now, { signal, ...options })
+  return await createStateDirectory(dataDirectory, async (founding) => {
+    const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, { signal, ...options })
     const key = createMemberKey(systemRandom)
-    const member = { id: memberIdOf(nodeId, FIRST), key }
+    const member = { id: memberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
     const log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
     try {
       const ends = new AbortController()
       const store = await openSharedStore(log, { signal: ends.signal, fail: () => undefined })
       await store.commit(() => orders)
       ends.abort()
-      await keep(founding, identity, {
-        number: FIRST,
+      await saveManagerKeyFile(founding, identity, {
+        number: FIRST_BOX_KEY_NUMBER,
         secretKey: key.secretKey,
         pin: log.membership.pin,
         head: log.head,
@@ -63,18 +63,18 @@ export async function foundInEtcd(
  * it opens the log.
  */
 export const joinAsManager: ManagersLog['join'] = async (dataDirectory, options) => {
-  await makeState(dataDirectory, async (founding) => {
-    const joined = await joinPatiently(
+  await createStateDirectory(dataDirectory, async (founding) => {
+    const joined = await joinWithRetries(
       { ...options, role: 'manager', clock: systemClock, random: systemRandom },
       options,
     )
     const { privateKey, certificateChain } = joined
     const trustBundle = new TextDecoder().decode(joined.trustBundle)
     const { secretKey } = createMemberKey(systemRandom)
-    await keep(
+    await saveManagerKeyFile(
       founding,
       { privateKey, certificateChain, trustBundle },
-      { number: FIRST, secretKey, pin: null, head: null },
+      { number: FIRST_BOX_KEY_NUMBER, secretKey, pin: null, head: null },
     )
   })
 }

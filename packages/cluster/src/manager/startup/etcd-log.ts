@@ -1,9 +1,9 @@
 import { acceptRolledBackLog } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node'
-import { checkArgument, knownOptions } from '../../system/options.ts'
-import { openMember } from '../log/etcd/open-member.ts'
-import { decodeMembership, encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
+import { checkArgument, validateOptions } from '../../system/options.ts'
+import { openLogAsMember } from '../log/etcd/open-member.ts'
+import { decodeMembership, encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { foundInEtcd, joinAsManager } from './etcd-first-start.ts'
 import type { SharedLog } from './shared-log.ts'
 
@@ -22,7 +22,7 @@ export interface EtcdLogOptions extends EtcdClientOptions {
  * @throws TypeError if an address is invalid, or is not protected by TLS with a client certificate.
  */
 export function etcdLog(options: EtcdLogOptions): SharedLog {
-  knownOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of strings', tls: 'an object?' })
+  validateOptions('etcdLog', options, { callTimeoutMs: 'a number?', endpoints: 'a list of strings', tls: 'an object?' })
   if (options.tls !== undefined)
     for (const name of ['trustBundle', 'certificateChain', 'privateKey'] as const)
       checkArgument('etcdLog', `tls.${name}`, options.tls[name], 'a string or bytes')
@@ -30,13 +30,13 @@ export function etcdLog(options: EtcdLogOptions): SharedLog {
   etcdClient(options)
     .close()
     .catch(() => undefined)
-  return logThrough(() => etcdClient(options), options[acceptRolledBackLog] ?? null)
+  return createEtcdSharedLog(() => etcdClient(options), options[acceptRolledBackLog] ?? null)
 }
 
 /**
  * Returns the shared log in the etcd that `connect` reaches. Each client that `connect` returns is closed after use.
  */
-export function logThrough(connect: () => EtcdClient, accepted: number | null): SharedLog {
+export function createEtcdSharedLog(connect: () => EtcdClient, accepted: number | null): SharedLog {
   return {
     connect,
     found: async (directory, founding) => {
@@ -49,12 +49,12 @@ export function logThrough(connect: () => EtcdClient, accepted: number | null): 
       let { bytes } = manager
       if (wrapper !== null) {
         bytes = await encodeMembership(await decodeMembership(bytes, wrapper), wrapper)
-        await keys.saveCompanion(MEMBERSHIP, bytes)
+        await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, bytes)
         wrapper.forget()
       }
       const etcd = connect()
       try {
-        return await openMember({ ...manager, bytes, etcd, accepted })
+        return await openLogAsMember({ ...manager, bytes, etcd, accepted })
       } catch (error) {
         await etcd.close()
         throw error

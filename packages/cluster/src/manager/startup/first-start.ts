@@ -2,37 +2,40 @@ import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatAddress } from '../../system/address.ts'
-import { foundOutside } from '../ca/root/external-ca.ts'
+import { foundOnExternalCa } from '../ca/root/external-ca.ts'
 import { importOwnCa, makeRoot } from '../ca/root/new-root.ts'
-import type { FoundingAuthority, KeyOutside } from '../ports/root-signer.ts'
+import type { ExternalRootKey, FoundingAuthority } from '../ports/root-signer.ts'
 import { foundCluster } from './found.ts'
-import { foundOn } from './genesis.ts'
-import { EARLIEST_TIME } from './manager-clock.ts'
+import { toFoundingAuthority } from './genesis.ts'
+import { EARLIEST_PLAUSIBLE_TIME } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** The options that say where the cluster's state and its root key will be stored. */
 export interface FirstStartOptions
-  extends KeyOutside,
+  extends ExternalRootKey,
     Pick<ManagerSettings, 'anchoring' | 'join' | 'ownCa' | 'shared' | 'signal' | 'tokensFor' | 'waitForManagerMs'> {}
 
 /** Returns the CA on which the options found a cluster. Null means a new root whose key is in the log. */
-export async function authorityOf(
+export async function openFoundingAuthority(
   { externalCa, rootSigner, ownCa, signal }: Pick<FirstStartOptions, 'externalCa' | 'ownCa' | 'rootSigner' | 'signal'>,
   now: number,
 ): Promise<FoundingAuthority | null> {
   // An external CA that is meant for the next root is not used for founding.
-  if (externalCa !== null && externalCa.forNextRoot !== true) return await foundOutside(externalCa, { now, signal })
-  if (ownCa === null) return rootSigner === null ? null : await foundOn(await makeRoot(rootSigner, { now }))
+  if (externalCa !== null && externalCa.forNextRoot !== true)
+    return await foundOnExternalCa(externalCa, { now, signal })
+  if (ownCa === null) return rootSigner === null ? null : await toFoundingAuthority(await makeRoot(rootSigner, { now }))
   const { certificates, privateKey } = ownCa
   if (privateKey === null)
     throw new ClusterError('USAGE', 'the key of your own CA is missing; name its file with --ca-key')
-  return await foundOn(await importOwnCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }))
+  return await toFoundingAuthority(
+    await importOwnCa({ certificates, privateKey }, { now, lifetimeMs: DEFAULT_LIFETIME_MS }),
+  )
 }
 
 /** @throws ClusterError `CLOCK_WRONG` */
-export function foundingTime(): number {
+export function readFoundingTime(): number {
   const now = Date.now()
-  if (now < EARLIEST_TIME)
+  if (now < EARLIEST_PLAUSIBLE_TIME)
     throw new ClusterError(
       'CLOCK_WRONG',
       `the clock of this machine says ${new Date(now).toISOString()}, which is before this program was made; set it, and then found the cluster`,
@@ -45,7 +48,10 @@ export function foundingTime(): number {
  *
  * @returns the first join tokens of a new cluster.
  */
-export async function firstStart(directory: string, options: FirstStartOptions): Promise<readonly NewTokenAnswer[]> {
+export async function foundOrJoinCluster(
+  directory: string,
+  options: FirstStartOptions,
+): Promise<readonly NewTokenAnswer[]> {
   const { shared, anchoring, join, tokensFor, signal, waitForManagerMs } = options
   if (join !== null) {
     if (shared === null)
@@ -54,8 +60,8 @@ export async function firstStart(directory: string, options: FirstStartOptions):
     await shared.join(directory, { addresses: [first, ...rest], token: join.token(), signal, waitForManagerMs })
     return []
   }
-  const now = foundingTime()
-  const authority = await authorityOf(options, now)
+  const now = readFoundingTime()
+  const authority = await openFoundingAuthority(options, now)
   try {
     return await (shared?.found ?? foundCluster)(directory, {
       now,

@@ -5,14 +5,14 @@ import type { Anchoring } from '@leastwise/raftlog'
 import { createLog } from '@leastwise/raftlog/node'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
 import { syncDirectory } from '../../system/own-file.ts'
-import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
-import { managerKeys } from '../keys/manager-keys.ts'
-import { throwWithWayOut } from '../log/rollback-refusal.ts'
+import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
+import { createManagerKeys } from '../keys/manager-keys.ts'
+import { rethrowWithRollbackHint } from '../log/rollback-refusal.ts'
 import { openStore } from '../state/store.ts'
-import { type GenesisOptions, newCluster } from './genesis.ts'
+import { createNewCluster, type NewClusterOptions } from './genesis.ts'
 
 /** The paths of a manager's durable state inside its data directory. */
-export const statePlaces = (
+export const statePaths = (
   dataDirectory: string,
 ): Readonly<Record<'keyFile' | 'log' | 'movedLog' | 'sightings' | 'state', string>> => {
   const state = join(dataDirectory, 'state')
@@ -26,7 +26,7 @@ export const statePlaces = (
 }
 
 export const isFounded = (dataDirectory: string): boolean =>
-  existsSync(statePlaces(dataDirectoryIn(dataDirectory)).state)
+  existsSync(statePaths(resolveDataDirectory(dataDirectory)).state)
 
 /**
  * Creates the state directory at the first start of a manager.
@@ -34,13 +34,16 @@ export const isFounded = (dataDirectory: string): boolean =>
  * `make` fills a temporary directory, which is then renamed in one step. So a crash leaves no half-made cluster, and no
  * root key in an abandoned log.
  */
-export async function makeState<T>(dataDirectory: string, make: (founding: string) => Promise<T>): Promise<T> {
+export async function createStateDirectory<T>(
+  dataDirectory: string,
+  make: (founding: string) => Promise<T>,
+): Promise<T> {
   const founding = join(dataDirectory, 'founding')
   rmSync(founding, { recursive: true, force: true })
   mkdirSync(founding, { mode: 0o700 })
   try {
     const made = await make(founding)
-    renameSync(founding, statePlaces(dataDirectory).state)
+    renameSync(founding, statePaths(dataDirectory).state)
     syncDirectory(dataDirectory)
     return made
   } catch (error) {
@@ -50,7 +53,7 @@ export async function makeState<T>(dataDirectory: string, make: (founding: strin
 }
 
 /** The options for founding a cluster. */
-export interface FoundOptions extends GenesisOptions {
+export interface FoundClusterOptions extends NewClusterOptions {
   readonly now: number
   readonly signal: AbortSignal
   /** The rollback anchor, which records the log's position outside the data directory. By default there is none. */
@@ -64,11 +67,11 @@ export interface FoundOptions extends GenesisOptions {
  */
 export async function foundCluster(
   dataDirectory: string,
-  { now, ...options }: FoundOptions,
+  { now, ...options }: FoundClusterOptions,
 ): Promise<readonly NewTokenAnswer[]> {
-  return await makeState(dataDirectory, async (founding) => {
-    const { clusterId, nodeId, identity, orders, tokens } = await newCluster(now, options)
-    const keys = managerKeys({
+  return await createStateDirectory(dataDirectory, async (founding) => {
+    const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)
+    const keys = createManagerKeys({
       file: await openKeyFile(join(founding, 'node.key')),
       wrapper: clearWrapper,
       content: { ...identity, companion: {} },
@@ -80,7 +83,7 @@ export async function foundCluster(
       keys: keys.keyStore,
       wrapper: clearWrapper,
       ...(options.anchoring === undefined ? {} : { anchoring: options.anchoring }),
-    }).catch(throwWithWayOut)
+    }).catch(rethrowWithRollbackHint)
     const store = await openStore(log)
     await store.commit(() => orders)
     await log.close()

@@ -10,16 +10,16 @@ import {
 import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
 import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
 import type { NewTokenAnswer } from '../../contract/answers.ts'
-import { fingerprintOf } from '../ca/issuing/fingerprint.ts'
+import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { makeRoot } from '../ca/root/new-root.ts'
-import { partsOf, system } from '../ca/root/root-at-hand.ts'
+import { issuingPartsOfRoot, systemCrypto } from '../ca/root/root-at-hand.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { newToken } from '../nodes/tokens.ts'
+import { prepareJoinToken } from '../nodes/tokens.ts'
 import type { FoundingAuthority, NewRoot } from '../ports/root-signer.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 /** A new cluster. None of its data is stored yet. */
-export interface Genesis {
+export interface NewCluster {
   readonly clusterId: string
   readonly nodeId: string
   readonly identity: ManagerIdentity
@@ -30,10 +30,10 @@ export interface Genesis {
 }
 
 /** Opens the founding authority for a root whose key this manager can use. */
-export async function foundOn({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
+export async function toFoundingAuthority({ root, signer, discard }: NewRoot): Promise<FoundingAuthority> {
   try {
-    const authority = await openAuthority({ ...partsOf(root), signer }, system)
-    return { root, signing: localAuthority(authority, system), discard }
+    const authority = await openAuthority({ ...issuingPartsOfRoot(root), signer }, systemCrypto)
+    return { root, signing: localAuthority(authority, systemCrypto), discard }
   } catch (error) {
     await discard()
     throw error
@@ -41,7 +41,7 @@ export async function foundOn({ root, signer, discard }: NewRoot): Promise<Found
 }
 
 /** The options for creating a new cluster. */
-export interface GenesisOptions {
+export interface NewClusterOptions {
   /** The CA of the cluster. By default a new root is created. */
   readonly authority?: FoundingAuthority
   readonly signal?: AbortSignal
@@ -50,11 +50,11 @@ export interface GenesisOptions {
 }
 
 /** Creates the first manager's identity and the first join tokens. */
-export async function newCluster(
+export async function createNewCluster(
   now: number,
-  { authority, signal, tokensFor = ['worker', 'manager'] }: GenesisOptions = {},
-): Promise<Genesis> {
-  const { root, signing } = authority ?? (await foundOn(await makeRoot(null, { now })))
+  { authority, signal, tokensFor = ['worker', 'manager'] }: NewClusterOptions = {},
+): Promise<NewCluster> {
+  const { root, signing } = authority ?? (await toFoundingAuthority(await makeRoot(null, { now })))
   const clusterId = parseClusterId(createId(systemRandom))
   const nodeId = parseNodeId(createId(systemRandom))
   const key = createNodeKey()
@@ -67,7 +67,9 @@ export async function newCluster(
   const trustBundle = root.certificate
   const certificateChain = formatCertificateChain([certificate, ...signing.intermediates])
   const bundle = new TextEncoder().encode(trustBundle)
-  const tokens = tokensFor.map((role) => newToken(bundle, { role, ttlMs: null, maxUses: null, overlapMs: null }, now))
+  const tokens = tokensFor.map((role) =>
+    prepareJoinToken(bundle, { role, ttlMs: null, maxUses: null, overlapMs: null }, now),
+  )
   return {
     clusterId,
     nodeId,
@@ -98,7 +100,7 @@ export async function newCluster(
           certificate: certificateChain,
           serial: certificate.serial,
           notAfter: certificate.notAfter,
-          fingerprint: fingerprintOf(certificate),
+          fingerprint: certificateFingerprint(certificate),
           now,
         },
       },

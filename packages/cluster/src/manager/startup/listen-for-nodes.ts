@@ -3,34 +3,34 @@ import { createTrigger, type PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node'
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
 import type { TunnelServer } from '@leastwise/swarm/node'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import { parseOrigins } from '../../services/proofs/proof-url.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
-import { pinnedKey } from '../ca/issuing/pinned-key.ts'
-import { renewOwn } from '../ca/issuing/renew-own.ts'
-import { formerRootsDrain } from '../ca/root/exposed-root.ts'
+import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
+import { renewOwnCertificate } from '../ca/issuing/renew-own.ts'
+import { shouldDrainFormerRoots } from '../ca/root/exposed-root.ts'
 import { createRotationDriver } from '../ca/root/rotation-driver.ts'
-import { isWorkload, tlsOf } from '../keys/identity-views.ts'
+import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { createPushing } from '../nodes/eviction/pushing.ts'
-import { createIdentifying } from '../nodes/identify.ts'
-import { noteUse } from '../nodes/note-use.ts'
-import { createStanding } from '../nodes/standing.ts'
+import { createEvictionPusher } from '../nodes/eviction/pushing.ts'
+import { createPeerIdentifier } from '../nodes/identify.ts'
+import { recordCertificateUse } from '../nodes/note-use.ts'
+import { createPeerAuthorization } from '../nodes/standing.ts'
 import { createTrustedRoots } from '../nodes/trusted-roots.ts'
-import { type Advertised, advertisedAt } from '../server/advertised.ts'
-import { connectionLimits } from '../server/connection-limits.ts'
+import { type AdvertisedAddresses, chooseAdvertisedAddresses } from '../server/advertised.ts'
+import { pickConnectionLimits } from '../server/connection-limits.ts'
 import { createManagerTls } from '../server/manager-tls.ts'
-import { type OpenNodeDoor, openNodeDoor } from '../server/node-listener.ts'
+import { type OpenNodeListener, openNodeListener } from '../server/node-listener.ts'
 import { createSwarmManager } from '../server/swarm-manager.ts'
-import { foundedCluster } from '../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { ManagerSettings } from './manager-settings.ts'
-import type { OpenParts } from './open-parts.ts'
+import type { LocalManagerParts } from './open-parts.ts'
 
 /** Options of {@link listenForNodes}. */
 export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
   readonly settings: ManagerSettings
   /** Opens the listener for nodes. The default listens on the network. */
-  readonly openListener?: OpenNodeDoor
+  readonly openListener?: OpenNodeListener
   /** Accepts connections at the manager's URL; null if it has none. */
   readonly tunnels: TunnelServer | null
   /** Aborts when the manager stops. */
@@ -38,24 +38,24 @@ export interface ListenOptions extends Pick<SwarmManager, 'metadata'> {
 }
 
 /** The listener for nodes, and the parts that depend on its connections or its certificate. */
-export type Listening = Awaited<ReturnType<typeof listenForNodes>>
+export type ListenerParts = Awaited<ReturnType<typeof listenForNodes>>
 
 /** Connects the manager's certificate, the authorization of peers and the node protocol, and starts to listen. */
-export async function listenForNodes(parts: OpenParts, { settings, signal, ...ports }: ListenOptions) {
+export async function listenForNodes(parts: LocalManagerParts, { settings, signal, ...ports }: ListenOptions) {
   const { nodeId, clusterId, store, keys, issuing, presence, clock, now, announce } = parts
   const { listen: where, advertise, url = '' } = settings
-  const addressAt = (port: number): Advertised =>
-    where === null ? { here: url, elsewhere: url } : advertisedAt(advertise ?? where, port)
-  const tls = hotTls(tlsOf(keys.identity()))
+  const addressAt = (port: number): AdvertisedAddresses =>
+    where === null ? { here: url, elsewhere: url } : chooseAdvertisedAddresses(advertise ?? where, port)
+  const tls = hotTls(toTlsIdentity(keys.identity()))
   const trustedRoots = createTrustedRoots(store)
-  const identifying = createIdentifying({ state: store.state, clusterId, trustedRoots, now })
-  const standing = createStanding(clusterId, () => store.state().membership, identifying.issuerCounts)
+  const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
+  const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
   const identify = (socket: TLSSocket): PeerIdentity | null => {
     const peer = identifying.identify(socket)
     // The certificate of a rejected peer is not evidence that the named node has connected.
     if (peer !== null && standing.arrived(peer)) {
       rotation.saw(socket)
-      noteUse(store, peer)
+      recordCertificateUse(store, peer)
     }
     return peer
   }
@@ -81,12 +81,12 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
   }
   const sessions = createSessionRegistry({ random: systemRandom })
   const logs = createLogBroker({ clock, random: systemRandom })
-  const pushing = createPushing({ clusterId, store, identity: keys.identity, clock })
+  const pushing = createEvictionPusher({ clusterId, store, identity: keys.identity, clock })
   const renewal = createTrigger()
   // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
-  if (store.state().spiffe !== null && !isWorkload(keys.identity())) renewal.request()
+  if (store.state().spiffe !== null && !hasSpiffeId(keys.identity())) renewal.request()
   const adopt = (identity: ManagerIdentity): void => {
-    tls.update(tlsOf(identity))
+    tls.update(toTlsIdentity(identity))
     services.adopt(identity)
     pushing.adopted()
     void parts.sightings.save()
@@ -98,8 +98,8 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
     adopt,
     now,
     next: async (key) => {
-      const kept = key === 'new' ? null : pinnedKey(keys)
-      const next = await renewOwn({
+      const kept = key === 'new' ? null : findPinnedKey(keys)
+      const next = await renewOwnCertificate({
         nodeId,
         store,
         issueNow: issuing.issueNow,
@@ -126,11 +126,14 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
     clock,
     signal,
     origins: parseOrigins('openManager', settings.origin ?? (url === '' ? [] : new URL(url).origin)),
-    roots: { present: trustedRoots, formerRootsDrain: () => formerRootsDrain(foundedCluster(store.state())) },
+    roots: {
+      present: trustedRoots,
+      formerRootsDrain: () => shouldDrainFormerRoots(requireFoundedAuthority(store.state())),
+    },
   })
   const recheck = (): number => swarm.recheck().length + services.recheck()
   const metadata = ports.metadata === undefined ? {} : { metadata: ports.metadata }
-  const swarm = await (ports.openListener ?? openNodeDoor)(where, {
+  const swarm = await (ports.openListener ?? openNodeListener)(where, {
     tls,
     tunnels: ports.tunnels,
     ...(settings[dangerouslyExposeManagerToTheInternet] === true
@@ -141,11 +144,11 @@ export async function listenForNodes(parts: OpenParts, { settings, signal, ...po
       { clock, sessions, logs, ...standing },
     ),
     identify,
-    limits: connectionLimits(settings),
+    limits: pickConnectionLimits(settings),
     authorize: standing.authorizeConnection,
     onRefused: ({ address: from, nodeId: of, error }) => {
       const whose = of === undefined ? {} : { nodeId: of }
-      announce({ event: 'connection-refused', from, ...whose, code: codeOf(error) ?? 'INTERNAL' })
+      announce({ event: 'connection-refused', from, ...whose, code: errorCodeOf(error) ?? 'INTERNAL' })
     },
   })
   address = addressAt(swarm.port)

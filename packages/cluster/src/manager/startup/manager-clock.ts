@@ -7,16 +7,19 @@ import type { SteadyClock } from '../../system/steady-clock.ts'
  * A clock that shows an earlier time must be wrong. Node 20.19, the oldest version that runs this program, is from
  * March 2025.
  */
-export const EARLIEST_TIME: number = Date.UTC(2025, 0, 1)
+export const EARLIEST_PLAUSIBLE_TIME: number = Date.UTC(2025, 0, 1)
 
 /**
  * How long the manager waits for a wrong clock to be corrected. Machines without a hardware clock start with a time in
  * the past. Their time is corrected within seconds after they reach the network.
  */
-export const CORRECTION_MS = 60_000
+export const CLOCK_CORRECTION_WAIT_MS = 60_000
 
 export interface ManagerClock extends SteadyClock {
-  /** Ends the wait for a correction of the system clock. A time before {@link EARLIEST_TIME} is still not trusted. */
+  /**
+   * Ends the wait for a correction of the system clock. A time before {@link EARLIEST_PLAUSIBLE_TIME} is still not
+   * trusted.
+   */
   readonly believe: () => void
 }
 
@@ -34,13 +37,13 @@ export interface ManagerClockOptions {
 /**
  * Returns the system clock, with one exception. If the system clock shows a time before this manager joined the
  * cluster, the manager counts from the issue time of its own certificate instead. That lasts until the clock is
- * corrected or {@link CORRECTION_MS} have passed. With such a wrong clock, the manager would replace valid
+ * corrected or {@link CLOCK_CORRECTION_WAIT_MS} have passed. With such a wrong clock, the manager would replace valid
  * certificates, its own first, with certificates that no peer accepts.
  *
  * The system clock is still trusted if it is only earlier than the certificate's issue time. The certificate may have
  * been issued while the clock was ahead, and using that issue time would expire evictions too early.
  */
-export function managerClock(options: ManagerClockOptions): ManagerClock {
+export function createManagerClock(options: ManagerClockOptions): ManagerClock {
   const { memberSince, certificate, announce, system = systemClock, elapsed = () => performance.now() } = options
   const startedAt = elapsed()
   let isDoubted = false
@@ -53,7 +56,7 @@ export function managerClock(options: ManagerClockOptions): ManagerClock {
     isSteady: options.system?.isSteady === true,
     now: () => {
       const [said, passed] = [system.now(), elapsed() - startedAt]
-      const isBelieved = said >= EARLIEST_TIME && (isConfirmed || passed > CORRECTION_MS)
+      const isBelieved = said >= EARLIEST_PLAUSIBLE_TIME && (isConfirmed || passed > CLOCK_CORRECTION_WAIT_MS)
       if (isDoubted !== (said < memberSince - SKEW_TOLERANCE_MS && !isBelieved)) {
         isDoubted = !isDoubted
         announce({

@@ -5,7 +5,7 @@ import type { IssueFrom } from '../../contract/issue-from.ts'
 import { parseOrigins } from '../../services/proofs/proof-url.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
-import { checkMember, knownOptions } from '../../system/options.ts'
+import { checkHasMember, validateOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/outside.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
@@ -116,7 +116,7 @@ export interface ManagerOptions<States extends Readonly<Record<string, AnyDecide
 /** The options of a manager with any deciders. */
 export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecider>>>
 
-const OPTIONS = {
+const MANAGER_OPTION_TYPES = {
   advertise: 'a string?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
@@ -143,8 +143,8 @@ const OPTIONS = {
   waitForManagerMs: 'a whole number?',
 } as const
 
-const REPLICA_OPTIONS = {
-  ...OPTIONS,
+const REPLICA_OPTION_TYPES = {
+  ...MANAGER_OPTION_TYPES,
   directory: 'the path of a directory?',
   unlockKey: 'a string or a list of strings?',
 } as const
@@ -152,15 +152,15 @@ const REPLICA_OPTIONS = {
 /** Validates the names and types of the options that a program passes to `openManager`, and returns them. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
   const isReplica = isReplicaLog((Object(options) as AnyManagerOptions).log)
-  const known = knownOptions('openManager', options, isReplica ? REPLICA_OPTIONS : OPTIONS)
+  const known = validateOptions('openManager', options, isReplica ? REPLICA_OPTION_TYPES : MANAGER_OPTION_TYPES)
   const { ownCa, log, root, sources, url, listen, advertise } = known
   if (ownCa !== undefined)
-    knownOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
+    validateOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // With any other value the root key or the log would silently stay in this directory.
   if (root !== undefined)
-    checkMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
+    checkHasMember('openManager', 'as root what fileRoot, hsmRoot or externalRoot returns', root, 'kind')
   if (log !== undefined && !isReplica && !('anchor' in log))
-    checkMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
+    checkHasMember('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
   if (listen === undefined && url === undefined)
     throw new TypeError('openManager: listen is undefined; give a string, or give url')

@@ -6,12 +6,12 @@ import type { NewTokenAnswer } from '../../contract/answers.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
 import { ClusterError } from '../../errors.ts'
 import { type Address, parseAddress, parseHostAndPort, parseManagerUrl } from '../../system/address.ts'
-import { privateKeyIn } from '../../system/private-key.ts'
-import { typedCredential } from '../../system/typed-text.ts'
+import { parsePrivateKeyFile } from '../../system/private-key.ts'
+import { extractCredential } from '../../system/typed-text.ts'
 import type { OwnCa } from '../ca/root/new-root.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
-import type { Sources } from '../secrets/sources/outside.ts'
-import { parseAdvertised } from '../server/advertised.ts'
+import type { SourcesByName } from '../secrets/sources/outside.ts'
+import { parseAdvertisedAddress } from '../server/advertised.ts'
 import type { AnyManagerOptions } from './manager-options.ts'
 import { isReplicaLog } from './replicas/replica-log.ts'
 import { type ReplicaSettings, resolveReplicaOptions } from './replicas/replica-settings.ts'
@@ -21,10 +21,11 @@ import type { SharedLog } from './shared-log.ts'
  * The resolved settings of a manager, from a program or from the command line. Options that need no conversion are
  * passed on unchanged.
  */
-export type ManagerSettings = Converted & Omit<AnyManagerOptions, keyof Converted | 'log' | 'managers' | 'token'>
+export type ManagerSettings = ParsedManagerSettings &
+  Omit<AnyManagerOptions, keyof ParsedManagerSettings | 'log' | 'managers' | 'token'>
 
 /** The settings that are parsed, have a default, or differ between a program and the command. */
-interface Converted {
+interface ParsedManagerSettings {
   /** The address to listen on; null for a manager without a port of its own. */
   readonly listen: Address | null
   /** The address for remote operators; null for none. */
@@ -43,10 +44,10 @@ interface Converted {
   readonly ownCa: OwnCa | null
   readonly issueFrom: IssueFrom
   /** The external stores of secrets, by name. */
-  readonly sources: Sources
+  readonly sources: SourcesByName
   readonly trustDomain: TrustDomain | null
   /** The settings for joining a cluster. If null, the first start founds a new cluster. */
-  readonly join: JoinAsManager | null
+  readonly join: ManagerJoinSettings | null
   /** A new cluster gets a join token that never expires for each of these roles. */
   readonly tokensFor: readonly Role[]
   /** Receives the tokens of `tokensFor`, which are not stored. */
@@ -63,24 +64,27 @@ interface Converted {
 }
 
 /** The managers of an existing cluster, and the token for joining it as a manager. */
-export interface JoinAsManager {
+export interface ManagerJoinSettings {
   readonly managers: readonly Address[]
   readonly token: (need?: 'optional') => string
 }
 
-const asBytes = (key: string | Uint8Array): Uint8Array =>
+const toBytes = (key: string | Uint8Array): Uint8Array =>
   typeof key === 'string' ? new TextEncoder().encode(key) : key
 
-function keyFor(isLocked: boolean, unlockKey: AnyManagerOptions['unlockKey']): Uint8Array | null {
+function checkUnlockKeyOption(isLocked: boolean, unlockKey: AnyManagerOptions['unlockKey']): Uint8Array | null {
   if (isLocked && unlockKey === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'the manager is locked; give its unlock key')
   if (!isLocked && unlockKey !== undefined)
     throw new ClusterError('NOT_LOCKED', 'the manager is not locked; open it without an unlock key, then lock it')
   const [key] = [unlockKey].flat()
-  return key === undefined ? null : asBytes(typedCredential('unlock key', key))
+  return key === undefined ? null : toBytes(extractCredential('unlock key', key))
 }
 
-function joinWith(managers: readonly string[] | undefined, token: string | undefined): JoinAsManager | null {
+function parseJoinSettings(
+  managers: readonly string[] | undefined,
+  token: string | undefined,
+): ManagerJoinSettings | null {
   if (managers === undefined && token === undefined) return null
   // If the addresses or the token were missing, the manager would found a separate cluster by mistake.
   if (managers === undefined || managers.length === 0)
@@ -92,7 +96,7 @@ function joinWith(managers: readonly string[] | undefined, token: string | undef
     token: () => {
       if (token === undefined)
         throw new ClusterError('TOKEN_NEEDED', 'this manager has not joined yet; give it a join token')
-      return typedCredential('join token', token)
+      return extractCredential('join token', token)
     },
   }
 }
@@ -107,7 +111,7 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
     listen: given.listen === undefined ? null : { ...parseHostAndPort(given.listen), ...reach },
     ...(given.url === undefined ? {} : { url: parseManagerUrl(given.url) }),
     operatorListen: operatorListen === undefined ? null : { ...parseHostAndPort(operatorListen), ...reach },
-    advertise: advertise === undefined ? null : parseAdvertised(advertise),
+    advertise: advertise === undefined ? null : parseAdvertisedAddress(advertise),
     replicas: resolveReplicaOptions(options),
     anchoring: log !== null && 'anchor' in log ? log : null,
     shared: log === null || 'anchor' in log || isReplicaLog(log) ? null : log,
@@ -115,14 +119,17 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
     ownCa:
       ownCa === undefined
         ? null
-        : { certificates: ownCa.certificates, privateKey: privateKeyIn(asBytes(ownCa.privateKey), 'ownCa.privateKey') },
+        : {
+            certificates: ownCa.certificates,
+            privateKey: parsePrivateKeyFile(toBytes(ownCa.privateKey), 'ownCa.privateKey'),
+          },
     issueFrom: given.issueFrom ?? 'root',
     trustDomain: trustDomain === undefined ? null : parseTrustDomain(trustDomain),
     sources: given.sources ?? {},
-    join: joinWith(managers, token),
+    join: parseJoinSettings(managers, token),
     tokensFor: [],
     onToken: () => undefined,
-    unlockKey: (isLocked) => keyFor(isLocked, unlockKey),
+    unlockKey: (isLocked) => checkUnlockKeyOption(isLocked, unlockKey),
     command: 'leastwise',
     signal: given.signal ?? new AbortController().signal,
   }

@@ -1,24 +1,24 @@
 import { hostname } from 'node:os'
 import { type Clock, nodeOf, parseClusterId } from '@leastwise/identity'
 import type { Announce } from '../../contract/events.ts'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import { createIssuing } from '../ca/issuing/issuing.ts'
 import { createOwnIssuer } from '../ca/issuing/own-issuer.ts'
 import type { Refusal } from '../ca/issuing/retry-queue.ts'
-import { caBehind } from '../ca/root/external-ca.ts'
-import { checkFitsLog } from '../ca/root/fits-log.ts'
-import { clientIdentityOf, validityOf } from '../keys/identity-views.ts'
-import { loadSightings } from '../nodes/keep-sightings.ts'
-import type { KeyOutside, RootSigner } from '../ports/root-signer.ts'
-import { announceEnds } from '../state/announce-ends.ts'
-import { foundedCluster, rootOf } from '../state/founded-cluster.ts'
-import { createPresenceBoard } from '../state/presence-board.ts'
-import { managerClock } from './manager-clock.ts'
+import { externalCaClientFactory } from '../ca/root/external-ca.ts'
+import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
+import { certificateValidity, toClientIdentity } from '../keys/identity-views.ts'
+import { loadLastSeenRecords } from '../nodes/keep-sightings.ts'
+import type { ExternalRootKey, RootSigner } from '../ports/root-signer.ts'
+import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { createPresenceTracker } from '../state/presence-board.ts'
+import { createManagerClock } from './manager-clock.ts'
 import type { ManagerSettings } from './manager-settings.ts'
-import type { Opened } from './unlocking.ts'
+import type { UnlockedManager } from './unlocking.ts'
 
-/** Options of {@link openParts}. */
-export interface PartsOptions extends KeyOutside {
+/** Options of {@link openLocalManagerParts}. */
+export interface OpenPartsOptions extends ExternalRootKey {
   readonly settings: ManagerSettings
   readonly announce: Announce
   /** Called when the log or the disk has failed, so that no more changes can be stored. */
@@ -30,10 +30,10 @@ export interface PartsOptions extends KeyOutside {
 }
 
 /** The parts of a manager that need no network. */
-export type OpenParts = Awaited<ReturnType<typeof openParts>>
+export type LocalManagerParts = Awaited<ReturnType<typeof openLocalManagerParts>>
 
 /** Opens the store, validates the settings against it, and creates the clock and the parts that issue certificates. */
-export async function openParts(opened: Opened, options: PartsOptions) {
+export async function openLocalManagerParts(opened: UnlockedManager, options: OpenPartsOptions) {
   const { settings, externalCa, rootSigner, announce, fail, signal } = options
   const { issueFrom, trustDomain } = settings
   const { engine, keys, nodeId } = opened
@@ -44,17 +44,17 @@ export async function openParts(opened: Opened, options: PartsOptions) {
     fail,
     onBroken: (error) => {
       isReadOnly = true
-      announce({ event: 'log-failed', code: codeOf(error) ?? 'INTERNAL' })
+      announce({ event: 'log-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
     },
   })
-  announceEnds(store, announce)
-  let held = { by: keys.identity(), validity: validityOf(keys.identity()) }
+  announceRemovalsAndTaskEnds(store, announce)
+  let held = { by: keys.identity(), validity: certificateValidity(keys.identity()) }
   const certificate = () => {
     const by = keys.identity()
-    if (held.by !== by) held = { by, validity: validityOf(by) }
+    if (held.by !== by) held = { by, validity: certificateValidity(by) }
     return held.validity
   }
-  const clock = managerClock({
+  const clock = createManagerClock({
     memberSince: nodeOf(store.state().membership, nodeId)?.admittedAt ?? 0,
     certificate,
     announce,
@@ -68,23 +68,23 @@ export async function openParts(opened: Opened, options: PartsOptions) {
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
   if (trustDomain !== null)
     await store.commit(() => [{ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } }])
-  checkFitsLog(foundedCluster(store.state()), { externalCa, rootSigner, issueFrom })
+  checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const outside: RootSigner | null =
     externalCa === null
       ? rootSigner
-      : { kind: 'external-ca', ca: caBehind(externalCa, () => clientIdentityOf(keys.identity())) }
+      : { kind: 'external-ca', ca: externalCaClientFactory(externalCa, () => toClientIdentity(keys.identity())) }
   // Checks now that the root key is available, not when the first node asks.
-  if (rootSigner !== null && foundedCluster(store.state()).roots[0].privateKey === null)
-    await rootSigner.signer(rootOf(store.state()))
+  if (rootSigner !== null && requireFoundedAuthority(store.state()).roots[0].privateKey === null)
+    await rootSigner.signer(currentRootCertificate(store.state()))
   const onPutOff = ({ code, retryable }: Refusal): void => {
     announce({ event: 'signing-delayed', code, retryable })
   }
   const own = issueFrom === 'intermediate' ? createOwnIssuer({ nodeId, store, keys, now, announce }) : null
   const issuing = createIssuing({ store, now, outside, own, signal, onPutOff })
-  const presence = createPresenceBoard(now, (id) => nodeOf(store.state().membership, id) !== null)
+  const presence = createPresenceTracker(now, (id) => nodeOf(store.state().membership, id) !== null)
   presence.named(nodeId, hostname())
   const file = opened.sightingsFile
-  const sightings = await loadSightings({ nodeId, store, keys, presence, file, now, sleep, announce })
+  const sightings = await loadLastSeenRecords({ nodeId, store, keys, presence, file, now, sleep, announce })
 
   return {
     nodeId,

@@ -4,19 +4,19 @@ import { openKeyFile } from '@leastwise/identity/node'
 import { type KeyStore, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
-import { wrapperOf } from '../../storage/lock-wrapper.ts'
+import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
-import { checkMember, knownOptions, noneUndefined } from '../../system/options.ts'
-import { typedCredential } from '../../system/typed-text.ts'
-import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
-import { RING } from '../keys/manager-keys.ts'
-import { decodeNode, NODE_COMPANION } from '../keys/node-companion.ts'
+import { checkHasMember, refuseUndefinedOptions, validateOptions } from '../../system/options.ts'
+import { extractCredential } from '../../system/typed-text.ts'
+import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
+import { LOG_KEYRING_NAME } from '../keys/manager-keys.ts'
+import { BACKUP_IDENTITY_ENTRY_NAME, decodeManagerIdentity } from '../keys/node-companion.ts'
 import { claimCluster, refuseSecondCluster } from '../log/etcd/cluster-claim.ts'
-import { usingEtcd } from '../log/etcd/etcd-client.ts'
+import { connectOrThrowUsage } from '../log/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../log/etcd/move-into-etcd.ts'
-import { encodeMembership, MEMBERSHIP } from '../log/etcd/own-membership.ts'
+import { encodeMembership, MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
 import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
-import { isFounded, makeState } from './found.ts'
+import { createStateDirectory, isFounded } from './found.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import { moveIntoDatabase, restoreIntoDatabase } from './replicas/restore-replicas.ts'
 import type { SharedLog } from './shared-log.ts'
@@ -67,9 +67,9 @@ export function parseDigest(text: string): Uint8Array {
   return Uint8Array.from(Buffer.from(digits, 'hex'))
 }
 
-function validate(options: RestoreOptions): RestoreOptions {
+function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
   const { log } = Object(options) as RestoreOptions
-  knownOptions('restoreManager', options, {
+  validateOptions('restoreManager', options, {
     digest: 'a string?',
     directory: isReplicaLog(log) ? 'the path of a directory?' : 'the path of a directory',
     file: isReplicaLog(log) ? 'the path of a file?' : 'the path of a file',
@@ -78,8 +78,8 @@ function validate(options: RestoreOptions): RestoreOptions {
     unlockKey: 'a string or bytes',
   })
   // An `undefined` digest may come from an unset variable. It must not turn off the check of the digest.
-  noneUndefined('restoreManager', options)
-  if (log !== undefined) checkMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
+  refuseUndefinedOptions('restoreManager', options)
+  if (log !== undefined) checkHasMember('restoreManager', 'as log etcdLog(…)', log, 'connect')
   return options
 }
 
@@ -100,8 +100,8 @@ async function restoreDirectory(
 ): Promise<Restored> {
   const { unlockKey, signal } = options
   const noted = options.digest === undefined ? null : parseDigest(options.digest)
-  const wrapper = wrapperOf(new TextEncoder().encode(typedCredential('unlock key', unlockKey)))
-  const dataDirectory = dataDirectoryIn(directory)
+  const wrapper = wrapperFromUnlockKey(new TextEncoder().encode(extractCredential('unlock key', unlockKey)))
+  const dataDirectory = resolveDataDirectory(directory)
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
     if (isFounded(dataDirectory))
@@ -109,7 +109,7 @@ async function restoreDirectory(
         'ALREADY_FOUNDED',
         'there is a manager in the data directory already; restore into another directory',
       )
-    await using etcd = shared === undefined ? null : usingEtcd(shared.connect)
+    await using etcd = shared === undefined ? null : connectOrThrowUsage(shared.connect)
     if (etcd !== null) await refuseSecondCluster(etcd, { signal })
     const verified = await verifyBackup(readBackupFile(file), {
       suite: nodeCipherSuite,
@@ -120,7 +120,7 @@ async function restoreDirectory(
     const { clusterId, logId, last } = verified.header
     // The file is read a second time. The digest ensures that it is still the file that was verified.
     const { digest } = verified
-    await makeState(dataDirectory, async (founding) => {
+    await createStateDirectory(dataDirectory, async (founding) => {
       let ring: Uint8Array | null = null
       const keys: KeyStore = {
         load: () => Promise.resolve(ring),
@@ -137,8 +137,8 @@ async function restoreDirectory(
         digest,
         signal,
       })
-      const node = companions.find(({ name }) => name === NODE_COMPANION)
-      const identity = decodeNode(node?.bytes ?? new Uint8Array(0))
+      const node = companions.find(({ name }) => name === BACKUP_IDENTITY_ENTRY_NAME)
+      const identity = decodeManagerIdentity(node?.bytes ?? new Uint8Array(0))
       const save = async (companion: Readonly<Record<string, Uint8Array>>): Promise<void> => {
         await (await openKeyFile(join(founding, 'node.key'))).save({ ...identity, companion }, wrapper)
       }
@@ -151,11 +151,11 @@ async function restoreDirectory(
       if (etcd === null || own === null) {
         const kept = await keys.load()
         if (kept === null) throw new ClusterError('INTERNAL', 'the restored log has no keys')
-        await save({ [RING]: kept })
+        await save({ [LOG_KEYRING_NAME]: kept })
         return
       }
       rmSync(directory, { recursive: true })
-      await save({ [MEMBERSHIP]: await encodeMembership(own, wrapper) })
+      await save({ [MEMBERSHIP_ENTRY_NAME]: await encodeMembership(own, wrapper) })
       // The cluster is registered in etcd last, as when it is founded. Data from a crash before this step does not
       // block the next attempt.
       await claimCluster(etcd, clusterId, { signal })
@@ -169,13 +169,13 @@ async function restoreDirectory(
 
 /** Loaded and called by the function of the same name in `opening.ts`, which says more. */
 export async function restoreManager(options: RestoreOptions): Promise<Restored> {
-  const { file = '', directory = '', log, signal = new AbortController().signal } = validate(options)
+  const { file = '', directory = '', log, signal = new AbortController().signal } = validateRestoreOptions(options)
   if (!isReplicaLog(log)) return await restoreDirectory(file, directory, log, { ...options, signal })
   if ((file === '') === (directory === '') || (file === '' && options.digest !== undefined))
     throw new TypeError('restoreManager: with postgresLog, give either a file with its digest, or a directory to move')
-  const destination = { log, unlockKey: typedCredential('unlock key', options.unlockKey), signal }
+  const destination = { log, unlockKey: extractCredential('unlock key', options.unlockKey), signal }
   // The key is validated before anything is renamed.
-  wrapperOf(Buffer.from(destination.unlockKey)).forget()
+  wrapperFromUnlockKey(Buffer.from(destination.unlockKey)).forget()
   const unpack = async (into: string) => await restoreDirectory(file, into, undefined, { ...options, ...destination })
   const moving = file === '' ? moveIntoDatabase(directory, destination) : restoreIntoDatabase(unpack, destination)
   const { clusterId, nodeId, index } = await moving

@@ -1,19 +1,19 @@
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import { followEvents, readStatus } from '../../contract/operations/health.ts'
 import { unlockManager } from '../../contract/operations/keys.ts'
-import type { Responder } from '../../contract/wire-form.ts'
+import type { RequestResponder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import { VERSION } from '../../system/version.ts'
-import { dispatch } from '../operations/dispatch.ts'
-import { handle } from '../operations/handler.ts'
-import { statusOf } from '../operations/health-operations.ts'
-import type { Serving } from './serving.ts'
+import { createDispatcher } from '../operations/dispatch.ts'
+import { defineHandler } from '../operations/handler.ts'
+import { toStatusAnswer } from '../operations/health-operations.ts'
+import type { ServingManager } from './serving.ts'
 
 /** A manager that may be locked, or still starting. */
-export interface Lifecycle {
+export interface ManagerLifecycle {
   /** Returns null until the manager is unlocked and has started. */
-  readonly serving: () => Serving | null
+  readonly serving: () => ServingManager | null
   readonly isStarting: () => boolean
   readonly open: (unlockKey: Uint8Array) => Promise<void>
   readonly events: EventStream<ManagerAnnouncement>
@@ -28,26 +28,28 @@ export function routeRequests({
   open,
   events,
   command,
-}: Lifecycle): (path: string) => Responder | undefined {
+}: ManagerLifecycle): (path: string) => RequestResponder | undefined {
   const status = () => {
     const now = serving()
     const state = isStarting() ? 'starting' : 'locked'
-    return now === null ? ({ state, clusterId: '', nodeId: '', address: '', pid: process.pid } as const) : statusOf(now)
+    return now === null
+      ? ({ state, clusterId: '', nodeId: '', address: '', pid: process.pid } as const)
+      : toStatusAnswer(now)
   }
   let unlocking: Promise<void> = Promise.resolve()
-  const own = dispatch(
+  const own = createDispatcher(
     [
-      handle(readStatus, ({ cluster }) => ({
+      defineHandler(readStatus, ({ cluster }) => ({
         ...status(),
         ...(cluster === true ? { degraded: false, conditions: [], version: VERSION } : {}),
       })),
-      handle(
+      defineHandler(
         followEvents,
         ({ follow }) =>
           (signal: AbortSignal) =>
             follow === true ? events.read({ signal }) : events.recent(),
       ),
-      handle(unlockManager, async ({ unlockKey }) => {
+      defineHandler(unlockManager, async ({ unlockKey }) => {
         if (serving() !== null) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
         // One attempt at a time: the log can be opened only once.
         unlocking = unlocking
@@ -61,7 +63,7 @@ export function routeRequests({
     ],
     () => Promise.resolve(),
   )
-  const refuse: Responder = () => {
+  const refuse: RequestResponder = () => {
     if (isStarting()) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')
     throw new ClusterError('LOCKED', `the manager is locked; give it its unlock key with ${command} unlock`)
   }

@@ -1,42 +1,42 @@
 import { setMaxListeners } from 'node:events'
 import type { OperatorTrust } from '@leastwise/identity/node'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
-import type { Responder } from '../../contract/wire-form.ts'
+import type { RequestResponder } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import { formatAddress } from '../../system/address.ts'
-import { operationsOf } from '../operations/all-operations.ts'
+import { createOperations } from '../operations/all-operations.ts'
 import { createConditionBoard } from '../operations/health/condition-board.ts'
 import { createEraser } from '../secrets/eraser.ts'
-import { createOutside } from '../secrets/sources/outside.ts'
-import { judging } from '../server/asking.ts'
-import { listen } from '../server/listen.ts'
-import { attachTo, tunnelsAt } from '../server/manager-url.ts'
+import { createExternalSources } from '../secrets/sources/outside.ts'
+import { withCallerChecks } from '../server/asking.ts'
+import { listenOnAddress } from '../server/listen.ts'
+import { createAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
-import { logsAnywhere } from '../tasks/logs-anywhere.ts'
+import { createClusterLogReader } from '../tasks/logs-anywhere.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenOptions, listenForNodes } from './listen-for-nodes.ts'
-import { openParts, type PartsOptions } from './open-parts.ts'
-import type { Serving } from './serving.ts'
-import type { Opened } from './unlocking.ts'
+import { type OpenPartsOptions, openLocalManagerParts } from './open-parts.ts'
+import type { ServingManager } from './serving.ts'
+import type { UnlockedManager } from './unlocking.ts'
 
 /** Options of {@link serveCluster}. */
-export interface ServeOptions extends Omit<ListenOptions & PartsOptions, 'announce' | 'signal' | 'tunnels'> {
+export interface ServeOptions extends Omit<ListenOptions & OpenPartsOptions, 'announce' | 'signal' | 'tunnels'> {
   readonly events: EventStream<ManagerAnnouncement>
   /** Routes the requests of remote operators. By default they get the manager's operations. */
-  readonly find?: (path: string) => Responder | undefined
+  readonly find?: (path: string) => RequestResponder | undefined
 }
 
 /** Opens the state, and serves nodes and operators until it is closed. */
-export async function serveCluster(opened: Opened, options: ServeOptions): Promise<Serving> {
+export async function serveCluster(opened: UnlockedManager, options: ServeOptions): Promise<ServingManager> {
   const { settings, externalCa, events, fail } = options
   const { announce } = events
   const stop = new AbortController()
   const { signal } = stop
   // Each background job of the manager listens to this signal.
   setMaxListeners(0, signal)
-  const tunnels = await tunnelsAt(settings)
-  const parts = await openParts(opened, { ...options, announce, signal })
+  const tunnels = await createUrlTunnelServer(settings)
+  const parts = await openLocalManagerParts(opened, { ...options, announce, signal })
   const { nodeId, clusterId, engine, keys, store, presence, clock, now, sleep, isReadOnly } = parts
   const listening = await listenForNodes(parts, { ...options, tunnels, signal })
   const { address, swarm, tls, services, identity, recheck } = listening
@@ -45,7 +45,7 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
   }
 
-  const outside = createOutside(settings.sources, { store, now, sleep, announce }, signal)
+  const outside = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)
   const eraser = createEraser({ store, engine, now, sleep, announce })
   const conditions = createConditionBoard({ nodeId, store, engine, presence, outside, now, sleep, announce })
   const jobs = runBackgroundJobs({ ...parts, ...listening, settings, outside, eraser, conditions }, signal, fail)
@@ -61,14 +61,14 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     eraser,
     conditions,
     outside,
-    store: judging(store),
+    store: withCallerChecks(store),
     believeClock: clock.believe,
     logs:
       engine.replicas?.outputThrough(listening.logs, presence) ??
-      logsAnywhere({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
+      createClusterLogReader({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
     connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
   }
-  const operations = operationsOf(context, signal)
+  const operations = createOperations(context, signal)
   const endpoints: OperatorEndpoint[] = []
   const operatorServer = (): OperatorEndpoint['server'] => {
     const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })
@@ -86,10 +86,10 @@ export async function serveCluster(opened: Opened, options: ServeOptions): Promi
     store,
     clock,
     services: services.tls,
-    http: { url: settings.url ?? null, attach: attachTo(tunnels, signal), peerOf: services.peerOf },
+    http: { url: settings.url ?? null, attach: createAttachMethod(tunnels, signal), peerOf: services.peerOf },
     events,
     serveOperators: async (at) => {
-      const { port } = await listen(operatorServer(), at)
+      const { port } = await listenOnAddress(operatorServer(), at)
       return formatAddress({ host: at.host, port })
     },
     close: async () => {

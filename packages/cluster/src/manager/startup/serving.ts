@@ -3,12 +3,12 @@ import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { ServiceTls } from '../../services/service-types.ts'
 import type { Address } from '../../system/address.ts'
-import type { Operations } from '../operations/dispatch.ts'
+import type { OperationDispatcher } from '../operations/dispatch.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
-import type { Store } from '../state/store.ts'
+import type { ClusterStore } from '../state/store.ts'
 
 /** A manager that is unlocked and serves its cluster. */
-export interface Serving {
+export interface ServingManager {
   readonly clusterId: string
   readonly nodeId: string
   readonly address: string
@@ -16,8 +16,8 @@ export interface Serving {
    * True after a write has failed. The manager then serves its durable state, and accepts no changes until a restart.
    */
   readonly isReadOnly: () => boolean
-  readonly operations: Operations
-  readonly store: Store
+  readonly operations: OperationDispatcher
+  readonly store: ClusterStore
   /** The clock for every wait that the application can observe. */
   readonly clock: Clock
   /** TLS for the application's own services between nodes. */

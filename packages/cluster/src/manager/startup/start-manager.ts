@@ -2,30 +2,30 @@ import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import { checkUnusedToken } from '../../contract/unused-token.ts'
-import { asError, codeOf } from '../../errors.ts'
+import { asError, errorCodeOf } from '../../errors.ts'
 import { createEventStream } from '../../events/event-stream.ts'
-import { wrapperOf } from '../../storage/lock-wrapper.ts'
+import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
 import { formatAddress } from '../../system/address.ts'
 import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
-import { operatorSocket } from '../../system/socket-paths.ts'
-import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
+import { operatorSocketPath } from '../../system/socket-paths.ts'
+import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import { waitForDirectory } from '../../system/volumes/wait-for-directory.ts'
 import type { LocalRootSigner } from '../ports/root-signer.ts'
-import { proveAddresses } from '../server/listen.ts'
-import { serveOperator } from '../server/operator-server.ts'
-import { publicMetadata } from '../server/public-metadata.ts'
-import { firstStart } from './first-start.ts'
+import { checkAddressesAvailable } from '../server/listen.ts'
+import { serveOperatorSocket } from '../server/operator-server.ts'
+import { createMetadataPort } from '../server/public-metadata.ts'
+import { foundOrJoinCluster } from './first-start.ts'
 import { isFounded } from './found.ts'
-import type { JoinAsManager, ManagerSettings } from './manager-settings.ts'
+import type { ManagerJoinSettings, ManagerSettings } from './manager-settings.ts'
 import { routeRequests } from './route-requests.ts'
 import { serveCluster } from './serve.ts'
-import type { Serving } from './serving.ts'
-import { isLocked, type Opened, openManager } from './unlocking.ts'
+import type { ServingManager } from './serving.ts'
+import { isLocked, openManager, type UnlockedManager } from './unlocking.ts'
 
 /** A manager that runs until it is closed. */
 export interface RunningManager {
   /** Returns null while the manager is locked. */
-  readonly serving: () => Serving | null
+  readonly serving: () => ServingManager | null
   /** Resolves when the manager is closed: with the error that stopped it, or with null. */
   readonly ended: Promise<Error | null>
   /** Aborts when the manager begins to stop. */
@@ -35,9 +35,9 @@ export interface RunningManager {
 
 /** Checks whether the join token of a manager that has already joined belongs to that manager's cluster. */
 async function checkJoinToken(
-  { managers, token }: JoinAsManager,
-  { keys }: Opened,
-  { clock, clusterId, events }: Serving,
+  { managers, token }: ManagerJoinSettings,
+  { keys }: UnlockedManager,
+  { clock, clusterId, events }: ServingManager,
   stopping: { readonly signal: AbortSignal; readonly refuse: (error: unknown) => void },
 ): Promise<void> {
   await checkUnusedToken({
@@ -51,9 +51,9 @@ async function checkJoinToken(
   })
 }
 
-const readyEvent = (
-  { keys, engine }: Opened,
-  { clusterId, nodeId, address }: Serving,
+const createReadyEvent = (
+  { keys, engine }: UnlockedManager,
+  { clusterId, nodeId, address }: ServingManager,
   operatorAddress: string | null,
 ): ManagerAnnouncement => ({
   event: 'ready',
@@ -66,7 +66,7 @@ const readyEvent = (
 })
 
 /** The directory of a manager, with the socket for operators on this machine. */
-interface Home {
+interface ManagerDirectory {
   readonly close: () => void
   /** Removes the directory if it was created for a start that has failed. Returns the error to throw. */
   readonly giveUp: (error: unknown) => unknown
@@ -76,16 +76,19 @@ interface Home {
  * Opens the directory and the operator's socket, which locks it against a second manager. A replica may have no
  * directory.
  */
-async function openHome(directory: string | undefined, find: Parameters<typeof serveOperator>[1]): Promise<Home> {
+async function openManagerDirectory(
+  directory: string | undefined,
+  find: Parameters<typeof serveOperatorSocket>[1],
+): Promise<ManagerDirectory> {
   if (directory === undefined) return { close: () => undefined, giveUp: (error) => error }
   // Validates the socket's path before anything is created.
-  const socket = operatorSocket(directory)
+  const socket = operatorSocketPath(directory)
   const removeNewDirectory = prepareDataDirectory(directory)
   const giveUp = (error: unknown): unknown => {
     removeNewDirectory()
     return describeSystemError(error, directory)
   }
-  const operator = await serveOperator(directory, find).catch((error: unknown) => {
+  const operator = await serveOperatorSocket(directory, find).catch((error: unknown) => {
     throw giveUp(error)
   })
   const close = (): void => {
@@ -99,12 +102,12 @@ async function openHome(directory: string | undefined, find: Parameters<typeof s
 
 async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
   const { directory = '', replicas, listen, operatorListen, shared, anchoring, join, root, trustPublic } = settings
-  const metadata = trustPublic === undefined ? {} : { metadata: publicMetadata(resolve(trustPublic)) }
+  const metadata = trustPublic === undefined ? {} : { metadata: createMetadataPort(resolve(trustPublic)) }
   const stopped = new AbortController()
   const { signal } = stopped
   const events = createEventStream<ManagerAnnouncement>('manager', settings.onEvent)
   const { announce } = events
-  let serving: Serving | null = null
+  let serving: ServingManager | null = null
   let isStarting = true
   let failure: Error | null = null
   let rootSigner: LocalRootSigner | null = null
@@ -113,12 +116,12 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
   let hadIdentity = true
   const fail = (error: unknown): void => {
     failure ??= asError(error)
-    announce({ event: 'failed', code: codeOf(error) ?? 'INTERNAL' })
+    announce({ event: 'failed', code: errorCodeOf(error) ?? 'INTERNAL' })
     // A manager that cannot store its state, or that was evicted, must not admit any node.
     close().catch(() => undefined)
   }
-  const serve = async (opened: Opened): Promise<void> => {
-    let opening: Serving
+  const serve = async (opened: UnlockedManager): Promise<void> => {
+    let opening: ServingManager
     try {
       opening = await serveCluster(opened, { settings, externalCa, rootSigner, events, fail, find, ...metadata })
     } catch (error) {
@@ -135,10 +138,10 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
       throw failure ?? error
     }
     serving = opening
-    announce(readyEvent(opened, opening, operatorAddress))
+    announce(createReadyEvent(opened, opening, operatorAddress))
   }
   const open = async (unlockKey: Uint8Array | null): Promise<void> => {
-    const wrapper = unlockKey === null ? null : wrapperOf(unlockKey)
+    const wrapper = unlockKey === null ? null : wrapperFromUnlockKey(unlockKey)
     await serve(await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal }))
   }
   const startInDirectory = async (): Promise<void> => {
@@ -147,8 +150,8 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
     if (!hadIdentity) {
       // Validates the unlock key before a cluster is created.
       settings.unlockKey(false)
-      await proveAddresses([listen, operatorListen].filter((address) => address !== null))
-      const tokens = await firstStart(directory, { ...settings, externalCa, rootSigner, signal })
+      await checkAddressesAvailable([listen, operatorListen].filter((address) => address !== null))
+      const tokens = await foundOrJoinCluster(directory, { ...settings, externalCa, rootSigner, signal })
       tokens.forEach(settings.onToken)
     }
     const unlockKey = settings.unlockKey(await isLocked(directory))
@@ -169,7 +172,7 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
   const ended = new Promise<Error | null>((resolve) => {
     tellEnd = resolve
   })
-  const home = await openHome(settings.directory, find)
+  const home = await openManagerDirectory(settings.directory, find)
   const end = async (): Promise<void> => {
     stopped.abort()
     home.close()
@@ -212,7 +215,7 @@ async function startOnce(settings: ManagerSettings): Promise<RunningManager> {
 /** Opens the manager in a directory or a database. At the first start it founds a cluster or joins one. */
 export async function startManager(settings: ManagerSettings): Promise<RunningManager> {
   const { directory } = settings
-  const located = directory === undefined ? settings : { ...settings, directory: dataDirectoryIn(directory) }
+  const located = directory === undefined ? settings : { ...settings, directory: resolveDataDirectory(directory) }
   // The whole start is repeated, because a manager that stops releases its socket before its log.
   return await waitForDirectory(settings, async () => await startOnce(located))
 }

@@ -4,32 +4,32 @@ import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/ident
 import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
 import { openLog } from '@leastwise/raftlog/node'
 import { ClusterError } from '../../errors.ts'
-import { managerKeys, openSealed } from '../keys/manager-keys.ts'
-import { fileEngine } from '../log/engine.ts'
-import { MEMBERSHIP } from '../log/etcd/own-membership.ts'
-import { throwWithWayOut } from '../log/rollback-refusal.ts'
+import { createManagerKeys, unwrapSealedValues } from '../keys/manager-keys.ts'
+import { createFileEngine } from '../log/engine.ts'
+import { MEMBERSHIP_ENTRY_NAME } from '../log/etcd/own-membership.ts'
+import { rethrowWithRollbackHint } from '../log/rollback-refusal.ts'
 import { skipEvictionNumbers } from '../log/skip-eviction-numbers.ts'
-import { type SightingsFile, sightingsFileAt } from '../nodes/sightings-file.ts'
+import { type LastSeenFile, openLastSeenFile } from '../nodes/sightings-file.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import { statePlaces } from './found.ts'
+import { statePaths } from './found.ts'
 import type { ManagerSettings } from './manager-settings.ts'
 
 /** The log engine, keys and ids that are available after unlocking. */
-export interface Opened extends Pick<ManagerParts, 'engine' | 'keys' | 'nodeId'> {
+export interface UnlockedManager extends Pick<ManagerParts, 'engine' | 'keys' | 'nodeId'> {
   readonly clusterId: string
-  readonly sightingsFile: SightingsFile
+  readonly sightingsFile: LastSeenFile
 }
 
-const noKeyFile = (): ClusterError =>
+const missingKeyFileError = (): ClusterError =>
   new ClusterError('JOURNAL_UNREADABLE', 'the data directory has no key file; restore it from a backup')
 
 export async function isLocked(dataDirectory: string): Promise<boolean> {
-  const facts = await (await openKeyFile(statePlaces(dataDirectory).keyFile)).inspect()
-  if (facts === null) throw noKeyFile()
+  const facts = await (await openKeyFile(statePaths(dataDirectory).keyFile)).inspect()
+  if (facts === null) throw missingKeyFileError()
   return facts.locked
 }
 
-export function namesIn(content: KeyFileContent): { readonly clusterId: string; readonly nodeId: string } {
+export function readClusterAndNodeId(content: KeyFileContent): { readonly clusterId: string; readonly nodeId: string } {
   const leaf = content.certificateChain === null ? undefined : parseCertificateChain(content.certificateChain)[0]
   if (leaf === undefined)
     throw new ClusterError('JOURNAL_UNREADABLE', 'the key file holds no certificate; restore it from a backup')
@@ -37,7 +37,7 @@ export function namesIn(content: KeyFileContent): { readonly clusterId: string; 
 }
 
 /** The options for opening a manager's key file and log. */
-export interface OpenOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
+export interface UnlockOptions extends Pick<ManagerSettings, 'anchoring' | 'shared' | 'signal'> {
   /**
    * The key wrapper of the unlock key; null if the manager is not locked. The wrapper wipes the unlock key after all
    * keys are decrypted and encrypted again.
@@ -49,9 +49,9 @@ export interface OpenOptions extends Pick<ManagerSettings, 'anchoring' | 'shared
 /** Opens the manager's key file and its log. */
 export async function openManager(
   dataDirectory: string,
-  { wrapper, shared, anchoring, now, signal }: OpenOptions,
-): Promise<Opened> {
-  const places = statePlaces(dataDirectory)
+  { wrapper, shared, anchoring, now, signal }: UnlockOptions,
+): Promise<UnlockedManager> {
+  const places = statePaths(dataDirectory)
   if (existsSync(places.movedLog))
     throw new ClusterError(
       'ENGINE_DIFFERS',
@@ -60,11 +60,11 @@ export async function openManager(
   const file = await openKeyFile(places.keyFile)
   const used = wrapper ?? clearWrapper
   const content = await file.load(used)
-  if (content === null) throw noKeyFile()
-  const { clusterId, nodeId } = namesIn(content)
-  const keys = managerKeys({ file, wrapper: used, content, sealed: await openSealed(content, used) })
-  const sightingsFile = sightingsFileAt(places.sightings)
-  const bytes = keys.companion(MEMBERSHIP)
+  if (content === null) throw missingKeyFileError()
+  const { clusterId, nodeId } = readClusterAndNodeId(content)
+  const keys = createManagerKeys({ file, wrapper: used, content, sealed: await unwrapSealedValues(content, used) })
+  const sightingsFile = openLastSeenFile(places.sightings)
+  const bytes = keys.companion(MEMBERSHIP_ENTRY_NAME)
   if ((bytes !== null) !== (shared !== null)) {
     throw new ClusterError(
       'ENGINE_DIFFERS',
@@ -81,7 +81,7 @@ export async function openManager(
       keys: keys.keyStore,
       wrapper: used,
       ...(anchoring === null ? {} : { anchoring }),
-    }).catch(throwWithWayOut)
+    }).catch(rethrowWithRollbackHint)
     try {
       // One write encrypts the whole key file again, with a derived key that is used for nothing else.
       if (wrapper !== null) await log.rewrap(wrapper)
@@ -93,7 +93,7 @@ export async function openManager(
       throw error
     }
     wrapper?.forget()
-    return { clusterId, nodeId, keys, sightingsFile, engine: fileEngine(log, keys) }
+    return { clusterId, nodeId, keys, sightingsFile, engine: createFileEngine(log, keys) }
   }
   const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
   return { clusterId, nodeId, keys, sightingsFile, engine }

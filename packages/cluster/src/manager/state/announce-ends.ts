@@ -1,15 +1,15 @@
 import { isEvicted, listEvictions, nodeOf } from '@leastwise/identity'
 import type { Announce, ManagerAnnouncement } from '../../contract/events.ts'
-import type { Change } from '../../storage/log-store.ts'
-import { differencesOf } from '../../storage/shared-map.ts'
+import type { StateChange } from '../../storage/log-store.ts'
+import { diffMaps } from '../../storage/shared-map.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
-import { hasEnded, type TaskRecord } from './parts/task-list.ts'
-import type { Store } from './store.ts'
+import { hasTaskEnded, type TaskRecord } from './parts/task-list.ts'
+import type { ClusterStore } from './store.ts'
 
-type ClusterChange = Change<ClusterState, ClusterEvent>
-type End = Pick<TaskRecord, 'exitCode' | 'state'>
+type ClusterChange = StateChange<ClusterState, ClusterEvent>
+type TaskEndState = Pick<TaskRecord, 'exitCode' | 'state'>
 
-function removedNodes({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+function nodeRemovedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   const evictions =
     events === null
       ? listEvictions(after.membership).filter(({ nodeId }) => !isEvicted(before.membership, nodeId))
@@ -17,21 +17,21 @@ function removedNodes({ before, after, events }: ClusterChange): readonly Manage
   return evictions.map(({ nodeId, reason }) => ({ event: 'node-removed', nodeId, reason }))
 }
 
-function endedTasks({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
+function taskEndedEvents({ before, after, events }: ClusterChange): readonly ManagerAnnouncement[] {
   if (before.tasks === after.tasks) return []
   // If the task history is short, one log entry can both end a task and remove it from the history.
-  const reports = new Map<string, End>()
+  const reports = new Map<string, TaskEndState>()
   for (const each of events ?? [])
     if (each.part === 'tasks' && each.event.type === 'task-reported') reports.set(each.event.id, each.event)
-  const endOfGone = (task: TaskRecord): End => {
+  const endOfGone = (task: TaskRecord): TaskEndState => {
     const reported = { ...task, ...reports.get(task.id) }
-    if (hasEnded(reported)) return reported
+    if (hasTaskEnded(reported)) return reported
     // Managers before release 0.3 remove the tasks of a node together with the node.
     return { state: nodeOf(after.membership, task.nodeId) === null ? 'orphaned' : 'remove', exitCode: null }
   }
-  return [...differencesOf(before.tasks.byId, after.tasks.byId)].flatMap(({ before: old, after: now }) => {
+  return [...diffMaps(before.tasks.byId, after.tasks.byId)].flatMap(({ before: old, after: now }) => {
     const task = now ?? old
-    if (task === null || (old !== null && hasEnded(old)) || (now !== null && !hasEnded(now))) return []
+    if (task === null || (old !== null && hasTaskEnded(old)) || (now !== null && !hasTaskEnded(now))) return []
     const { id: taskId, nodeId, service } = task
     // The message is left out. It holds the result or the error of a function, which may repeat a secret.
     const { state, exitCode } = now ?? endOfGone(task)
@@ -40,8 +40,8 @@ function endedTasks({ before, after, events }: ClusterChange): readonly ManagerA
 }
 
 /** Announces each node that is removed and each task that ends from now on, whichever manager makes the change. */
-export function announceEnds(store: Pick<Store, 'onChange'>, announce: Announce): void {
+export function announceRemovalsAndTaskEnds(store: Pick<ClusterStore, 'onChange'>, announce: Announce): void {
   store.onChange((change) => {
-    for (const announcement of [...removedNodes(change), ...endedTasks(change)]) announce(announcement)
+    for (const announcement of [...nodeRemovedEvents(change), ...taskEndedEvents(change)]) announce(announcement)
   })
 }

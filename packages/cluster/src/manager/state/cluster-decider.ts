@@ -1,69 +1,74 @@
 import { nodeOf } from '@leastwise/identity'
 import { SecretsError, secretCatalogue } from '@leastwise/secrets'
 import { ClusterError } from '../../errors.ts'
-import { valuesOf } from '../../storage/shared-map.ts'
-import { PARTS } from './all-parts.ts'
+import { mapValues } from '../../storage/shared-map.ts'
+import { STATE_PARTS } from './all-parts.ts'
 import type {
   ClusterCommand,
   ClusterEvent,
   ClusterState,
-  Commands,
-  CommandTo,
-  EventOf,
-  Events,
+  CommandsByPart,
+  EventsByPart,
+  PartCommand,
+  PartEvent,
   PartName,
-  States,
+  StatesByPart,
 } from './cluster-state.ts'
 import { decideMembership, decideOperators } from './decide-membership.ts'
-import { generationOf } from './event-kinds.ts'
-import { TEMPORARY_GENERATION } from './parts/absences.ts'
-import { entriesOf } from './parts/grant-book.ts'
+import { requiredGenerationOf } from './event-kinds.ts'
+import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
+import { indexEntriesOf } from './parts/grant-book.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
-import { tasksOn } from './parts/task-records.ts'
+import { tasksOnNode } from './parts/task-records.ts'
 import { receiptCommands } from './receipt-commands.ts'
 import type { StatePart } from './state-part.ts'
 import { checkStoredSize } from './stored-size.ts'
 
 /** This type lets the compiler match a part's name with its state, commands and events. */
-const parts: { readonly [Part in PartName]: StatePart<States[Part], Commands[Part], Events[Part]> } = PARTS
-const NAMES = Object.keys(PARTS) as readonly PartName[]
+const typedStateParts: {
+  readonly [Part in PartName]: StatePart<StatesByPart[Part], CommandsByPart[Part], EventsByPart[Part]>
+} = STATE_PARTS
+const PART_NAMES = Object.keys(STATE_PARTS) as readonly PartName[]
 
 export const emptyCluster: ClusterState = {
-  ...(Object.fromEntries(NAMES.map((part) => [part, parts[part].initial])) as unknown as States),
+  ...(Object.fromEntries(PART_NAMES.map((part) => [part, typedStateParts[part].initial])) as unknown as StatesByPart),
   storedBytes: 0,
   lastDrop: null,
 }
 
 const decidePart = <Part extends PartName>(
-  state: States,
-  { part, command }: CommandTo<Part>,
-): readonly EventOf<Part>[] => parts[part].decide(state[part], command).map((event): EventOf<Part> => ({ part, event }))
+  state: StatesByPart,
+  { part, command }: PartCommand<Part>,
+): readonly PartEvent<Part>[] =>
+  typedStateParts[part].decide(state[part], command).map((event): PartEvent<Part> => ({ part, event }))
 
 /** Returns a manager that cannot read this generation (format version) of events, or null. */
-const olderManager = ({ managers }: Pick<States, 'managers'>, generation: number): [string, ListedManager] | null =>
-  [...managers].find(([, { reads }]) => reads < generation) ?? null
+const findOlderManager = (
+  { managers }: Pick<StatesByPart, 'managers'>,
+  generation: number,
+): [string, ListedManager] | null => [...managers].find(([, { reads }]) => reads < generation) ?? null
 
 /**
  * Refuses to remove a secret that is granted to nodes. Otherwise returns the event that deletes the records of the
  * secret's former readers.
  */
-function forgetReaders(state: ClusterState, secretId: string): readonly ClusterEvent[] {
-  if (entriesOf(state.grants.grants, secretId).size > 0)
+function removeReadersOfSecret(state: ClusterState, secretId: string): readonly ClusterEvent[] {
+  if (indexEntriesOf(state.grants.grants, secretId).size > 0)
     throw new SecretsError('SECRET_IN_USE', 'the secret is granted to nodes; update it, or revoke its grants first')
   return decidePart(state, { part: 'grants', command: { type: 'readers-forgotten', secretId } })
 }
 
-function decideOne(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
+function decideSingleCommand(state: ClusterState, input: ClusterCommand): readonly ClusterEvent[] {
   // Release 0.1 cannot read receipts. They are skipped, so that no command is refused because of them.
-  if (input.part === 'receipts' && olderManager(state, RECEIPTS_GENERATION) !== null) return []
+  if (input.part === 'receipts' && findOlderManager(state, RECEIPTS_GENERATION) !== null) return []
   // A manager of an older release may join later. Absences are then tracked only in memory, and nodes can still be
   // removed.
-  if (input.part === 'absences' && olderManager(state, TEMPORARY_GENERATION) !== null) return []
+  if (input.part === 'absences' && findOlderManager(state, TEMPORARY_NODES_GENERATION) !== null) return []
   if (input.part === 'membership') return decideMembership(state, input.command, input.now ?? 0)
   if (input.part === 'operators') return decideOperators(state, input.command)
   if (input.part === 'secrets' && input.command.type === 'remove')
-    return [...forgetReaders(state, input.command.id), ...decidePart(state, input)]
+    return [...removeReadersOfSecret(state, input.command.id), ...decidePart(state, input)]
   if (input.part !== 'secrets' || input.command.type !== 'grant') return decidePart(state, input)
   // The zone of a grant always comes from the node's record, never from the caller.
   const { zone: _, ...command } = input.command
@@ -71,18 +76,21 @@ function decideOne(state: ClusterState, input: ClusterCommand): readonly Cluster
   return decidePart(state, { ...input, command: zone === undefined ? command : { ...command, zone } })
 }
 
-function evolvePart<Part extends PartName>(state: ClusterState, { part, event }: EventOf<Part>): ClusterState {
-  const definition = parts[part]
-  const before = (state as States)[part]
+function evolvePart<Part extends PartName>(state: ClusterState, { part, event }: PartEvent<Part>): ClusterState {
+  const definition = typedStateParts[part]
+  const before = (state as StatesByPart)[part]
   const storedBytes = state.storedBytes + (definition.sizeChange?.(before, event) ?? 0)
   return { ...state, storedBytes, [part]: definition.evolve(before, event) }
 }
 
 /** Caches the state that `decide` computed for each event, so that `evolve` can reuse it. */
-const decided = new WeakMap<ClusterEvent, { readonly before: ClusterState; readonly after: ClusterState }>()
+const stateAfterEventCache = new WeakMap<
+  ClusterEvent,
+  { readonly before: ClusterState; readonly after: ClusterState }
+>()
 
-export function evolve(before: ClusterState, change: ClusterEvent): ClusterState {
-  const cached = decided.get(change)
+export function evolveCluster(before: ClusterState, change: ClusterEvent): ClusterState {
+  const cached = stateAfterEventCache.get(change)
   return cached?.before === before ? cached.after : applyEvent(before, change)
 }
 
@@ -95,7 +103,7 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.part !== 'tasks') return after
   const taskIdsOfNode = (): readonly string[] =>
     change.event.type === 'node-forgotten'
-      ? [...valuesOf(tasksOn(state.tasks, change.event.nodeId))].map(({ id }) => id)
+      ? [...mapValues(tasksOnNode(state.tasks, change.event.nodeId))].map(({ id }) => id)
       : []
   const receipts = afterTaskEvent(state.receipts, change.event, taskIdsOfNode)
   if (change.event.type !== 'node-forgotten') return receipts === state.receipts ? after : { ...after, receipts }
@@ -114,10 +122,10 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
  *
  * @throws {@link ClusterError} `MANAGER_TOO_OLD`
  */
-function checkManagers(state: ClusterState, events: readonly ClusterEvent[]): void {
-  const older = olderManager(
+function checkManagersCanRead(state: ClusterState, events: readonly ClusterEvent[]): void {
+  const older = findOlderManager(
     state,
-    events.reduce((most, event) => Math.max(most, generationOf(event)), 1),
+    events.reduce((most, event) => Math.max(most, requiredGenerationOf(event)), 1),
   )
   if (older === null) return
   const [nodeId, { address }] = older
@@ -128,14 +136,14 @@ function checkManagers(state: ClusterState, events: readonly ClusterEvent[]): vo
 }
 
 /** Decides the commands in sequence, each on the state that the previous ones produced. All succeed, or none does. */
-export function decide(state: ClusterState, commands: readonly ClusterCommand[]): readonly ClusterEvent[] {
+export function decideCluster(state: ClusterState, commands: readonly ClusterCommand[]): readonly ClusterEvent[] {
   const events: ClusterEvent[] = []
   let current = state
   const apply = (command: ClusterCommand): readonly ClusterEvent[] => {
-    const newEvents = decideOne(current, command)
+    const newEvents = decideSingleCommand(current, command)
     for (const event of newEvents) {
       const after = applyEvent(current, event)
-      decided.set(event, { before: current, after })
+      stateAfterEventCache.set(event, { before: current, after })
       current = after
       events.push(event)
     }
@@ -146,7 +154,7 @@ export function decide(state: ClusterState, commands: readonly ClusterCommand[])
     for (const receipt of receiptCommands(current, newEvents)) apply(receipt)
   }
   checkStoredSize(state.storedBytes, current.storedBytes)
-  checkManagers(current, events)
+  checkManagersCanRead(current, events)
   return events
 }
 
@@ -154,13 +162,16 @@ export function decide(state: ClusterState, commands: readonly ClusterCommand[])
  * Yields the fewest events that lead to `state`. A snapshot holds these events. Events are the only durable format of
  * the cluster, so a package may change the shape of its state without making old snapshots unreadable.
  */
-export function* historyOf(state: ClusterState): Generator<ClusterEvent, void, void> {
-  for (const part of NAMES) {
+export function* snapshotEventsOf(state: ClusterState): Generator<ClusterEvent, void, void> {
+  for (const part of PART_NAMES) {
     if (part === 'tokens') yield { part: 'tokens-kept', state: state.tokens }
-    yield* historyOfPart(state, part)
+    yield* snapshotEventsOfPart(state, part)
   }
 }
 
-function* historyOfPart<Part extends PartName>(state: States, part: Part): Generator<EventOf<Part>, void, void> {
-  for (const event of parts[part].history(state[part])) yield { part, event }
+function* snapshotEventsOfPart<Part extends PartName>(
+  state: StatesByPart,
+  part: Part,
+): Generator<PartEvent<Part>, void, void> {
+  for (const event of typedStateParts[part].history(state[part])) yield { part, event }
 }

@@ -17,12 +17,12 @@ import {
   type OperatorCommand,
   operators,
 } from '@leastwise/identity'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 
-type Parts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
+type MembershipParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>
 
-const timeOf = (event: MembershipEvent, now: number): number =>
+const membershipEventTime = (event: MembershipEvent, now: number): number =>
   event.type === 'node-evicted' || event.type === 'role-changed' ? event.at : now
 
 /**
@@ -50,7 +50,7 @@ function checkSerialIsUnique(book: EvictionBook, serial: string, others: Iterabl
  * Certificates that a renewal has superseded may fill half of the eviction list. The other half is reserved for
  * evictions that revoke a right.
  */
-const MAX_SUPERSEDED = MAX_EVICTIONS / 2
+const MAX_SUPERSEDED_CERTIFICATES = MAX_EVICTIONS / 2
 
 function decideEvictions(
   book: EvictionBook,
@@ -58,7 +58,7 @@ function decideEvictions(
   evictions: readonly Eviction[],
 ): readonly EvictionEvent[] {
   const isRenewal = event.type === 'certificate-recorded' && event.inUse !== true
-  if (isRenewal && evictions.length > 0 && book.size >= MAX_SUPERSEDED)
+  if (isRenewal && evictions.length > 0 && book.size >= MAX_SUPERSEDED_CERTIFICATES)
     throw new IdentityError(
       'EVICTIONS_FULL',
       'the list of evictions has no room for certificates that were merely renewed; the node goes on with the one that it has',
@@ -69,13 +69,17 @@ function decideEvictions(
     try {
       return evictionBook.decide(book, { type: 'add', evictions: some })
     } catch (error) {
-      if (codeOf(error) !== 'EVICTIONS_FULL') throw error
+      if (errorCodeOf(error) !== 'EVICTIONS_FULL') throw error
     }
   return []
 }
 
 /** Decides a membership command. The evictions that follow from it go into the same log entry. */
-export function decideMembership(parts: Parts, command: MembershipCommand, now: number): readonly ClusterEvent[] {
+export function decideMembership(
+  parts: MembershipParts,
+  command: MembershipCommand,
+  now: number,
+): readonly ClusterEvent[] {
   const changes: ClusterEvent[] = []
   let { membership: members, evictions: book } = parts
   for (const event of membership.decide(members, command)) {
@@ -85,7 +89,7 @@ export function decideMembership(parts: Parts, command: MembershipCommand, now: 
         command.serial,
         listOperators(parts.operators).flatMap((each) => each.certificates),
       )
-    const evictions = evictionsFrom(members, event, timeOf(event, now))
+    const evictions = evictionsFrom(members, event, membershipEventTime(event, now))
     members = membership.evolve(members, event)
     changes.push({ part: 'membership', event })
     for (const added of decideEvictions(book, event, evictions)) {
@@ -97,7 +101,7 @@ export function decideMembership(parts: Parts, command: MembershipCommand, now: 
 }
 
 /** Decides an operator command. The evictions that follow from it go into the same log entry. */
-export function decideOperators(parts: Parts, command: OperatorCommand): readonly ClusterEvent[] {
+export function decideOperators(parts: MembershipParts, command: OperatorCommand): readonly ClusterEvent[] {
   const events = operators.decide(parts.operators, command)
   if (command.type === 'record-certificate' && events.length > 0)
     checkSerialIsUnique(

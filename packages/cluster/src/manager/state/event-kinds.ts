@@ -1,35 +1,35 @@
 import { ClusterError } from '../../errors.ts'
 import { readList } from '../../storage/plain-data.ts'
-import { PARTS } from './all-parts.ts'
+import { STATE_PARTS } from './all-parts.ts'
 import type { ClusterEvent } from './cluster-state.ts'
 import type { EventKind } from './state-part.ts'
 
 /** The kinds of events, by the name of the part and the type of the event. */
-const KINDS = new Map<unknown, ReadonlyMap<unknown, unknown>>(
-  Object.entries(PARTS).map(([name, { kinds }]) => [name, new Map(Object.entries(kinds))]),
+const EVENT_KINDS_BY_PART = new Map<unknown, ReadonlyMap<unknown, unknown>>(
+  Object.entries(STATE_PARTS).map(([name, { kinds }]) => [name, new Map(Object.entries(kinds))]),
 ) as ReadonlyMap<unknown, ReadonlyMap<unknown, EventKind<unknown>>>
 
-const TOKENS_KEPT = { effect: 'snapshot-only' } as const
+const TOKENS_KEPT_EVENT_KIND = { effect: 'snapshot-only' } as const
 
 /** Returns the kind of an event, or null if this release does not know the event. */
-function kindOf(change: unknown): EventKind<unknown> | null {
+function eventKindOf(change: unknown): EventKind<unknown> | null {
   const { part, event } = (change ?? {}) as { readonly part?: unknown; readonly event?: { readonly type?: unknown } }
-  return part === 'tokens-kept' ? TOKENS_KEPT : (KINDS.get(part)?.get(event?.type) ?? null)
+  return part === 'tokens-kept' ? TOKENS_KEPT_EVENT_KIND : (EVENT_KINDS_BY_PART.get(part)?.get(event?.type) ?? null)
 }
 
 /** Returns the generation (format version) that a manager must support to read this event. */
-export function generationOf(change: ClusterEvent): number {
-  const kind = kindOf(change)
+export function requiredGenerationOf(change: ClusterEvent): number {
+  const kind = eventKindOf(change)
   if (kind === null || kind.effect === 'snapshot-only' || !('event' in change)) return 1
   return typeof kind.generation === 'number' ? kind.generation : kind.generation(change.event)
 }
 
 /** Whether one of the events revokes or uses up a right. A rollback of the log would restore that right. */
-export const takesAway = (events: readonly ClusterEvent[]): boolean =>
-  events.some((event) => kindOf(event)?.effect === 'takes')
+export const hasRevokingEvent = (events: readonly ClusterEvent[]): boolean =>
+  events.some((event) => eventKindOf(event)?.effect === 'takes')
 
 /** Whether an event occurs only in snapshots. */
-export const isSnapshotOnly = (event: ClusterEvent): boolean => kindOf(event)?.effect === 'snapshot-only'
+export const isSnapshotOnly = (event: ClusterEvent): boolean => eventKindOf(event)?.effect === 'snapshot-only'
 
 /**
  * Yields the events of a log record one by one. A snapshot may hold more than fits into one string.
@@ -39,7 +39,7 @@ export const isSnapshotOnly = (event: ClusterEvent): boolean => kindOf(event)?.e
  */
 export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, void> {
   for (const event of readList(bytes)) {
-    if (kindOf(event) === null)
+    if (eventKindOf(event) === null)
       throw new ClusterError(
         'JOURNAL_UNREADABLE',
         'the log holds an event that this version does not know; use the version that wrote it, or a later one',
@@ -49,4 +49,4 @@ export function* readEvents(bytes: Uint8Array): Generator<ClusterEvent, void, vo
 }
 
 /** Returns all events of a log record as an array. */
-export const eventsIn = (bytes: Uint8Array): readonly ClusterEvent[] => [...readEvents(bytes)]
+export const decodeEvents = (bytes: Uint8Array): readonly ClusterEvent[] => [...readEvents(bytes)]

@@ -1,11 +1,11 @@
-import type { Concerned, Follower } from '../../storage/follow.ts'
+import type { FindAffectedFollowers, Follower } from '../../storage/follow.ts'
 import type { ClusterState } from './cluster-state.ts'
-import type { Store } from './store.ts'
+import type { ClusterStore } from './store.ts'
 
 /** Yields the values that a follower computes from the state, until the signal aborts. */
-export async function* followUntil<Value>(
-  store: Pick<Store, 'follow'>,
-  concerned: Concerned<ClusterState>,
+export async function* followUntilAborted<Value>(
+  store: Pick<ClusterStore, 'follow'>,
+  concerned: FindAffectedFollowers<ClusterState>,
   follower: Follower<ClusterState, Value>,
   signal: AbortSignal,
 ): AsyncGenerator<Value, void, void> {

@@ -2,13 +2,13 @@ import { type Certificate, type FoundedAuthority, parseCertificate } from '@leas
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from './cluster-state.ts'
 
-export const foundedCluster = (state: ClusterState): FoundedAuthority => {
+export const requireFoundedAuthority = (state: ClusterState): FoundedAuthority => {
   if (state.authority.phase === 'unfounded')
     throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no cluster; restore the data directory from a backup')
   return state.authority
 }
 
 /** Returns the current root certificate of `state`. */
-export function rootOf(state: ClusterState): Certificate {
-  return parseCertificate(foundedCluster(state).roots[0].certificate)
+export function currentRootCertificate(state: ClusterState): Certificate {
+  return parseCertificate(requireFoundedAuthority(state).roots[0].certificate)
 }

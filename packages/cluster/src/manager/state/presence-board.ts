@@ -6,7 +6,7 @@ import { sleepUntilWoken } from '../../system/sleepers.ts'
 const MAX_HOST_CHARS = 253
 
 /** A node's host name and the time of the last contact with it. A field is null if the manager does not know it. */
-export interface Sighting {
+export interface LastSeen {
   /** The host name that the node reported. It is not verified, and may be any string. */
   readonly host: string | null
   /** The time of the last contact with the node; null while the node is connected. */
@@ -22,15 +22,15 @@ export interface PresenceReport {
 }
 
 /** Tracks where nodes are connected: to this manager, or to another manager that reports them. */
-export interface PresenceBoard {
+export interface PresenceTracker {
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
-  readonly seen: (nodeId: string) => Sighting
+  readonly seen: (nodeId: string) => LastSeen
   /**
    * Restores a node's host name and time of last contact from the previous run. The node's connection state stays
    * unknown.
    */
-  readonly recall: (nodeId: string, sighting: Sighting) => void
+  readonly recall: (nodeId: string, sighting: LastSeen) => void
   /**
    * Resolves when a host name or a time of last contact may have changed since it last resolved. Only one caller may
    * use it.
@@ -72,10 +72,10 @@ export interface PresenceBoard {
 /**
  * @param isMember - Host names and times are kept only for members. Another manager may still report a removed node.
  */
-export function createPresenceBoard(
+export function createPresenceTracker(
   now: () => number = Date.now,
   isMember: (nodeId: string) => boolean = () => true,
-): PresenceBoard {
+): PresenceTracker {
   const own = new Map<string, NodePresence>()
   const hosts = new Map<string, string>()
   const engines = new Set<string>()
@@ -108,7 +108,7 @@ export function createPresenceBoard(
   }
   const get = (nodeId: string): NodePresence | undefined =>
     own.get(nodeId) === 'ready' || managerOf(nodeId) !== null ? 'ready' : own.get(nodeId)
-  const recall = (nodeId: string, { host, heardAt }: Sighting): void => {
+  const recall = (nodeId: string, { host, heardAt }: LastSeen): void => {
     if (!isMember(nodeId)) return
     if (host !== null) hosts.set(nodeId, host)
     if (heardAt !== null) lastHeard.set(nodeId, heardAt)

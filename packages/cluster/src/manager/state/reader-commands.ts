@@ -1,29 +1,29 @@
 import { inspectSecret, secretVersions } from '@leastwise/secrets'
 import type { Receipt } from '../../contract/receipt.ts'
-import { originOf } from '../../contract/rotation-stage.ts'
-import { valuesOf } from '../../storage/shared-map.ts'
+import { findOriginalVersion } from '../../contract/rotation-stage.ts'
+import { mapValues } from '../../storage/shared-map.ts'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
-import { entriesOf, type NodeReader } from './parts/grant-book.ts'
+import { indexEntriesOf, type NodeReader } from './parts/grant-book.ts'
 
 /**
  * Receipts are recorded for at most this many starts. Otherwise a node that restarts in a loop would displace all other
  * receipts.
  */
 // Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
-const MAX_NOTED_STARTS = 10
+const MAX_STARTS_WITH_RECEIPTS = 10
 
 /** The records of all secrets that a node reads or has read. */
-export const readersOn = ({ grants }: ClusterState, nodeId: string): readonly NodeReader[] => [
-  ...valuesOf(entriesOf(grants.readersByNode, nodeId)),
+export const readersOnNode = ({ grants }: ClusterState, nodeId: string): readonly NodeReader[] => [
+  ...mapValues(indexEntriesOf(grants.readersByNode, nodeId)),
 ]
 
 /** Returns the command that records a receipt for a node's reader, or none beyond the limit. */
-export function readerReceipt(
+export function readerReceiptCommands(
   { secrets }: ClusterState,
   { secretId, nodeId, first, starts }: NodeReader,
   { at, state, version, nodeAt }: Pick<Receipt, 'at' | 'nodeAt' | 'state' | 'version'>,
 ): readonly ClusterCommand[] {
-  if (starts > MAX_NOTED_STARTS && version <= first) return []
+  if (starts > MAX_STARTS_WITH_RECEIPTS && version <= first) return []
   const secret = inspectSecret(secrets, secretId)?.name ?? ''
   const receipt = { at, state, secretId, secret, version, nodeId, ...(nodeAt === undefined ? {} : { nodeAt }) }
   return [{ part: 'receipts', command: { type: 'note', receipt } }]
@@ -36,7 +36,7 @@ export function validVersionsSent(
 ): readonly number[] {
   const versions = secretVersions(secrets, secretId)
   return versions.flatMap(({ state, valueVersion }) =>
-    state === 'former' || state === 'retired' || originOf(versions, valueVersion) > (last ?? Infinity)
+    state === 'former' || state === 'retired' || findOriginalVersion(versions, valueVersion) > (last ?? Infinity)
       ? []
       : valueVersion,
   )
@@ -46,11 +46,11 @@ export function validVersionsSent(
  * Returns the commands that remove a node's grants and reader records. They also add receipts for the versions that
  * were sent to the node and not reported.
  */
-export const forgetGrantee = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
-  ...readersOn(state, nodeId).flatMap((reader) =>
+export const removeGranteeCommands = (state: ClusterState, nodeId: string, at: number): readonly ClusterCommand[] => [
+  ...readersOnNode(state, nodeId).flatMap((reader) =>
     validVersionsSent(state, reader)
       .filter((version) => version > Math.max(reader.first, reader.holding.last))
-      .flatMap((version) => readerReceipt(state, reader, { at, state: 'granted', version })),
+      .flatMap((version) => readerReceiptCommands(state, reader, { at, state: 'granted', version })),
   ),
   { part: 'grants', command: { type: 'grantee-forgotten', nodeId } },
 ]

@@ -5,7 +5,10 @@ import type { ClusterState } from './cluster-state.ts'
  * Returns a function that is true for a revoked intermediate, and for any intermediate of a node that is no longer a
  * manager. Certificates from such an intermediate are refused.
  */
-export function revokedIssuers(state: () => ClusterState, now: () => number): (issuer: Certificate) => boolean {
+export function createRevokedIssuerCheck(
+  state: () => ClusterState,
+  now: () => number,
+): (issuer: Certificate) => boolean {
   const isListed = listedIssuers({ readView: () => viewOf(state().evictions), now })
   const isOfManager = (issuer: Certificate): boolean => {
     const managerId = managerOfIntermediate(issuer)

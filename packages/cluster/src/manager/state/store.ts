@@ -1,24 +1,24 @@
 import { setImmediate } from 'node:timers/promises'
 import type { SealedLog, Snapshot } from '@leastwise/raftlog'
 import { type LogStore, openLogStore } from '../../storage/log-store.ts'
-import { writeList } from '../../storage/plain-data.ts'
-import { decide, emptyCluster, evolve, historyOf } from './cluster-decider.ts'
+import { createListWriter } from '../../storage/plain-data.ts'
+import { decideCluster, emptyCluster, evolveCluster, snapshotEventsOf } from './cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
-import { applyEntry, inSnapshot } from './validate-events.ts'
+import { applyEntry, decodeClusterSnapshot } from './validate-events.ts'
 
 /** The cluster's state and the only way to change it. */
-export type Store = LogStore<ClusterState, ClusterCommand, ClusterEvent>
+export type ClusterStore = LogStore<ClusterState, ClusterCommand, ClusterEvent>
 
 /** After this many bytes of a snapshot, the writer yields to the event loop. */
-const BYTES_PER_TURN = 1024 * 1024
+const BYTES_PER_EVENT_LOOP_TURN = 1024 * 1024
 
 /** Encodes the state as a snapshot for the log. */
-export async function snapshotOf(state: ClusterState, index: bigint, term: bigint): Promise<Snapshot> {
-  const list = writeList(state.storedBytes)
+export async function encodeClusterSnapshot(state: ClusterState, index: bigint, term: bigint): Promise<Snapshot> {
+  const list = createListWriter(state.storedBytes)
   let inTurn = 0
-  for (const event of historyOf(state)) {
+  for (const event of snapshotEventsOf(state)) {
     inTurn += list.add(event)
-    if (inTurn < BYTES_PER_TURN) continue
+    if (inTurn < BYTES_PER_EVENT_LOOP_TURN) continue
     inTurn = 0
     await setImmediate()
   }
@@ -29,16 +29,16 @@ export async function snapshotOf(state: ClusterState, index: bigint, term: bigin
  * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
  * accepts no more writes.
  */
-export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<Store> =>
+export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<ClusterStore> =>
   await openLogStore(
     log,
     {
       initial: emptyCluster,
-      decide,
-      evolve,
+      decide: decideCluster,
+      evolve: evolveCluster,
       replay: (state, entry) => applyEntry(state, entry).state,
-      restore: inSnapshot,
-      snapshotOf,
+      restore: decodeClusterSnapshot,
+      snapshotOf: encodeClusterSnapshot,
       sizeOf: ({ storedBytes }) => storedBytes,
     },
     onBroken,

@@ -7,7 +7,7 @@ import { ClusterError } from '../../errors.ts'
 // Limit (Secrets and tasks): all secrets and tasks, as the log holds them | $ | `CLUSTER_FULL`
 export const MAX_STORED_BYTES: number = 640 * 1024 * 1024
 
-export const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
+export const jsonByteLength = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
 
 /**
  * Refuses a change after which the state would not fit into a snapshot.

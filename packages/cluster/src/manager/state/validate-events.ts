@@ -1,15 +1,15 @@
 import { comesFromRoots, isRootVouchedFor, parseTrustBundle } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
-import { emptyCluster, evolve } from './cluster-decider.ts'
+import { emptyCluster, evolveCluster } from './cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
-import { eventsIn, isSnapshotOnly, readEvents } from './event-kinds.ts'
+import { decodeEvents, isSnapshotOnly, readEvents } from './event-kinds.ts'
 
 /**
  * Whether an event is allowed in this state. An event in the log only proves that its author had write access. A
  * manager without the root key must not add a root, or found a cluster where one exists.
  */
-function isAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
+function isEventAllowed({ authority }: ClusterState, change: ClusterEvent): boolean {
   if (change.part !== 'authority') return true
   const { event } = change
   if (event.type === 'authority-founded') return authority.phase === 'unfounded'
@@ -29,9 +29,9 @@ export function applyEntry(
   data: Uint8Array,
 ): { readonly state: ClusterState; readonly events: readonly ClusterEvent[] } {
   let state = before
-  const events = eventsIn(data).filter((event) => {
-    if (isSnapshotOnly(event) || !isAllowed(state, event)) return false
-    state = evolve(state, event)
+  const events = decodeEvents(data).filter((event) => {
+    if (isSnapshotOnly(event) || !isEventAllowed(state, event)) return false
+    state = evolveCluster(state, event)
     return true
   })
   return { state, events }
@@ -42,11 +42,11 @@ export function applyEntry(
  *
  * @throws {@link ClusterError} `ROOT_NOT_VOUCHED`
  */
-export function inSnapshot(data: Uint8Array): ClusterState {
+export function decodeClusterSnapshot(data: Uint8Array): ClusterState {
   let state = emptyCluster
   for (const event of readEvents(data)) {
-    if (!isAllowed(state, event)) throw untrustedRootError()
-    state = evolve(state, event)
+    if (!isEventAllowed(state, event)) throw untrustedRootError()
+    state = evolveCluster(state, event)
   }
   return state
 }
@@ -56,7 +56,7 @@ export function inSnapshot(data: Uint8Array): ClusterState {
  *
  * @throws {@link ClusterError} `ROOT_NOT_VOUCHED`
  */
-export function checkRoots({ authority }: ClusterState, trustBundle: string): void {
+export function checkRootIsTrusted({ authority }: ClusterState, trustBundle: string): void {
   if (authority.phase === 'unfounded') return
   if (!comesFromRoots(authority, parseTrustBundle(trustBundle).roots, systemVerifier)) throw untrustedRootError()
 }

@@ -10,10 +10,10 @@ import {
   parseCertificateChain,
 } from '@leastwise/identity'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
-import type { Store } from './store.ts'
+import type { ClusterStore } from './store.ts'
 
 const SECOND_MS = 1000
-const BEGIN = '-----BEGIN'
+const PEM_BEGIN_MARKER = '-----BEGIN'
 
 /**
  * Parses certificates, and returns none for invalid PEM. A manager must not be able to block its own removal by writing
@@ -31,7 +31,7 @@ function parseIssuers(pem: string): readonly Certificate[] {
 /**
  * Returns the nodes whose certificate was issued by an intermediate of this manager, except by the intermediate `kept`.
  */
-function nodesBelow({ membership }: ClusterState, managerId: string, kept: string | null): readonly NodeId[] {
+function nodesIssuedByManager({ membership }: ClusterState, managerId: string, kept: string | null): readonly NodeId[] {
   // Thousands of nodes share few issuers. The PEM after the leaf is the same string for all nodes of one issuer.
   const known = new Map<string, boolean>()
   const isBelow = (above: string): boolean => {
@@ -45,7 +45,7 @@ function nodesBelow({ membership }: ClusterState, managerId: string, kept: strin
   }
   return listNodes(membership)
     .filter(({ certificate }) => {
-      const second = certificate?.indexOf(BEGIN, BEGIN.length) ?? -1
+      const second = certificate?.indexOf(PEM_BEGIN_MARKER, PEM_BEGIN_MARKER.length) ?? -1
       return second >= 0 && isBelow(certificate?.slice(second) ?? '')
     })
     .map(({ nodeId }) => nodeId)
@@ -67,14 +67,14 @@ function mayHaveIssued({ membership }: ClusterState, nodeId: string): boolean {
  * Asks the nodes whose certificates come from a manager's intermediates to renew, in batches. Call it before
  * {@link withdrawIntermediates}. The single log entry of that call then stays small, however many nodes there are.
  */
-export async function requestRenewalsBelow(
-  store: Store,
+export async function requestRenewalsOfIssuedNodes(
+  store: ClusterStore,
   managerId: string,
   now: number,
   kept: string | null = null,
 ): Promise<void> {
   if (!mayHaveIssued(store.state(), managerId)) return
-  const below = nodesBelow(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
+  const below = nodesIssuedByManager(store.state(), managerId, kept).filter((nodeId) => nodeId !== managerId)
   for (let at = NODES_PER_ENTRY; at < below.length; at += NODES_PER_ENTRY)
     await store.commit(({ membership }) =>
       below
@@ -113,7 +113,7 @@ export function withdrawIntermediates(
   return [
     ...(evictions.length === 0 ? [] : [{ part: 'evictions', command: { type: 'add', evictions } } as const]),
     ...(kept === null ? [{ part: 'issuers', command: { type: 'forget', managerId } } as const] : []),
-    ...nodesBelow(state, managerId, kept)
+    ...nodesIssuedByManager(state, managerId, kept)
       .filter((nodeId) => nodeId !== managerId)
       .map((nodeId): ClusterCommand => ({ part: 'membership', command: { type: 'request-renewal', nodeId, now } })),
   ]

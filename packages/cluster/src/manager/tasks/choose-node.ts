@@ -1,9 +1,9 @@
 import { changedNodes, membership as life, listNodes, nodeOf, type Zone } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
-import { hasTwoHolders } from '../nodes/two-holders.ts'
+import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { livingOn } from '../state/parts/task-list.ts'
-import type { PresenceBoard } from '../state/presence-board.ts'
+import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
 
 /**
  * Returns the ready worker that can run programs and has the fewest tasks: in one zone, or in any if `zone` is null. A
@@ -14,7 +14,7 @@ import type { PresenceBoard } from '../state/presence-board.ts'
 export function chooseNode(
   state: ClusterState,
   zone: Zone | null,
-  presence: Pick<PresenceBoard, 'get' | 'isEngine'>,
+  presence: Pick<PresenceTracker, 'get' | 'isEngine'>,
 ): string {
   let chosen: { readonly id: string; readonly load: number } | null = null
   for (const id of changedNodes(life.initial, state.membership)) {
@@ -26,8 +26,8 @@ export function chooseNode(
       node.availability !== 'active'
     )
       continue
-    if (presence.get(id) !== 'ready' || presence.isEngine(id) || hasTwoHolders(state, id)) continue
-    const load = livingOn(state.tasks, id)
+    if (presence.get(id) !== 'ready' || presence.isEngine(id) || hasDuplicatedIdentity(state, id)) continue
+    const load = countActiveTasksOnNode(state.tasks, id)
     if (chosen === null || load < chosen.load || (load === chosen.load && id < chosen.id)) chosen = { id, load }
   }
   if (chosen !== null) return chosen.id

@@ -3,31 +3,32 @@ import { isEvicted } from '@leastwise/identity'
 import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
 import type { TaskLine } from '../../contract/answers.ts'
 import { ClusterError } from '../../errors.ts'
-import { findTask, hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts'
-import type { Store } from '../state/store.ts'
+import { findTask, hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
+import type { ClusterStore } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 
 /** The dependencies for reading a task's output. */
 export interface TaskLinesOptions {
-  readonly store: Pick<Store, 'follow' | 'state'>
+  readonly store: Pick<ClusterStore, 'follow' | 'state'>
   readonly logs: Pick<LogBroker, 'read'>
 }
 
-const unknown = (): ClusterError => new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
+const unknownTaskError = (): ClusterError =>
+  new ClusterError('NOT_FOUND', 'there is no such task; look at the list of tasks')
 
 /** Returns the task once it has begun, or at once if `wait` is false. */
-async function begunTask(store: TaskLinesOptions['store'], id: string, wait: boolean, signal: AbortSignal) {
+async function waitForTaskStart(store: TaskLinesOptions['store'], id: string, wait: boolean, signal: AbortSignal) {
   let task: TaskRecord | null = findTask(store.state().tasks, id)
-  if (task === null) throw unknown()
-  if (!wait || hasBegun(task)) return task
-  for await (task of watchTask(store, id, signal)) if (task === null || hasBegun(task)) break
+  if (task === null) throw unknownTaskError()
+  if (!wait || hasTaskStarted(task)) return task
+  for await (task of watchTask(store, id, signal)) if (task === null || hasTaskStarted(task)) break
   signal.throwIfAborted()
-  if (task === null) throw unknown()
+  if (task === null) throw unknownTaskError()
   return task
 }
 
 /** Splits a chunk of a task's output into lines. */
-export function* linesOf({ stream, at, data, missed }: TaskOutput): Generator<TaskLine, void, void> {
+export function* splitOutputIntoLines({ stream, at, data, missed }: TaskOutput): Generator<TaskLine, void, void> {
   let isFirst = true
   for (const text of Buffer.from(data)
     .toString('utf8')
@@ -38,7 +39,7 @@ export function* linesOf({ stream, at, data, missed }: TaskOutput): Generator<Ta
 }
 
 /** More output may arrive for this time after a task has ended. */
-const QUIET_MS = 2_000
+const OUTPUT_QUIET_PERIOD_MS = 2_000
 
 /**
  * Yields a task's output until the task has ended. Docker engines never end a followed stream. For them the iteration
@@ -46,7 +47,7 @@ const QUIET_MS = 2_000
  *
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
-export async function* outputToItsEnd(
+export async function* followOutputUntilTaskEnds(
   { store, logs }: TaskLinesOptions,
   { id, nodeId }: Pick<TaskRecord, 'id' | 'nodeId'>,
   { since, signal }: { readonly since: number; readonly signal: AbortSignal },
@@ -55,9 +56,9 @@ export async function* outputToItsEnd(
   const until = AbortSignal.any([signal, over.signal])
   let quietSince = Number.POSITIVE_INFINITY
   const endQuiet = async (): Promise<void> => {
-    for await (const task of watchTask(store, id, until)) if (task === null || hasEnded(task)) break
-    do await pause(QUIET_MS / 4, undefined, { signal: until })
-    while (performance.now() - quietSince < QUIET_MS)
+    for await (const task of watchTask(store, id, until)) if (task === null || hasTaskEnded(task)) break
+    do await pause(OUTPUT_QUIET_PERIOD_MS / 4, undefined, { signal: until })
+    while (performance.now() - quietSince < OUTPUT_QUIET_PERIOD_MS)
     over.abort()
   }
   endQuiet().catch(() => undefined)
@@ -83,21 +84,21 @@ export async function* outputToItsEnd(
  * @throws ClusterError `NOT_FOUND`
  * @throws SwarmError `OUTPUT_FORGOTTEN`, `OUTPUT_UNREACHABLE`
  */
-export async function* taskLines(
+export async function* readTaskLines(
   { store, logs }: TaskLinesOptions,
   id: string,
   { follow, signal }: { readonly follow: boolean; readonly signal: AbortSignal },
 ): AsyncGenerator<TaskLine, void, void> {
-  const task = await begunTask(store, id, follow, signal)
+  const task = await waitForTaskStart(store, id, follow, signal)
   // A task that has not begun, or was rejected, has no output.
-  if (!hasBegun(task) || task.state === 'rejected') return
+  if (!hasTaskStarted(task) || task.state === 'rejected') return
   if (task.state === 'orphaned' || isEvicted(store.state().membership, task.nodeId))
     throw new SwarmError(
       'OUTPUT_FORGOTTEN',
       'the node of the task was removed, and the output with it; see task inspect',
     )
   const outputs = follow
-    ? outputToItsEnd({ store, logs }, task, { since: 0, signal })
+    ? followOutputUntilTaskEnds({ store, logs }, task, { since: 0, signal })
     : logs.read({ nodeId: task.nodeId, taskId: id }, { signal })
-  for await (const output of outputs) yield* linesOf(output)
+  for await (const output of outputs) yield* splitOutputIntoLines(output)
 }

@@ -12,20 +12,30 @@ import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** The default format of a template, by its file extension. */
-const BY_ENDING: ReadonlyMap<string, TemplateFormat> = new Map(
+const FORMAT_BY_EXTENSION: ReadonlyMap<string, TemplateFormat> = new Map(
   Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', ini: 'ini', cnf: 'cnf', sh: 'shell' } as const),
 )
 /** Matches file names such as `.env`, `shop.env` and `.env.production`. */
-const ENV_FILE = /(?:^|\.)env(?:$|[._-])/i
-const FORMATS: readonly TemplateFormat[] = ['cnf', 'configparser', 'env', 'ini', 'json', 'none', 'shell', 'url', 'yaml']
+const ENV_FILE_PATTERN = /(?:^|\.)env(?:$|[._-])/i
+const TEMPLATE_FORMATS: readonly TemplateFormat[] = [
+  'cnf',
+  'configparser',
+  'env',
+  'ini',
+  'json',
+  'none',
+  'shell',
+  'url',
+  'yaml',
+]
 
-const isFormat = (text: unknown): text is TemplateFormat => FORMATS.includes(text as TemplateFormat)
+const isTemplateFormat = (text: unknown): text is TemplateFormat => TEMPLATE_FORMATS.includes(text as TemplateFormat)
 
 /**
  * Whether the command loads the file with a shell and with no other reader, as in
  * `. "$LEASTWISE_SECRETS_DIR/shop.env"`. A file of the same name in another directory does not count.
  */
-function sources(command: readonly string[], file: string): boolean {
+function isSourcedOnlyByShell(command: readonly string[], file: string): boolean {
   const script = command
     .join('\n')
     .replace(/["']/g, '')
@@ -42,20 +52,20 @@ function sources(command: readonly string[], file: string): boolean {
   return false
 }
 
-function formatOf(file: string, command: readonly string[]): TemplateFormat | undefined {
-  const format = BY_ENDING.get(file.split('.').at(-1)?.toLowerCase() ?? '')
-  if (format !== undefined || !ENV_FILE.test(file)) return format
-  return sources(command, file) ? 'shell' : 'env'
+function detectTemplateFormat(file: string, command: readonly string[]): TemplateFormat | undefined {
+  const format = FORMAT_BY_EXTENSION.get(file.split('.').at(-1)?.toLowerCase() ?? '')
+  if (format !== undefined || !ENV_FILE_PATTERN.test(file)) return format
+  return isSourcedOnlyByShell(command, file) ? 'shell' : 'env'
 }
 
 /** Parses a template. An error message includes the template's name. */
-async function parseNamed(name: string, text: string, format: TemplateFormat): Promise<Template> {
+async function parseNamedTemplate(name: string, text: string, format: TemplateFormat): Promise<Template> {
   return await parseTemplate(text, format).catch((error: unknown) => {
     throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
   })
 }
 
-function checkSecrets(template: Template, what: string, secretFiles: readonly string[]): void {
+function checkTemplateSecrets(template: Template, what: string, secretFiles: readonly string[]): void {
   const unknown = filesOf(template).find((name) => !secretFiles.includes(name))
   if (unknown !== undefined)
     throw new ClusterError(
@@ -73,7 +83,7 @@ function checkSecrets(template: Template, what: string, secretFiles: readonly st
  * @throws ClusterError `TASK_INVALID` when a template names a file that the task does not have; also the errors of
  * `parseTemplate`.
  */
-export async function templatesOf(
+export async function parseTaskTemplates(
   given: TaskRequest['templates'] = {},
   secretFiles: readonly string[],
   command: readonly string[],
@@ -87,14 +97,14 @@ export async function templatesOf(
   )
   const templates: (readonly [string, Template])[] = []
   for (const [file, one] of entries) {
-    const { text, format = formatOf(file, command) } = typeof one === 'string' ? { text: one } : one
-    if (!isFormat(format))
+    const { text, format = detectTemplateFormat(file, command) } = typeof one === 'string' ? { text: one } : one
+    if (!isTemplateFormat(format))
       throw new ClusterError(
         'USAGE',
-        `the template ${file} needs a format, which its name does not tell; give one of ${FORMATS.join(', ')}`,
+        `the template ${file} needs a format, which its name does not tell; give one of ${TEMPLATE_FORMATS.join(', ')}`,
       )
-    const template = await parseNamed(file, text, format)
-    checkSecrets(template, `the template ${file}`, secretFiles)
+    const template = await parseNamedTemplate(file, text, format)
+    checkTemplateSecrets(template, `the template ${file}`, secretFiles)
     templates.push([file, template])
   }
   return { templates: Object.fromEntries(templates) }
@@ -102,14 +112,14 @@ export async function templatesOf(
 
 // Matches valid variable names. A shell does not pass other names to programs. Only the worker may set variables with
 // the prefix `LEASTWISE_`.
-const VARIABLE = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
-const IS_SECRET = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
-const RUN_SECRETS = '/run/secrets/'
+const VARIABLE_NAME_PATTERN = /^(?!LEASTWISE_)[A-Za-z_][A-Za-z0-9_]*$/
+const SECRET_VARIABLE_NAME_PATTERN = /(?:PASS(?:WORD|WD|PHRASE)|SECRET|TOKEN|KEY)$/
+const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'
 
 /** Refuses a variable that would leave a program without its secret, or with two values for it. */
 function checkVariable(name: string, value: string, names: readonly string[], secretFiles: readonly string[]): string {
   const refuse = (why: string): ClusterError => new ClusterError('TASK_INVALID', `the variable ${name} ${why}`)
-  if (!VARIABLE.test(name) || value.includes('\0'))
+  if (!VARIABLE_NAME_PATTERN.test(name) || value.includes('\0'))
     throw new ClusterError(
       'TASK_INVALID',
       'the name or the value of a variable is wrong; a name has letters, digits and underscores, and does not begin with LEASTWISE_ or a digit, and a value is a string without zero bytes',
@@ -117,11 +127,11 @@ function checkVariable(name: string, value: string, names: readonly string[], se
   const twice = [`${name}_FILE`, `${name}__FILE`].find((other) => names.includes(other))
   if (twice !== undefined) throw refuse(`is set, and ${twice} as well; programs take one of the two, so leave one out`)
   const file = secretFiles.find((one) => one.toUpperCase().replace(/[^A-Z0-9]/g, '_') === name)
-  if (file !== undefined && IS_SECRET.test(name) && !value.includes('{{'))
+  if (file !== undefined && SECRET_VARIABLE_NAME_PATTERN.test(name) && !value.includes('{{'))
     throw refuse(
-      `is set, and the task has the secret file ${file} as well; set ${name}_FILE=${RUN_SECRETS}${file} instead`,
+      `is set, and the task has the secret file ${file} as well; set ${name}_FILE=${CONTAINER_SECRETS_DIRECTORY}${file} instead`,
     )
-  const path = value.startsWith(RUN_SECRETS) ? value.slice(RUN_SECRETS.length) : null
+  const path = value.startsWith(CONTAINER_SECRETS_DIRECTORY) ? value.slice(CONTAINER_SECRETS_DIRECTORY.length) : null
   if (path !== null && !secretFiles.includes(path))
     throw refuse(`names a file that the task does not have; it has ${secretFiles.join(', ') || 'none'}`)
   return value
@@ -134,7 +144,7 @@ function checkVariable(name: string, value: string, names: readonly string[], se
  * @param files - The file names of the task's secrets and of its templates.
  * @throws ClusterError `TASK_INVALID` when a variable is certainly a mistake; also the errors of `parseTemplate`.
  */
-export async function environmentOf(
+export async function parseTaskEnvironment(
   given: TaskRequest['env'] = {},
   files: { readonly secrets: readonly string[]; readonly templates: readonly string[] },
 ): Promise<{ readonly env?: Readonly<Record<string, Template>> }> {
@@ -144,8 +154,8 @@ export async function environmentOf(
   const env: (readonly [string, Template])[] = []
   for (const [name, one] of entries) {
     const value = checkVariable(name, one, names, [...files.secrets, ...files.templates])
-    const template = value.includes('{{') ? await parseNamed(name, value, 'none') : [value]
-    checkSecrets(template, `the variable ${name}`, files.secrets)
+    const template = value.includes('{{') ? await parseNamedTemplate(name, value, 'none') : [value]
+    checkTemplateSecrets(template, `the variable ${name}`, files.secrets)
     env.push([name, template])
   }
   return { env: Object.fromEntries(env) }

@@ -1,20 +1,20 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { AwaitedTask, TaskLine, TaskProgress } from '../../contract/answers.ts'
-import { ClusterError, codeOf } from '../../errors.ts'
-import { hasBegun, hasEnded, type TaskRecord } from '../state/parts/task-list.ts'
-import { linesOf, outputToItsEnd, type TaskLinesOptions } from './task-lines.ts'
+import type { TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
+import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
+import { followOutputUntilTaskEnds, splitOutputIntoLines, type TaskLinesOptions } from './task-lines.ts'
 import { watchTask } from './watch-task.ts'
 
 /** The pause between two attempts to read output, if the node refuses the request immediately. */
-const AGAIN_MS = 1_000
+const RETRY_PAUSE_MS = 1_000
 /** How often the state of a task's node is checked. */
-const LOOK_MS = 1_000
+const NODE_POLL_INTERVAL_MS = 1_000
 /** The smallest difference between the timestamps of two outputs of a task, in milliseconds. */
-const TICK_MS = 0.001
+const TIMESTAMP_RESOLUTION_MS = 0.001
 
-/** Options of {@link taskToItsEnd}. */
-export interface TaskToItsEndOptions extends TaskLinesOptions {
-  readonly answerOf: (task: TaskRecord) => AwaitedTask
+/** Options of {@link followTaskUntilEnd}. */
+export interface FollowTaskOptions extends TaskLinesOptions {
+  readonly answerOf: (task: TaskRecord) => TaskWithNodeState
   readonly now: () => number
 }
 
@@ -24,8 +24,8 @@ export interface TaskToItsEndOptions extends TaskLinesOptions {
  *
  * @throws ClusterError `NOT_FOUND` if the task or its node is removed before the task ends.
  */
-export async function* taskToItsEnd(
-  { store, logs, answerOf, now: clock }: TaskToItsEndOptions,
+export async function* followTaskUntilEnd(
+  { store, logs, answerOf, now: clock }: FollowTaskOptions,
   id: string,
   signal: AbortSignal,
 ): AsyncGenerator<TaskLine | TaskProgress, void, void> {
@@ -46,30 +46,30 @@ export async function* taskToItsEnd(
   /** Returns the result of `waiting`, and meanwhile yields the changes of the node's state. */
   const telling = async function* <T extends object>(waiting: Promise<T>): AsyncGenerator<TaskProgress, T, void> {
     for (;;) {
-      look ??= pause(LOOK_MS, null, { signal })
+      look ??= pause(NODE_POLL_INTERVAL_MS, null, { signal })
       const come = await Promise.race([waiting, look])
       if (come !== null) return come
       look = null
       const record = await now()
       const task = answerOf(record)
-      if (hasEnded(record) || isAway === (task.nodeState !== undefined)) continue
+      if (hasTaskEnded(record) || isAway === (task.nodeState !== undefined)) continue
       isAway = !isAway
       yield { task, hasEnded: false, ...(isAway ? {} : { isBack: true }) }
     }
   }
 
   // The end is reported once, after all output of the task.
-  if (!hasEnded(await now())) yield { task: first, hasEnded: false }
-  const { nodeId, state } = yield* telling(taskOnce(hasBegun))
+  if (!hasTaskEnded(await now())) yield { task: first, hasEnded: false }
+  const { nodeId, state } = yield* telling(taskOnce(hasTaskStarted))
   let [since, isRead] = [0, state === 'rejected']
   while (!isRead) {
     try {
-      const outputs = outputToItsEnd({ store, logs }, { id, nodeId }, { since, signal })
+      const outputs = followOutputUntilTaskEnds({ store, logs }, { id, nodeId }, { since, signal })
       for (;;) {
         const { value: output, done } = yield* telling(outputs.next())
         if (done === true) break
-        since = output.at + TICK_MS
-        for (const { missed, ...line } of linesOf(output)) {
+        since = output.at + TIMESTAMP_RESOLUTION_MS
+        for (const { missed, ...line } of splitOutputIntoLines(output)) {
           // Missing output is reported on stderr, since the caller may be writing stdout to a file.
           if (missed === true) yield gap()
           yield line
@@ -79,11 +79,11 @@ export async function* taskToItsEnd(
     } catch (error) {
       signal.throwIfAborted()
       // A restarted worker has lost the output, and reports how the task has ended.
-      if (codeOf(error) === 'OUTPUT_FORGOTTEN' || hasEnded(await now())) {
+      if (errorCodeOf(error) === 'OUTPUT_FORGOTTEN' || hasTaskEnded(await now())) {
         yield gap()
         isRead = true
-      } else yield* telling(pause(AGAIN_MS, {}, { signal }))
+      } else yield* telling(pause(RETRY_PAUSE_MS, {}, { signal }))
     }
   }
-  yield { task: answerOf(yield* telling(taskOnce(hasEnded))), hasEnded: true }
+  yield { task: answerOf(yield* telling(taskOnce(hasTaskEnded))), hasEnded: true }
 }

@@ -1,19 +1,19 @@
 import type { Clock } from '@leastwise/identity'
-import type { AwaitedTask } from '../../contract/answers.ts'
+import type { TaskWithNodeState } from '../../contract/answers.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import { ClusterError } from '../../errors.ts'
-import { deadlineOf } from '../../system/deadline.ts'
-import { findTask, hasEnded, isBeingStopped, type TaskRecord } from '../state/parts/task-list.ts'
-import type { Store } from '../state/store.ts'
+import { createDeadline } from '../../system/deadline.ts'
+import { findTask, hasTaskEnded, isBeingStopped, type TaskRecord } from '../state/parts/task-list.ts'
+import type { ClusterStore } from '../state/store.ts'
 import { watchTask } from './watch-task.ts'
 
-const LOOK_MS = 250
+const POLL_INTERVAL_MS = 250
 
 interface WaitOptions {
-  readonly store: Pick<Store, 'follow' | 'state' | 'upToDate'>
+  readonly store: Pick<ClusterStore, 'follow' | 'state' | 'upToDate'>
   readonly clock: Clock
   /** Returns the task with the state of its node. */
-  readonly inspect: () => AwaitedTask
+  readonly inspect: () => TaskWithNodeState
 }
 
 /**
@@ -22,18 +22,18 @@ interface WaitOptions {
  *
  * @throws ClusterError `NODE_LOST` when the wait ends.
  */
-export async function untilLost(
-  { store, clock, inspect }: Omit<WaitOptions, 'store'> & { readonly store: Pick<Store, 'upToDate'> },
+export async function waitUntilNodeLost(
+  { store, clock, inspect }: Omit<WaitOptions, 'store'> & { readonly store: Pick<ClusterStore, 'upToDate'> },
   lostAfterMs: number,
   signal: AbortSignal,
 ): Promise<never> {
   const isAway = (): boolean => inspect().nodeState !== undefined
   const staysAway = async (ms: number): Promise<boolean> => {
-    using deadline = deadlineOf(signal, ms, clock)
+    using deadline = createDeadline(signal, ms, clock)
     while (isAway()) {
       signal.throwIfAborted()
       if (deadline.signal.aborted) return true
-      await clock.sleep(LOOK_MS, { signal: deadline.signal }).catch(() => undefined)
+      await clock.sleep(POLL_INTERVAL_MS, { signal: deadline.signal }).catch(() => undefined)
     }
     return false
   }
@@ -43,7 +43,7 @@ export async function untilLost(
     if (isBeingStopped(task) && !(await staysAway(task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS))) return false
     return await store.upToDate().then(isAway, () => false)
   }
-  while (!(await isLost())) await clock.sleep(LOOK_MS, { signal })
+  while (!(await isLost())) await clock.sleep(POLL_INTERVAL_MS, { signal })
   throw new ClusterError('NODE_LOST', 'the node of the task is away; remove the task before you make it again')
 }
 
@@ -53,7 +53,7 @@ export async function untilLost(
  * @throws ClusterError `NOT_FOUND` if the task or its node is removed first, `NODE_LOST` if its node is away for
  * `lostAfterMs`.
  */
-export async function waitForEnd(
+export async function waitForTaskEnd(
   options: WaitOptions,
   { id, lostAfterMs }: { readonly id: string; readonly lostAfterMs: number | undefined },
   signal: AbortSignal,
@@ -65,13 +65,13 @@ export async function waitForEnd(
   const over = new AbortController()
   const until = lostAfterMs === undefined ? signal : AbortSignal.any([signal, over.signal])
   if (lostAfterMs !== undefined && isKnown)
-    untilLost(options, lostAfterMs, until).catch((error: unknown) => {
+    waitUntilNodeLost(options, lostAfterMs, until).catch((error: unknown) => {
       over.abort(error)
     })
   try {
     for await (const task of watchTask(store, id, until)) {
       if (task === null || task.state === 'orphaned') break
-      if (hasEnded(task)) return task
+      if (hasTaskEnded(task)) return task
     }
     until.throwIfAborted()
     throw new ClusterError(

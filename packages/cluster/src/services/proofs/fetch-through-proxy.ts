@@ -12,18 +12,18 @@ export interface BufferedRequest {
   readonly signal: AbortSignal | null
 }
 
-const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304])
-const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
+const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304])
+const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 /** The timeout for a connection without any data. The global `fetch` has the same timeout. */
-const IDLE_MS = 300_000
+const IDLE_TIMEOUT_MS = 300_000
 
-function responseOf(message: IncomingMessage, url: string, { redirect }: BufferedRequest): Response {
+function toFetchResponse(message: IncomingMessage, url: string, { redirect }: BufferedRequest): Response {
   const { statusCode: status = 0, statusMessage: statusText = '', headersDistinct } = message
-  if (redirect === 'error' && REDIRECTS.has(status)) throw new Error('unexpected redirect')
+  if (redirect === 'error' && REDIRECT_STATUSES.has(status)) throw new Error('unexpected redirect')
   const headers = Object.entries(headersDistinct).flatMap(([name, values = []]) =>
     values.map((value): [string, string] => [name, value]),
   )
-  const body = WITHOUT_BODY.has(status) ? null : (Readable.toWeb(message) as ReadableStream<Uint8Array>)
+  const body = STATUSES_WITHOUT_BODY.has(status) ? null : (Readable.toWeb(message) as ReadableStream<Uint8Array>)
   if (body === null) message.resume()
   return Object.defineProperty(new Response(body, { status, statusText, headers }), 'url', { value: url })
 }
@@ -43,7 +43,7 @@ export async function fetchThroughProxy(
     method,
     headers,
     agent,
-    timeout: IDLE_MS,
+    timeout: IDLE_TIMEOUT_MS,
     ...(signal === null ? {} : { signal }),
   })
   try {
@@ -59,7 +59,7 @@ export async function fetchThroughProxy(
       sent.on('response', resolve).on('error', reject)
       sent.end(body ?? undefined)
     })
-    return responseOf(message, url, request)
+    return toFetchResponse(message, url, request)
   } catch (cause) {
     sent.destroy()
     signal?.throwIfAborted()

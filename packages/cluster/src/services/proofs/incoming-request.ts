@@ -21,11 +21,13 @@ export interface IncomingRequest {
 
 const NO_BODY = new Uint8Array()
 
-const unchecked = (problem: string): ClusterError =>
+const bodyUncheckedError = (problem: string): ClusterError =>
   new ClusterError('PROOF_BODY_UNCHECKED', `the body cannot be compared with the proof, since ${problem}`)
-const alreadyRead = (): ClusterError => unchecked('it was read already; call peerOf first, or pass the option body')
-const tooLarge = (maxBytes: number): ClusterError => unchecked(`it has over ${maxBytes} bytes; raise maxBodyBytes`)
-const cutOff = (): ClusterError => unchecked('the connection ended; send the request again')
+const bodyAlreadyReadError = (): ClusterError =>
+  bodyUncheckedError('it was read already; call peerOf first, or pass the option body')
+const bodyTooLargeError = (maxBytes: number): ClusterError =>
+  bodyUncheckedError(`it has over ${maxBytes} bytes; raise maxBodyBytes`)
+const bodyCutOffError = (): ClusterError => bodyUncheckedError('the connection ended; send the request again')
 
 function hasBody(request: NodeRequest): boolean {
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers
@@ -35,16 +37,16 @@ function hasBody(request: NodeRequest): boolean {
 }
 
 /** Whether the last byte has arrived. The public properties of a stream say that only after the event `end`. */
-const hasArrived = (stream: Readable): boolean =>
+const hasStreamEnded = (stream: Readable): boolean =>
   (Reflect.get(stream, '_readableState') as { readonly ended: boolean }).ended
 
-async function peekStream(request: NodeRequest, maxBytes: number): Promise<Uint8Array> {
+async function peekStreamBody(request: NodeRequest, maxBytes: number): Promise<Uint8Array> {
   if (!hasBody(request)) return NO_BODY
   if (request.readableDidRead || request.readableFlowing === true || request.readableEncoding !== null)
-    throw alreadyRead()
-  if (Number(request.headers['content-length']) > maxBytes) throw tooLarge(maxBytes)
-  if (hasArrived(request) && request.readableLength === 0) return NO_BODY
-  if (request.destroyed) throw cutOff()
+    throw bodyAlreadyReadError()
+  if (Number(request.headers['content-length']) > maxBytes) throw bodyTooLargeError(maxBytes)
+  if (hasStreamEnded(request) && request.readableLength === 0) return NO_BODY
+  if (request.destroyed) throw bodyCutOffError()
   return await new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     let size = 0
@@ -53,7 +55,7 @@ async function peekStream(request: NodeRequest, maxBytes: number): Promise<Uint8
     }
     const onClose = (): void => {
       stop()
-      reject(cutOff())
+      reject(bodyCutOffError())
     }
     const read = (): void => {
       while (request.readableLength > 0) {
@@ -64,8 +66,8 @@ async function peekStream(request: NodeRequest, maxBytes: number): Promise<Uint8
       if (size > maxBytes) {
         stop()
         request.resume()
-        reject(tooLarge(maxBytes))
-      } else if (hasArrived(request)) {
+        reject(bodyTooLargeError(maxBytes))
+      } else if (hasStreamEnded(request)) {
         stop()
         const body = Buffer.concat(chunks)
         // The stream would emit `end` in the next tick. It does not if it has data again by then.
@@ -80,12 +82,12 @@ async function peekStream(request: NodeRequest, maxBytes: number): Promise<Uint8
 
 async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8Array> {
   if (request.body === null) return NO_BODY
-  if (request.bodyUsed || request.body.locked) throw alreadyRead()
+  if (request.bodyUsed || request.body.locked) throw bodyAlreadyReadError()
   const reader = (request.clone().body as ReadableStream<Uint8Array>).getReader()
   const chunks: Uint8Array[] = []
   for (let size = 0; size <= maxBytes; ) {
     const { done, value } = await reader.read().catch(() => {
-      throw cutOff()
+      throw bodyCutOffError()
     })
     if (done) return Buffer.concat(chunks)
     chunks.push(value)
@@ -93,10 +95,10 @@ async function peekFetchBody(request: Request, maxBytes: number): Promise<Uint8A
   }
   // The promise resolves only when the original body is cancelled, too.
   reader.cancel().catch(() => undefined)
-  throw tooLarge(maxBytes)
+  throw bodyTooLargeError(maxBytes)
 }
 
-function viewNodeRequest(request: NodeRequest): IncomingRequest {
+function fromNodeRequest(request: NodeRequest): IncomingRequest {
   // Express and Fastify keep the URL here when they rewrite `url`.
   const original: unknown = Reflect.get(request, 'originalUrl')
   const proof = request.headers[PROOF_HEADER]
@@ -105,16 +107,16 @@ function viewNodeRequest(request: NodeRequest): IncomingRequest {
     pathAndQuery: typeof original === 'string' ? original : (request.url ?? ''),
     proof: proof === undefined ? null : String(proof),
     address: (request.socket as Socket | null)?.remoteAddress ?? '',
-    peekBody: async (maxBytes) => await peekStream(request, maxBytes),
+    peekBody: async (maxBytes) => await peekStreamBody(request, maxBytes),
   }
 }
 
 /** @throws TypeError for anything but a request. */
-export function viewRequest(request: AnyRequest): IncomingRequest {
+export function toIncomingRequest(request: AnyRequest): IncomingRequest {
   if (request instanceof Readable && 'headers' in request) {
     // Node removes its own listener from an upgraded socket. A reset during the verification would end the process.
     if (Reflect.get(request, 'upgrade') === true) request.socket.on('error', () => undefined)
-    return viewNodeRequest(request)
+    return fromNodeRequest(request)
   }
   // Frameworks have their own classes for `Request`.
   if (typeof Reflect.get(Object(request), 'clone') !== 'function')

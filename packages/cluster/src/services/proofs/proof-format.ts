@@ -9,12 +9,12 @@ import type { ProofTarget } from './proof-url.ts'
 // begins with 0x30, a TLS handshake has bytes that are not text, and our statements begin with their own label.
 
 export const PROOF_HEADER = 'dpop'
-const TYPE = 'dpop+jwt'
+const PROOF_JWT_TYPE = 'dpop+jwt'
 /**
  * The only accepted signature algorithm, because nodes have P-256 keys. The algorithm is never taken from the proof.
  */
-const ALGORITHM = 'ES256'
-const CURVE = { name: 'ECDSA', namedCurve: 'P-256' }
+const PROOF_ALGORITHM = 'ES256'
+const KEY_IMPORT_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' }
 
 /** The size limit of a proof. By default, nginx accepts header lines of 8 KiB. */
 // Limit (Proofs of requests): characters of a proof | $ | `PROOF_TOO_LARGE`
@@ -22,11 +22,11 @@ const MAX_PROOF_CHARS = 8000
 /** The longest chain in a proof: a leaf, two intermediates and the root. */
 const MAX_CERTIFICATES = 4
 
-const COMPACT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
-const PROOF_ID = /^[\w-]{16,64}$/
+const COMPACT_JWT_PATTERN = /^eyJ[\w-]+\.[\w-]+\.[\w-]{86}$/
+const PROOF_ID_PATTERN = /^[\w-]{16,64}$/
 
 /** The claims that a node signs for one request. */
-export interface Claims {
+export interface ProofClaims {
   /** The random id of the proof. */
   readonly jti: string
   /** The method. */
@@ -45,28 +45,28 @@ export const hashContent = (content: Uint8Array | string): string =>
   createHash('sha256').update(content).digest('base64url')
 
 const importJose = async () => await import('jose')
-let loading: ReturnType<typeof importJose> | null = null
+let joseImport: ReturnType<typeof importJose> | null = null
 /** Keeps the promise, since each `import()` resolves the name again. */
-const loadJose = async () => await (loading ??= importJose())
+const loadJose = async () => await (joseImport ??= importJose())
 
-const malformed = (problem: string): ClusterError =>
+const malformedProofError = (problem: string): ClusterError =>
   new ClusterError('PROOF_MALFORMED', `the proof ${problem}; send the header of http.headers once, and unchanged`)
 
-function checkSize(proof: string): void {
+function checkProofSize(proof: string): void {
   if (proof.length > MAX_PROOF_CHARS)
     throw new ClusterError('PROOF_TOO_LARGE', `the proof has over ${MAX_PROOF_CHARS} characters; use a shorter path`)
 }
 
 /** Returns the uncompressed point of a P-256 key, which is the last 65 bytes of its DER. */
-const pointOf = ({ publicKey }: Certificate): Buffer<ArrayBuffer> => Buffer.from(publicKey.subarray(-65))
+const publicKeyPoint = ({ publicKey }: Certificate): Buffer<ArrayBuffer> => Buffer.from(publicKey.subarray(-65))
 
-function jwkOf(leaf: Certificate) {
-  const point = pointOf(leaf)
+function toPublicJwk(leaf: Certificate) {
+  const point = publicKeyPoint(leaf)
   return { kty: 'EC', crv: 'P-256', x: point.toString('base64url', 1, 33), y: point.toString('base64url', 33) }
 }
 
 /** The request that a proof is made for. */
-export interface ProvenRequest {
+export interface RequestToProve {
   readonly method: string
   readonly target: ProofTarget
   readonly body: Uint8Array | string | undefined
@@ -74,7 +74,7 @@ export interface ProvenRequest {
   readonly now: number
 }
 
-export type SignProof = (request: ProvenRequest) => Promise<string>
+export type SignProof = (request: RequestToProve) => Promise<string>
 
 /** Returns a function that makes proofs with one key and certificate. */
 export async function createProofSigner(identity: {
@@ -85,11 +85,11 @@ export async function createProofSigner(identity: {
   const key = createPrivateKey({ key: Buffer.from(identity.privateKey), format: 'der', type: 'pkcs8' })
   const chain = parseCertificateChain(identity.certificateChain)
   const [leaf] = chain
-  if (leaf?.keyType !== 'p256') throw malformed('needs a P-256 key')
+  if (leaf?.keyType !== 'p256') throw malformedProofError('needs a P-256 key')
   const x5c = chain.map(({ der }) => Buffer.from(der).toString('base64'))
-  const header = { typ: TYPE, alg: ALGORITHM, jwk: jwkOf(leaf), x5c }
+  const header = { typ: PROOF_JWT_TYPE, alg: PROOF_ALGORITHM, jwk: toPublicJwk(leaf), x5c }
   return async ({ method, target, body, now }) => {
-    const claims: Claims = {
+    const claims: ProofClaims = {
       jti: randomUUID(),
       htm: method,
       htu: target.resource,
@@ -101,7 +101,7 @@ export async function createProofSigner(identity: {
     const proof = await new CompactSign(new Uint8Array(Buffer.from(JSON.stringify(claims))))
       .setProtectedHeader(header)
       .sign(key)
-    checkSize(proof)
+    checkProofSize(proof)
     return proof
   }
 }
@@ -110,9 +110,9 @@ export async function createProofSigner(identity: {
  * Checks the size and the form of a proof, and returns its JWT header. An HTTP header that was sent twice fails the
  * check, because it contains a comma.
  */
-export function headerOf(proof: string): string {
-  checkSize(proof)
-  if (!COMPACT_FORM.test(proof)) throw malformed('is not one signed JWT')
+export function readProofHeader(proof: string): string {
+  checkProofSize(proof)
+  if (!COMPACT_JWT_PATTERN.test(proof)) throw malformedProofError('is not one signed JWT')
   return proof.slice(0, proof.indexOf('.'))
 }
 
@@ -120,39 +120,39 @@ function parseObject(json: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(Buffer.from(json).toString())) as Readonly<Record<string, unknown>>
   } catch {
-    throw malformed('is not JSON')
+    throw malformedProofError('is not JSON')
   }
 }
 
-const isChain = (value: unknown): value is readonly string[] =>
+const isCertificateList = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.length <= MAX_CERTIFICATES && value.every((one) => typeof one === 'string')
 
 /** Returns the certificates in the first part of a proof. They are not verified yet. */
 export function parseChain(header: string): readonly [Certificate, ...Certificate[]] {
   const { typ, alg, jwk, x5c, ...others } = parseObject(Buffer.from(header, 'base64url'))
-  if (typ !== TYPE || alg !== ALGORITHM || !isChain(x5c) || Object.keys(others).length > 0)
-    throw malformed('has another type, algorithm or header')
+  if (typ !== PROOF_JWT_TYPE || alg !== PROOF_ALGORITHM || !isCertificateList(x5c) || Object.keys(others).length > 0)
+    throw malformedProofError('has another type, algorithm or header')
   // The bytes are copied, so that a cached certificate does not keep Node's buffer pool in memory.
   const [leaf, ...issuers] = x5c.map((der) => parseCertificate(new Uint8Array(Buffer.from(der, 'base64'))))
   const isItsKey = ([name, value]: readonly [string, string]): boolean => Reflect.get(Object(jwk), name) === value
-  if (leaf?.keyType !== 'p256' || !Object.entries(jwkOf(leaf)).every(isItsKey))
-    throw malformed('does not name the P-256 key of its certificate')
+  if (leaf?.keyType !== 'p256' || !Object.entries(toPublicJwk(leaf)).every(isItsKey))
+    throw malformedProofError('does not name the P-256 key of its certificate')
   return [leaf, ...issuers]
 }
 
 export const importKey = async (leaf: Certificate): Promise<webcrypto.CryptoKey> =>
-  await webcrypto.subtle.importKey('raw', pointOf(leaf), CURVE, false, ['verify'])
+  await webcrypto.subtle.importKey('raw', publicKeyPoint(leaf), KEY_IMPORT_ALGORITHM, false, ['verify'])
 
 /** Verifies the signature of a proof, and returns its claims. */
-export async function verifySignature(proof: string, key: webcrypto.CryptoKey): Promise<Claims> {
+export async function verifySignature(proof: string, key: webcrypto.CryptoKey): Promise<ProofClaims> {
   const { compactVerify } = await loadJose()
-  const { payload } = await compactVerify(proof, key, { algorithms: [ALGORITHM] }).catch(() => {
+  const { payload } = await compactVerify(proof, key, { algorithms: [PROOF_ALGORITHM] }).catch(() => {
     throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
   })
   const { jti, htm, htu, iat, qsh, bsh } = parseObject(payload)
-  const hasId = typeof jti === 'string' && PROOF_ID.test(jti)
+  const hasId = typeof jti === 'string' && PROOF_ID_PATTERN.test(jti)
   const hasTarget = typeof htm === 'string' && typeof htu === 'string' && typeof qsh === 'string'
   if (!hasId || !hasTarget || typeof iat !== 'number' || (bsh !== undefined && typeof bsh !== 'string'))
-    throw malformed('lacks a claim')
+    throw malformedProofError('lacks a claim')
   return { jti, htm, htu, iat, qsh, ...(bsh === undefined ? {} : { bsh }) }
 }

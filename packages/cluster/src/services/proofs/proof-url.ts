@@ -6,14 +6,14 @@ export interface ProofTarget {
   readonly query: string
 }
 
-const UNRESERVED = /^[\w.~-]$/
+const UNRESERVED_CHARACTER_PATTERN = /^[\w.~-]$/
 /** Matches an escape, or a character that some clients escape and others do not. */
-const VARIABLE = /%[\dA-Fa-f]{2}|["'<>[\]^`{|}]/g
+const CHARACTERS_TO_NORMALIZE = /%[\dA-Fa-f]{2}|["'<>[\]^`{|}]/g
 
 function normalizeCharacter(found: string): string {
   if (found.length === 1) return `%${found.charCodeAt(0).toString(16).toUpperCase()}`
   const character = String.fromCharCode(Number.parseInt(found.slice(1), 16))
-  return UNRESERVED.test(character) ? character : found.toUpperCase()
+  return UNRESERVED_CHARACTER_PATTERN.test(character) ? character : found.toUpperCase()
 }
 
 /**
@@ -22,7 +22,7 @@ function normalizeCharacter(found: string): string {
  * match it.
  */
 export function parseTarget(base: string, pathAndQuery: string): ProofTarget {
-  const normal = pathAndQuery.replace(VARIABLE, normalizeCharacter)
+  const normal = pathAndQuery.replace(CHARACTERS_TO_NORMALIZE, normalizeCharacter)
   const mark = normal.indexOf('?')
   return mark < 0
     ? { resource: base + normal, query: '' }

@@ -3,19 +3,19 @@ import type { Certificate, Clock, PeerIdentity } from '@leastwise/identity'
 import { LRUCache } from 'lru-cache'
 import { asError } from '../../errors.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
-import { type ChangingTrust, trustOfConnection } from '../service-connections.ts'
-import { type Claims, headerOf, importKey, parseChain, verifySignature } from './proof-format.ts'
+import { type ChangingTrust, createConnectionTrustCheck } from '../service-connections.ts'
+import { importKey, type ProofClaims, parseChain, readProofHeader, verifySignature } from './proof-format.ts'
 
-type Roots = readonly Certificate[]
-type Chain = readonly [Certificate, ...Certificate[]]
+type RootCertificates = readonly Certificate[]
+type CertificateChain = readonly [Certificate, ...Certificate[]]
 
 /** A node whose chain of certificates was verified. */
-export interface ProvenSigner {
+export interface VerifiedSigner {
   readonly peer: PeerIdentity
-  readonly chain: Chain
+  readonly chain: CertificateChain
   readonly key: webcrypto.CryptoKey
   /** The roots under which the chain was verified. */
-  readonly roots: Roots
+  readonly roots: RootCertificates
   /** The period in which all certificates of the chain are valid, in epoch milliseconds. */
   readonly from: number
   readonly to: number
@@ -23,44 +23,44 @@ export interface ProvenSigner {
 
 /** The rules by which a manager or node decides whose proofs it accepts. */
 export interface SignerRules {
-  readonly roots: ChangingTrust<Roots>
+  readonly roots: ChangingTrust<RootCertificates>
   /** Verifies a chain. The result is cached, so it must not depend on members or evictions. */
-  readonly identify: (chain: Chain, roots: Roots) => PeerIdentity
+  readonly identify: (chain: CertificateChain, roots: RootCertificates) => PeerIdentity
   /**
    * Throws if the node or its certificate has lost its rights. The result is never cached.
    *
    * @param madeAt - The time of a new proof; null for a request that was accepted earlier.
    */
-  readonly judge: (signer: Pick<ProvenSigner, 'chain' | 'peer'>, madeAt: number | null) => void
+  readonly judge: (signer: Pick<VerifiedSigner, 'chain' | 'peer'>, madeAt: number | null) => void
 }
 
 /** The nodes whose proofs a verifier has seen. */
-export interface ProvenSigners {
+export interface VerifiedSigners {
   /** Verifies the chain and the signature of a proof. */
-  readonly verify: (proof: string) => Promise<{ readonly signer: ProvenSigner; readonly claims: Claims }>
+  readonly verify: (proof: string) => Promise<{ readonly signer: VerifiedSigner; readonly claims: ProofClaims }>
   /** Returns the signal that aborts when this certificate loses its rights. */
-  readonly signalOf: (signer: ProvenSigner) => AbortSignal
+  readonly signalOf: (signer: VerifiedSigner) => AbortSignal
   /** Aborts the signals of the certificates that have lost their rights. */
   readonly recheck: () => void
 }
 
 /** The cache holds chains with this many characters in total, which is about 10,000 nodes. */
-const CACHED_CHARS = 16 * 1024 * 1024
+const MAX_CACHED_CHAIN_CHARS = 16 * 1024 * 1024
 
-export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSigners {
-  const cache = new LRUCache<string, ProvenSigner>({
-    maxSize: CACHED_CHARS,
+export function createVerifiedSigners(rules: SignerRules, clock: Clock): VerifiedSigners {
+  const cache = new LRUCache<string, VerifiedSigner>({
+    maxSize: MAX_CACHED_CHAIN_CHARS,
     sizeCalculation: (_signer, header) => header.length,
   })
   /** One entry for each certificate whose abort signal the application has requested. */
   const watched = new Map<string, { readonly signal: AbortSignal; readonly recheck: () => void }>()
 
-  const isCurrent = ({ roots, from, to }: ProvenSigner, trusted: Roots): boolean => {
+  const isCurrent = ({ roots, from, to }: VerifiedSigner, trusted: RootCertificates): boolean => {
     const now = clock.now()
     return roots === trusted && from <= now && now <= to
   }
 
-  const identify = async (header: string, roots: Roots): Promise<ProvenSigner> => {
+  const identify = async (header: string, roots: RootCertificates): Promise<VerifiedSigner> => {
     const chain = parseChain(header)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
@@ -71,10 +71,10 @@ export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSig
     return { peer, chain, roots, from, to, key: await importKey(chain[0]) }
   }
 
-  const watch = (name: string, first: ProvenSigner): AbortSignal => {
+  const watch = (name: string, first: VerifiedSigner): AbortSignal => {
     const controller = createSharedAbort()
     const { signal } = controller
-    const verified = trustOfConnection(rules.roots)
+    const verified = createConnectionTrustCheck(rules.roots)
     let signer = first
     const recheck = (): void => {
       try {
@@ -103,7 +103,7 @@ export function createProvenSigners(rules: SignerRules, clock: Clock): ProvenSig
 
   return {
     verify: async (proof) => {
-      const header = headerOf(proof)
+      const header = readProofHeader(proof)
       const roots = rules.roots.present()
       const known = cache.get(header)
       const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(header, roots)

@@ -1,27 +1,27 @@
 import { forwardProxyFor } from '@leastwise/swarm/node'
-import { knownOptions } from '../../system/options.ts'
+import { validateOptions } from '../../system/options.ts'
 import { fetchThroughProxy } from './fetch-through-proxy.ts'
 import { createProofSigner, PROOF_HEADER, type SignProof } from './proof-format.ts'
 import type { NodeHttp } from './proof-types.ts'
 import { parseRequestUrl } from './proof-url.ts'
 
-type Identity = Parameters<typeof createProofSigner>[0]
+type SigningIdentity = Parameters<typeof createProofSigner>[0]
 
 export interface ProvingClientOptions {
   /** Returns the same object until the node has new credentials. It throws when the node has ended. */
-  readonly identity: () => Identity
+  readonly identity: () => SigningIdentity
   /** Returns the manager's time in epoch milliseconds. */
   readonly now: () => Promise<number>
 }
 
-const METHOD = /^[A-Za-z-]{1,32}$/
+const HTTP_METHOD_PATTERN = /^[A-Za-z-]{1,32}$/
 
 export function createProvingClient({ identity, now }: ProvingClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
-  const signers = new WeakMap<Identity, Promise<SignProof>>()
+  const signers = new WeakMap<SigningIdentity, Promise<SignProof>>()
 
   const prove = async (call: string, request: Parameters<NodeHttp['headers']>[0]): Promise<string> => {
     const { method, url, body } = request
-    if (!METHOD.test(method)) throw new TypeError(`${call}: method has to be an HTTP method, such as GET`)
+    if (!HTTP_METHOD_PATTERN.test(method)) throw new TypeError(`${call}: method has to be an HTTP method, such as GET`)
     const target = parseRequestUrl(call, url)
     const time = await now()
     const own = identity()
@@ -32,7 +32,7 @@ export function createProvingClient({ identity, now }: ProvingClientOptions): Pi
 
   return {
     headers: async (request) => {
-      knownOptions('http.headers', request, { method: 'a string', url: 'anything', body: 'a string or bytes?' })
+      validateOptions('http.headers', request, { method: 'a string', url: 'anything', body: 'a string or bytes?' })
       return { [PROOF_HEADER]: await prove('http.headers', request) }
     },
     fetch: async (input, init = {}) => {

@@ -15,22 +15,22 @@ export interface ReplayLimits {
   readonly total: number
 }
 
-const LIMITS: ReplayLimits = { share: 10_000, leastShare: 32, total: 200_000 }
+const DEFAULT_REPLAY_LIMITS: ReplayLimits = { share: 10_000, leastShare: 32, total: 200_000 }
 
-interface Generation {
+interface ProofIdGeneration {
   readonly ids: Set<string>
   /** The time of its newest proof. */
   newest: number
 }
 
 interface UsedProofs {
-  older: Generation
-  recent: Generation
+  older: ProofIdGeneration
+  recent: ProofIdGeneration
   /** The time of the newest proof whose id was dropped. */
   forgotten: number
 }
 
-const createGeneration = (): Generation => ({ ids: new Set(), newest: -Infinity })
+const createGeneration = (): ProofIdGeneration => ({ ids: new Set(), newest: -Infinity })
 
 /** Remembers which proofs were used. */
 export interface ReplayGuard {
@@ -49,7 +49,7 @@ export interface ReplayGuard {
  * refused from then on. So no proof is accepted twice, and a new proof is always accepted. A node that sends many
  * proofs affects only its own delayed proofs.
  */
-export function createReplayGuard({ share, leastShare, total }: ReplayLimits = LIMITS): ReplayGuard {
+export function createReplayGuard({ share, leastShare, total }: ReplayLimits = DEFAULT_REPLAY_LIMITS): ReplayGuard {
   const nodes = new Map<string, UsedProofs>()
   let size = 0
   let sweptAt = -Infinity

@@ -1,15 +1,15 @@
 import type { Clock, PeerIdentity } from '@leastwise/identity'
-import type { PeerRefused } from '../../contract/events.ts'
-import { asError, ClusterError, codeOf } from '../../errors.ts'
-import { tell } from '../../events/listener.ts'
-import { knownOptions } from '../../system/options.ts'
+import type { PeerRefusedEvent } from '../../contract/events.ts'
+import { asError, ClusterError, errorCodeOf } from '../../errors.ts'
+import { callListener } from '../../events/listener.ts'
+import { validateOptions } from '../../system/options.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
-import { viewOf } from '../service-connections.ts'
-import { type IncomingRequest, viewRequest } from './incoming-request.ts'
-import { type Claims, hashContent } from './proof-format.ts'
+import { toPublicPeer } from '../service-connections.ts'
+import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
+import { hashContent, type ProofClaims } from './proof-format.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
 import { parseTarget } from './proof-url.ts'
-import { createProvenSigners, type ProvenSigner, type SignerRules } from './proven-signers.ts'
+import { createVerifiedSigners, type SignerRules, type VerifiedSigner } from './proven-signers.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 
 // Table (rules of a proof):
@@ -21,11 +21,15 @@ import { createReplayGuard, PROOF_LIFETIME_MS } from './replay-guard.ts'
 // - refusals | the event `peer-refused` has the code, and `{ onRefused }` also gets the reason
 
 // Limit (Proofs of requests): time by which a proof is dated ahead | $ | `PROOF_EXPIRED`
-const MAX_AHEAD_MS = 5000
+const MAX_CLOCK_AHEAD_MS = 5000
 // Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
 const DEFAULT_MAX_BODY_BYTES = 1_048_576
 
-const OPTIONS = { body: 'a string or bytes?', maxBodyBytes: 'a whole number?', onRefused: 'a function?' } as const
+const PEER_OF_OPTION_TYPES = {
+  body: 'a string or bytes?',
+  maxBodyBytes: 'a whole number?',
+  onRefused: 'a function?',
+} as const
 
 export interface RequestVerifierOptions extends SignerRules {
   /** The results of `parseOrigins`. */
@@ -36,7 +40,7 @@ export interface RequestVerifierOptions extends SignerRules {
   readonly startedAt: () => Promise<number>
   /** Reads the newest entries of the log. It is called before a node is refused as unknown. */
   readonly catchUp?: () => Promise<void>
-  readonly announce: (refused: PeerRefused) => void
+  readonly announce: (refused: PeerRefusedEvent) => void
 }
 
 /** {@link RequestVerifier}, with the methods by which its node or manager controls it. */
@@ -48,42 +52,45 @@ export interface OwnedRequestVerifier extends RequestVerifier {
 }
 
 /** A request whose proof was accepted. */
-interface Accepted {
-  readonly signer: ProvenSigner
-  readonly claims: Claims
+interface AcceptedRequest {
+  readonly signer: VerifiedSigner
+  readonly claims: ProofClaims
   /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
   bodyDigest?: Promise<string>
 }
 
-const mismatch = (problem: string): ClusterError => new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
+const proofMismatchError = (problem: string): ClusterError =>
+  new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
 
-function checkTarget({ htm, htu, qsh }: Claims, request: IncomingRequest, origins: readonly string[]): void {
+function checkTarget({ htm, htu, qsh }: ProofClaims, request: IncomingRequest, origins: readonly string[]): void {
   const { resource: path, query } = parseTarget('', request.pathAndQuery)
   if (!origins.some((origin) => htu.startsWith(`${origin}/`)))
-    throw mismatch(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
+    throw proofMismatchError(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
   if (!path.startsWith('/') || !origins.some((origin) => htu === origin + path))
-    throw mismatch('another path; see that no proxy rewrites it')
-  if (qsh !== hashContent(query)) throw mismatch('another query; see that no proxy rewrites it')
-  if (htm !== request.method) throw mismatch('another method; make a proof for each request')
+    throw proofMismatchError('another path; see that no proxy rewrites it')
+  if (qsh !== hashContent(query)) throw proofMismatchError('another query; see that no proxy rewrites it')
+  if (htm !== request.method) throw proofMismatchError('another method; make a proof for each request')
 }
 
-function checkTime(madeAt: number, now: number, startedAt: number): void {
+function checkProofTime(madeAt: number, now: number, startedAt: number): void {
   const expired = (problem: string): ClusterError => new ClusterError('PROOF_EXPIRED', `the proof ${problem}`)
-  if (madeAt > now + MAX_AHEAD_MS) throw expired('is dated ahead; compare the clocks of the managers')
+  if (madeAt > now + MAX_CLOCK_AHEAD_MS) throw expired('is dated ahead; compare the clocks of the managers')
   if (madeAt < now - PROOF_LIFETIME_MS) throw expired('is older than a minute; make it right before the request')
   if (madeAt < startedAt) throw expired('is from before the start of this verifier; make a new one')
 }
 
-async function checkBody(accepted: Accepted, request: IncomingRequest, options: PeerOfOptions): Promise<void> {
+async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, options: PeerOfOptions): Promise<void> {
   const { body, maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = options
   const { bsh } = accepted.claims
   if (bsh === undefined) {
-    if (body !== undefined && body.length > 0) throw mismatch('a request without a body; pass the body to http.headers')
+    if (body !== undefined && body.length > 0)
+      throw proofMismatchError('a request without a body; pass the body to http.headers')
     return
   }
   if (body !== undefined) accepted.bodyDigest = Promise.resolve(hashContent(body))
   accepted.bodyDigest ??= request.peekBody(maxBodyBytes).then(hashContent)
-  if ((await accepted.bodyDigest) !== bsh) throw mismatch('another body; see that no proxy or parser changes it')
+  if ((await accepted.bodyDigest) !== bsh)
+    throw proofMismatchError('another body; see that no proxy or parser changes it')
 }
 
 export function createRequestVerifier(options: RequestVerifierOptions): OwnedRequestVerifier {
@@ -93,12 +100,12 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
     over.signal.throwIfAborted()
     options.judge(signer, madeAt)
   }
-  const signers = createProvenSigners({ ...options, judge }, clock)
+  const signers = createVerifiedSigners({ ...options, judge }, clock)
   const replays = createReplayGuard()
   /** The outcome for each request object, so that a second call does not count as a replay. */
-  const seen = new WeakMap<object, { readonly accepted: Promise<Accepted>; readonly found: Found }>()
+  const seen = new WeakMap<object, { readonly accepted: Promise<AcceptedRequest>; readonly found: RequestFindings }>()
 
-  const accept = async (request: IncomingRequest, found: Found): Promise<Accepted> => {
+  const accept = async (request: IncomingRequest, found: RequestFindings): Promise<AcceptedRequest> => {
     if (request.proof === null)
       throw new ClusterError('PROOF_MISSING', 'the request has no proof; send it with http.fetch or http.headers')
     const startedAt = await options.startedAt()
@@ -106,29 +113,29 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
     found.peer = signer.peer
     const madeAt = Math.round(claims.iat * 1000)
     checkTarget(claims, request, origins)
-    checkTime(madeAt, clock.now(), startedAt)
+    checkProofTime(madeAt, clock.now(), startedAt)
     try {
       judge(signer, madeAt)
     } catch (error) {
       // The node may have joined or renewed through another manager just now.
-      if (catchUp === undefined || codeOf(error) !== 'PEER_UNKNOWN') throw error
+      if (catchUp === undefined || errorCodeOf(error) !== 'PEER_UNKNOWN') throw error
       await catchUp()
-      checkTime(madeAt, clock.now(), startedAt)
+      checkProofTime(madeAt, clock.now(), startedAt)
       judge(signer, madeAt)
     }
     replays.take({ nodeId: signer.peer.nodeId, id: claims.jti, madeAt }, clock.now())
     // A proof is never accepted before its own timestamp. So every accepted proof is older than the next start of this
     // verifier.
     while (clock.now() < madeAt) {
-      checkTime(madeAt, clock.now(), startedAt)
+      checkProofTime(madeAt, clock.now(), startedAt)
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })
     }
     return { signer, claims }
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, settings = {}) => {
-    const { onRefused } = knownOptions('http.peerOf', settings, OPTIONS)
-    const request = viewRequest(given)
+    const { onRefused } = validateOptions('http.peerOf', settings, PEER_OF_OPTION_TYPES)
+    const request = toIncomingRequest(given)
     if (origins.length === 0)
       throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
     const earlier = seen.get(given)
@@ -142,15 +149,15 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
       // The node may have been evicted while its body arrived.
       judge(signer, null)
       if (signer.roots !== options.roots.present()) options.identify(signer.chain, options.roots.present())
-      return createPeer(signer.peer, () => signers.signalOf(signer))
+      return createRequestPeer(signer.peer, () => signers.signalOf(signer))
     } catch (error) {
-      const [peer, code, { address }] = [viewOf(found.peer), codeOf(error) ?? 'INTERNAL', request]
+      const [peer, code, { address }] = [toPublicPeer(found.peer), errorCodeOf(error) ?? 'INTERNAL', request]
       // A request without a proof causes no event, because the application may still accept its former way of
       // authentication.
       if (request.proof !== null && !found.isAnnounced)
         announce({ event: 'peer-refused', code, from: address, ...peer })
       found.isAnnounced = true
-      if (onRefused !== undefined) tell(onRefused, { peer, address, code, reason: asError(error).message })
+      if (onRefused !== undefined) callListener(onRefused, { peer, address, code, reason: asError(error).message })
       return null
     }
   }
@@ -166,13 +173,13 @@ export function createRequestVerifier(options: RequestVerifierOptions): OwnedReq
 }
 
 /** The facts that are known about a request, even if it was refused. */
-interface Found {
+interface RequestFindings {
   peer: PeerIdentity | null
   isAnnounced: boolean
 }
 
 /** The signal is created at its first use, since most requests need none. */
-function createPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
+function createRequestPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
   let signal: AbortSignal | null = null
   return {
     nodeId,

@@ -1,4 +1,4 @@
-import { decodeState, encodeState, type StateText } from './state-text.ts'
+import { decodeState, type EncodedState, encodeState } from './state-text.ts'
 
 // Table (records of own state):
 // - `host-recorded` | `event`; `version` if it is above 1
@@ -9,7 +9,7 @@ import { decodeState, encodeState, type StateText } from './state-text.ts'
 export const FIRST_VERSION = 1
 
 /** A log record of one of the application's own states. */
-export type OwnRecord =
+export type HostStateRecord =
   | { readonly type: 'host-recorded'; readonly event: unknown; readonly version?: number }
   /**
    * A checkpoint of the state, which occurs only in snapshots. If `state` has lost details, `exact` holds the encoding
@@ -18,7 +18,7 @@ export type OwnRecord =
   | { readonly type: 'host-kept'; readonly state: unknown; readonly version?: number; readonly exact?: string }
 
 /** The overhead of a record in a snapshot, in addition to its event or state. */
-const RECORD_BYTES = 160
+const RECORD_OVERHEAD_BYTES = 160
 
 export const versionField = (version: number): { readonly version?: number } =>
   version === FIRST_VERSION ? {} : { version }
@@ -28,8 +28,8 @@ export const versionField = (version: number): { readonly version?: number } =>
  * strings, so the application's code cannot change it. It needs no decider, so a manager without the decider loses no
  * data.
  */
-export class History {
-  static readonly EMPTY: History = new History(null, '', FIRST_VERSION)
+export class StateHistory {
+  static readonly EMPTY: StateHistory = new StateHistory(null, '', FIRST_VERSION)
 
   /** The version of the decider that has written the last event. */
   readonly version: number
@@ -37,25 +37,25 @@ export class History {
   readonly length: number
   /** The last event, encoded. */
   readonly event: string
-  #before: History | null
-  #checkpoint: StateText | null = null
+  #before: StateHistory | null
+  #checkpoint: EncodedState | null = null
   #bytes: number
-  #next: WeakRef<History> | null = null
+  #next: WeakRef<StateHistory> | null = null
 
-  private constructor(before: History | null, event: string, version: number) {
+  private constructor(before: StateHistory | null, event: string, version: number) {
     this.version = version
     this.length = before === null ? 0 : before.length + 1
     this.event = event
     this.#before = before
-    this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(event) + RECORD_BYTES
+    this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(event) + RECORD_OVERHEAD_BYTES
   }
 
   /** The history before the last event. Null for the empty history, and at a checkpoint. */
-  get before(): History | null {
+  get before(): StateHistory | null {
     return this.#before
   }
 
-  get checkpoint(): StateText | null {
+  get checkpoint(): EncodedState | null {
     return this.#checkpoint
   }
 
@@ -68,36 +68,39 @@ export class History {
    * Returns the history after one more record. The same event gives the same object, so a state that was computed
    * before the write stays valid after it.
    */
-  after(record: OwnRecord): History {
+  after(record: HostStateRecord): StateHistory {
     const { version = FIRST_VERSION } = record
     if (record.type === 'host-kept') {
-      const kept = new History(this, '', version)
+      const kept = new StateHistory(this, '', version)
       kept.fold(encodeState(record.exact === undefined ? record.state : decodeState(record.exact), Infinity))
       return kept
     }
     const { text } = encodeState(record.event, Infinity)
     const known = this.#next?.deref()
     if (known?.event === text && known.version === version) return known
-    const next = new History(this, text, version)
+    const next = new StateHistory(this, text, version)
     // All logs of a process begin with the same empty history.
-    if (this !== History.EMPTY) this.#next = new WeakRef(next)
+    if (this !== StateHistory.EMPTY) this.#next = new WeakRef(next)
     return next
   }
 
   /** Replaces the events up to here with the state that they produce. */
-  fold(checkpoint: StateText): void {
+  fold(checkpoint: EncodedState): void {
     this.#checkpoint = checkpoint
     this.#before = null
-    this.#bytes = checkpoint.bytes + RECORD_BYTES
+    this.#bytes = checkpoint.bytes + RECORD_OVERHEAD_BYTES
   }
 
   /**
    * Searches backwards for the nearest history that `isStart` accepts, or for a checkpoint. Returns that history and
    * the later ones, oldest first.
    */
-  since(isStart: (at: History, next: History | undefined) => boolean): { start: History; steps: readonly History[] } {
-    const steps: History[] = []
-    const back = (from: History): History => {
+  since(isStart: (at: StateHistory, next: StateHistory | undefined) => boolean): {
+    start: StateHistory
+    steps: readonly StateHistory[]
+  } {
+    const steps: StateHistory[] = []
+    const back = (from: StateHistory): StateHistory => {
       let at = from
       for (; at.#before !== null && !isStart(at, steps.at(-1)); at = at.#before) steps.push(at)
       return at
@@ -106,7 +109,7 @@ export class History {
   }
 
   /** Yields the smallest list of records that rebuilds this history. */
-  *records(): Generator<OwnRecord, void, void> {
+  *records(): Generator<HostStateRecord, void, void> {
     const { start, steps } = this.since(() => false)
     if (start.#checkpoint !== null) {
       const { text, isPlain } = start.#checkpoint

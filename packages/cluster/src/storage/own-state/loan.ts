@@ -1,19 +1,19 @@
-import type { History } from './history.ts'
-import type { Replica } from './replica.ts'
-import { type StateText, textOrNull } from './state-text.ts'
+import type { StateHistory } from './history.ts'
+import type { StateReplica } from './replica.ts'
+import { type EncodedState, tryEncodeState } from './state-text.ts'
 
 /** A state up to this size is copied or compared at each use. That takes a few hundredths of a millisecond. */
-export const SMALL_BYTES = 4096
+export const SMALL_STATE_BYTES = 4096
 /** A larger state is copied only while a budget of bytes lasts. This is the initial and the maximum budget. */
-const MAX_CREDIT_BYTES = 1024 * 1024
-const CREDIT_PER_USE_BYTES = 64
+const MAX_COPY_BUDGET_BYTES = 1024 * 1024
+const COPY_BUDGET_PER_USE_BYTES = 64
 
 /** Provides the encoded state, from which exact copies are made. */
-export interface Lender {
+export interface EncodedStateProvider {
   /** The size of the state when it was last measured. */
   readonly size: () => number
   /** Returns the encoded state at this history; null if it cannot be encoded, or would need a replay. */
-  readonly encodedAt: (history: History) => StateText | null
+  readonly encodedAt: (history: StateHistory) => EncodedState | null
 }
 
 /**
@@ -23,15 +23,15 @@ export interface Lender {
  * Copying for each use would cost time in proportion to the state's size. So a large state is reused, and is checked
  * for changes only from time to time. After the application has changed the copy once, it is checked at every use.
  */
-export class Loan {
-  readonly #replica: Replica
-  readonly #lender: Lender
-  #credit = MAX_CREDIT_BYTES
+export class BorrowedReplica {
+  readonly #replica: StateReplica
+  readonly #lender: EncodedStateProvider
+  #credit = MAX_COPY_BUDGET_BYTES
   #wasChanged = false
   /** The last value that was returned as an exact copy. */
   #copy: { readonly value: unknown; readonly text: string } | null = null
 
-  constructor(replica: Replica, lender: Lender) {
+  constructor(replica: StateReplica, lender: EncodedStateProvider) {
     this.#replica = replica
     this.#lender = lender
   }
@@ -41,10 +41,10 @@ export class Loan {
     return this.#copy === null && !this.#wasChanged
   }
 
-  valueAt(history: History): unknown {
+  valueAt(history: StateHistory): unknown {
     const copy = this.#copy
     this.#copy = null
-    const isIntact = copy !== null && textOrNull(copy.value) === copy.text
+    const isIntact = copy !== null && tryEncodeState(copy.value) === copy.text
     if (copy !== null && !isIntact) this.#wasChanged = true
     const exact = this.#pay() ? this.#lender.encodedAt(history) : null
     const isSameAgain = isIntact && this.#replica.at === history
@@ -56,8 +56,8 @@ export class Loan {
 
   #pay(): boolean {
     const size = this.#lender.size()
-    if (size <= SMALL_BYTES || this.#wasChanged) return true
-    this.#credit = Math.min(MAX_CREDIT_BYTES, this.#credit + CREDIT_PER_USE_BYTES)
+    if (size <= SMALL_STATE_BYTES || this.#wasChanged) return true
+    this.#credit = Math.min(MAX_COPY_BUDGET_BYTES, this.#credit + COPY_BUDGET_PER_USE_BYTES)
     if (size > this.#credit) return false
     this.#credit -= size
     return true

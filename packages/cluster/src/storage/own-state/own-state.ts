@@ -1,10 +1,10 @@
 import { asError, ClusterError } from '../../errors.ts'
-import { decodePlain, encodePlain } from '../plain-data.ts'
-import { History, type OwnRecord, versionField } from './history.ts'
-import { Loan, SMALL_BYTES } from './loan.ts'
-import { type Origin, Replica } from './replica.ts'
-import type { Rules } from './rules.ts'
-import { encodeState, type StateText } from './state-text.ts'
+import { decodePlainData, encodePlainData } from '../plain-data.ts'
+import { type HostStateRecord, StateHistory, versionField } from './history.ts'
+import { BorrowedReplica, SMALL_STATE_BYTES } from './loan.ts'
+import { type ReplicaContext, StateReplica } from './replica.ts'
+import type { DeciderVersions } from './rules.ts'
+import { type EncodedState, encodeState } from './state-text.ts'
 
 /**
  * The size limit for all states of the application. A snapshot holds 1 GiB. Secrets and tasks take up to 640 MiB of it,
@@ -14,17 +14,17 @@ import { encodeState, type StateText } from './state-text.ts'
 export const MAX_STATE_BYTES: number = 256 * 1024 * 1024
 
 /** A checkpoint is due when `evolve` has run this many times as long as the last checkpoint took. */
-const EVOLVE_PER_CHECKPOINT = 32
+const EVOLVE_TO_CHECKPOINT_TIME_RATIO = 32
 
 /** The estimated encoding speed. It is used until the first checkpoint has been measured. */
-const BYTES_PER_MS = 20_000
+const ESTIMATED_ENCODING_BYTES_PER_MS = 20_000
 
 /** How many small encoded states are cached for commits in progress. Checkpoints do not count. */
-const MAX_REMEMBERED = 1024
+const MAX_CACHED_STATES = 1024
 
-/** Options of {@link OwnState}. */
-export interface OwnStateOptions {
-  readonly rules: Rules
+/** Options of {@link HostState}. */
+export interface HostStateOptions {
+  readonly rules: DeciderVersions
   /** The name of the state, for error messages. */
   readonly name: string
   /** Called when a checkpoint could not be stored. The events are kept instead. */
@@ -34,9 +34,9 @@ export interface OwnStateOptions {
 /**
  * Converts an event to the form in which every later replay will see it. Getters and proxies are read only once, here.
  */
-function storedForm(call: string, event: unknown): unknown {
+function toStoredEvent(call: string, event: unknown): unknown {
   try {
-    const stored = (decodePlain(encodePlain({ event })) as { readonly event?: unknown }).event
+    const stored = (decodePlainData(encodePlainData({ event })) as { readonly event?: unknown }).event
     encodeState(stored)
     return stored
   } catch (error) {
@@ -47,24 +47,24 @@ function storedForm(call: string, event: unknown): unknown {
 }
 
 /**
- * Computes one of the application's states from its {@link History}, for a manager or a journal.
+ * Computes one of the application's states from its {@link StateHistory}, for a manager or a journal.
  *
  * Only `evolve` sees the main replica (the live copy of the state). New events are tested on that replica, and
- * checkpoints are made from it. All other application code gets a {@link Loan}. A checkpoint keeps every detail, so its
- * timing affects only the cost, never a result.
+ * checkpoints are made from it. All other application code gets a {@link BorrowedReplica}. A checkpoint keeps every
+ * detail, so its timing affects only the cost, never a result.
  */
-export class OwnState {
-  readonly #origin: Origin
-  readonly #replica: Replica
+export class HostState {
+  readonly #origin: ReplicaContext
+  readonly #replica: StateReplica
   readonly #onNotKept: () => void
   #isEvolving = false
   /** Measurements of the last attempt at a checkpoint. */
   #last: { readonly size: number; readonly historyBytes: number; readonly tookMs: number }
   #evolvedMs = 0
 
-  constructor({ rules, name, onNotKept = () => undefined }: OwnStateOptions) {
+  constructor({ rules, name, onNotKept = () => undefined }: HostStateOptions) {
     this.#origin = { rules, name, encoded: new Map(), failed: new WeakMap() }
-    this.#replica = new Replica(this.#origin)
+    this.#replica = new StateReplica(this.#origin)
     this.#onNotKept = onNotKept
     this.#last = { size: rules.current.initial.bytes, historyBytes: 0, tookMs: 0 }
   }
@@ -78,8 +78,8 @@ export class OwnState {
   }
 
   /** Returns a function that gives the state at a history, for read-only use by one kind of caller. */
-  lend(call: string): (history: History) => { readonly value: unknown; readonly isShared: boolean } {
-    const loan = new Loan(new Replica(this.#origin), {
+  lend(call: string): (history: StateHistory) => { readonly value: unknown; readonly isShared: boolean } {
+    const loan = new BorrowedReplica(new StateReplica(this.#origin), {
       size: () => this.#last.size,
       encodedAt: (history) => this.#known(history) ?? (this.#isPast(history) ? null : this.#encodeAt(history)),
     })
@@ -94,14 +94,14 @@ export class OwnState {
    */
   accept(
     call: string,
-    before: History,
+    before: StateHistory,
     events: readonly unknown[],
     room: number,
-  ): { readonly records: readonly OwnRecord[]; readonly after: History } {
+  ): { readonly records: readonly HostStateRecord[]; readonly after: StateHistory } {
     const version = versionField(this.#origin.rules.current.version)
     const records = Array.from(
       events,
-      (event) => ({ type: 'host-recorded', event: storedForm(call, event), ...version }) as const,
+      (event) => ({ type: 'host-recorded', event: toStoredEvent(call, event), ...version }) as const,
     )
     if (records.length === 0) return { records, after: before }
     return this.#evolving(call, () => {
@@ -134,7 +134,7 @@ export class OwnState {
    *
    * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
    */
-  follow(history: History): void {
+  follow(history: StateHistory): void {
     if (this.#isPast(history)) return
     this.#evolving('follow', () => {
       this.#catchUp(history)
@@ -142,10 +142,14 @@ export class OwnState {
   }
 
   /** Makes a checkpoint at this history, if its state can be stored. */
-  fold(history: History): void {
+  fold(history: StateHistory): void {
     if (history.before === null) return
     this.#evolving('fold', () =>
-      this.#checkpoint(history, MAX_STATE_BYTES, this.#isPast(history) ? new Replica(this.#origin) : this.#replica),
+      this.#checkpoint(
+        history,
+        MAX_STATE_BYTES,
+        this.#isPast(history) ? new StateReplica(this.#origin) : this.#replica,
+      ),
     )
   }
 
@@ -166,19 +170,19 @@ export class OwnState {
   }
 
   /** Whether events after this history have been tried already. */
-  #isPast(history: History): boolean {
+  #isPast(history: StateHistory): boolean {
     const { at } = this.#replica
     return at !== null && at.length > history.length
   }
 
-  #known(history: History): StateText | null {
+  #known(history: StateHistory): EncodedState | null {
     const { encoded, rules } = this.#origin
-    if (history === History.EMPTY) return rules.current.initial
+    if (history === StateHistory.EMPTY) return rules.current.initial
     if (history.version === rules.current.version && history.checkpoint?.flaw === null) return history.checkpoint
     return encoded.get(history) ?? null
   }
 
-  #catchUp(history: History): void {
+  #catchUp(history: StateHistory): void {
     if (this.#replica.at === history) return
     this.#timed(() => this.#replica.valueAt(history))
     const known = this.#known(history)
@@ -190,33 +194,33 @@ export class OwnState {
    * The cost of a checkpoint grows with the state. So one is due only after enough events, measured in bytes or in
    * time.
    */
-  #isDue({ bytes }: History): boolean {
+  #isDue({ bytes }: StateHistory): boolean {
     const { size, historyBytes, tookMs } = this.#last
     return (
-      size <= SMALL_BYTES ||
+      size <= SMALL_STATE_BYTES ||
       bytes - historyBytes >= size ||
-      this.#evolvedMs > EVOLVE_PER_CHECKPOINT * Math.max(1, tookMs, size / BYTES_PER_MS)
+      this.#evolvedMs > EVOLVE_TO_CHECKPOINT_TIME_RATIO * Math.max(1, tookMs, size / ESTIMATED_ENCODING_BYTES_PER_MS)
     )
   }
 
-  #remember(history: History, state: StateText): void {
+  #remember(history: StateHistory, state: EncodedState): void {
     const { encoded } = this.#origin
-    if (state.bytes > SMALL_BYTES) encoded.clear()
+    if (state.bytes > SMALL_STATE_BYTES) encoded.clear()
     encoded.set(history, state)
     const [oldest = history] = encoded.keys()
-    if (encoded.size > MAX_REMEMBERED) encoded.delete(oldest)
+    if (encoded.size > MAX_CACHED_STATES) encoded.delete(oldest)
   }
 
-  #encodeAt(history: History): StateText | null {
+  #encodeAt(history: StateHistory): EncodedState | null {
     if (this.#checkpoint(history, MAX_STATE_BYTES) !== null) this.#onNotKept()
     return this.#known(history)
   }
 
   /** @returns why the state cannot be stored, or null. */
-  #checkpoint(history: History, room: number, replica: Replica = this.#replica): string | null {
+  #checkpoint(history: StateHistory, room: number, replica: StateReplica = this.#replica): string | null {
     const value = replica.valueAt(history)
     const began = performance.now()
-    let [size, flaw]: [number, string | null] = [Math.max(history.bytes, SMALL_BYTES + 1), null]
+    let [size, flaw]: [number, string | null] = [Math.max(history.bytes, SMALL_STATE_BYTES + 1), null]
     try {
       const state = encodeState(value)
       size = state.bytes
@@ -226,7 +230,7 @@ export class OwnState {
       else this.#remember(history, state)
       // `evolve` may have returned an object that the application also keeps, such as a constant. The next event must
       // not change that object.
-      if (size <= SMALL_BYTES) replica.forget()
+      if (size <= SMALL_STATE_BYTES) replica.forget()
     } catch (error) {
       flaw = asError(error).message
     }

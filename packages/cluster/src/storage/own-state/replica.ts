@@ -1,35 +1,35 @@
 import { ClusterError } from '../../errors.ts'
-import type { History } from './history.ts'
-import type { Rule, Rules } from './rules.ts'
-import { decodeState, type StateText } from './state-text.ts'
+import type { StateHistory } from './history.ts'
+import type { DeciderVersion, DeciderVersions } from './rules.ts'
+import { decodeState, type EncodedState } from './state-text.ts'
 
 /** The data that all copies of one state share. */
-export interface Origin {
-  readonly rules: Rules
+export interface ReplicaContext {
+  readonly rules: DeciderVersions
   /** The name of the state, for error messages. */
   readonly name: string
   /** Recent encoded states, oldest first. They are not checkpoints, because they cannot be stored or were migrated. */
-  readonly encoded: Map<History, StateText>
+  readonly encoded: Map<StateHistory, EncodedState>
   /** Stored events on which `evolve` has failed, with the error. */
-  readonly failed: WeakMap<History, unknown>
+  readonly failed: WeakMap<StateHistory, unknown>
 }
 
-const AGAIN = Symbol('again')
+const REPLAY_AGAIN = Symbol('again')
 
 /**
  * One live copy of an application's state. `evolve` may change it in place, so it can only move to a later history or
  * be rebuilt.
  */
-export class Replica {
-  readonly #origin: Origin
-  #held: { readonly at: History; readonly value: unknown } | null = null
+export class StateReplica {
+  readonly #origin: ReplicaContext
+  #held: { readonly at: StateHistory; readonly value: unknown } | null = null
 
-  constructor(origin: Origin) {
+  constructor(origin: ReplicaContext) {
     this.#origin = origin
   }
 
   /** The history that the current value belongs to; null if this replica holds no value. */
-  get at(): History | null {
+  get at(): StateHistory | null {
     return this.#held?.at ?? null
   }
 
@@ -42,7 +42,7 @@ export class Replica {
    *
    * @throws ClusterError `STATE_TOO_NEW`, `STATE_UNREADABLE`.
    */
-  valueAt(history: History): unknown {
+  valueAt(history: StateHistory): unknown {
     if (this.#held?.at === history) return this.#held.value
     const { name, rules } = this.#origin
     if (history.version > rules.current.version)
@@ -52,7 +52,7 @@ export class Replica {
       )
     try {
       let value = this.#replay(history)
-      while (value === AGAIN) value = this.#replay(history)
+      while (value === REPLAY_AGAIN) value = this.#replay(history)
       this.#held = { at: history, value }
       return value
     } catch (error) {
@@ -65,18 +65,18 @@ export class Replica {
   }
 
   /** Applies a new event. Errors of `evolve` are passed on. */
-  tryEvent(before: History, after: History): void {
+  tryEvent(before: StateHistory, after: StateHistory): void {
     const value = this.valueAt(before)
     this.#held = null
     this.#held = { at: after, value: this.#origin.rules.current.evolve(value, decodeState(after.event)) }
   }
 
-  #ruleFor(version: number): Rule {
+  #ruleFor(version: number): DeciderVersion {
     const { all, current } = this.#origin.rules
     return all.find((rule) => rule.version >= version) ?? current
   }
 
-  #migrate(state: unknown, from: number, to: Rule): unknown {
+  #migrate(state: unknown, from: number, to: DeciderVersion): unknown {
     let [value, version] = [state, from]
     for (const rule of this.#origin.rules.all) {
       if (rule.version <= version || rule.version > to.version) continue
@@ -87,7 +87,7 @@ export class Replica {
   }
 
   /** Returns the state and its version at a checkpoint, or before the first event. */
-  #stored(start: History, first: History | undefined): readonly [unknown, number] {
+  #stored(start: StateHistory, first: StateHistory | undefined): readonly [unknown, number] {
     const { current } = this.#origin.rules
     const rule = first === undefined ? current : this.#ruleFor(first.version)
     if (start.checkpoint === null) return [decodeState(rule.initial.text), rule.version]
@@ -101,12 +101,12 @@ export class Replica {
     return [recover(decodeState(rule.initial.text), undefined, error), rule.version]
   }
 
-  #replay(history: History): unknown {
+  #replay(history: StateHistory): unknown {
     const { rules, encoded, failed } = this.#origin
     const held = this.#held
     this.#held = null
     // A state that was already migrated cannot be used for further events of the previous version.
-    const isUsable = (next: History | undefined): boolean =>
+    const isUsable = (next: StateHistory | undefined): boolean =>
       next === undefined || this.#ruleFor(next.version) === rules.current
     const { start, steps } = history.since((at, next) => (at === held?.at || encoded.has(at)) && isUsable(next))
     const begin = (): readonly [unknown, number] => {
@@ -131,7 +131,7 @@ export class Replica {
         if (recover === null) throw error
         // `evolve` may have changed a part of the state, and `recover` gets the state before the event.
         failed.set(step, error)
-        return AGAIN
+        return REPLAY_AGAIN
       }
     }
     return this.#migrate(value, version, rules.current)

@@ -2,7 +2,7 @@ import { isPromise as isAnyPromise } from '@leastwise/base'
 import { asError } from '../../errors.ts'
 import { checkArgument } from '../../system/options.ts'
 import { FIRST_VERSION } from './history.ts'
-import { encodeState, type StateText } from './state-text.ts'
+import { type EncodedState, encodeState } from './state-text.ts'
 
 /**
  * Describes how one of your application's states changes from one release of your program to the next.
@@ -78,19 +78,19 @@ export interface Versioned<State = unknown, Event = never> {
 }
 
 /** One version of the application's decider. Its functions throw if the application's function returns no state. */
-export interface Rule {
+export interface DeciderVersion {
   readonly version: number
-  readonly initial: StateText
+  readonly initial: EncodedState
   readonly evolve: (state: unknown, event: unknown) => unknown
   readonly migrate: ((state: unknown, version: number) => unknown) | null
   readonly recover: ((state: unknown, event: unknown, error: unknown) => unknown) | null
 }
 
 /** The versions of a decider. */
-export interface Rules {
-  readonly current: Rule
+export interface DeciderVersions {
+  readonly current: DeciderVersion
   /** All versions, the lowest first. */
-  readonly all: readonly Rule[]
+  readonly all: readonly DeciderVersion[]
 }
 
 /**
@@ -103,7 +103,7 @@ export function isPromise(value: unknown): boolean {
   return true
 }
 
-function parseRule(call: string, given: Readonly<Record<string, unknown>>): Rule {
+function parseDeciderVersion(call: string, given: Readonly<Record<string, unknown>>): DeciderVersion {
   const functionOf = (name: string): ((...values: readonly unknown[]) => unknown) => {
     const host = given[name]
     checkArgument(call, name, host, 'a function')
@@ -133,14 +133,14 @@ function parseRule(call: string, given: Readonly<Record<string, unknown>>): Rule
  *
  * @throws TypeError that begins with `call`.
  */
-export function rulesOf(call: string, decider: unknown): Rules {
+export function parseDeciderVersions(call: string, decider: unknown): DeciderVersions {
   checkArgument(call, 'the decider', decider, 'an object')
   const given = decider as Readonly<Record<string, unknown>>
-  const current = parseRule(call, given)
+  const current = parseDeciderVersion(call, given)
   const { previous } = given
   if (previous === undefined) return { current, all: [current] }
   checkArgument(call, 'previous', previous, 'an object')
   const { version = FIRST_VERSION } = previous as Versioned
   if (version >= current.version) throw new TypeError(`${call}: previous has to have a lower version`)
-  return { current, all: [...rulesOf(call, previous).all, current] }
+  return { current, all: [...parseDeciderVersions(call, previous).all, current] }
 }

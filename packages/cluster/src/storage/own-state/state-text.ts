@@ -8,7 +8,7 @@ import { plainClassOf } from '@leastwise/base'
  */
 
 /** An encoded value, with its size. */
-export interface StateText {
+export interface EncodedState {
   /**
    * The value as JSON. Strings, booleans, null and finite numbers are unchanged. Any other value is an array whose
    * first item is a type tag.
@@ -24,14 +24,15 @@ export interface StateText {
 
 /** The nesting limit. Every manager has to parse the value, and a parser needs stack space for each level. */
 // Limit (The log): nesting of a host's own event or state | $ levels | `TypeError`
-export const MAX_DEPTH = 500
+export const MAX_NESTING_DEPTH = 500
 
 /** A type tag of `plain-data.ts` is at most this many bytes longer than a tag of this encoding. */
-const LONGER_TAG = 12
+const MAX_EXTRA_TAG_BYTES = 12
 
-const cannotStore = (what: string): string => `${what} cannot be kept; give strings, numbers, lists and plain objects`
+const cannotStoreMessage = (what: string): string =>
+  `${what} cannot be kept; give strings, numbers, lists and plain objects`
 
-class Encoder {
+class StateEncoder {
   isPlain = true
   flaw: string | null = null
   /**
@@ -48,17 +49,18 @@ class Encoder {
     if (typeof value === 'number') return this.#number(value)
     if (typeof value === 'bigint') return `["bigint","${value}"]`
     if (value === undefined) {
-      this.flaw ??= cannotStore('undefined')
+      this.flaw ??= cannotStoreMessage('undefined')
       return '["undefined"]'
     }
-    if (typeof value !== 'object') throw new TypeError(cannotStore(typeof value))
+    if (typeof value !== 'object') throw new TypeError(cannotStoreMessage(typeof value))
     const known = this.#seen.get(value)
     if (known !== undefined) {
-      if (known.length === null) this.flaw ??= cannotStore('an object that contains itself')
+      if (known.length === null) this.flaw ??= cannotStoreMessage('an object that contains itself')
       this.extra += known.length ?? 0
       return this.#detail(`["same",${known.index}]`)
     }
-    if (levels === 0) throw new TypeError(`a value with more than ${MAX_DEPTH} levels cannot be kept; nest it less`)
+    if (levels === 0)
+      throw new TypeError(`a value with more than ${MAX_NESTING_DEPTH} levels cannot be kept; nest it less`)
     const place = { index: this.#seen.size, length: null as number | null }
     this.#seen.set(value, place)
     const extraBefore = this.extra
@@ -89,7 +91,7 @@ class Encoder {
     let text = `["${tag}"`
     for (const key of Object.keys(value)) {
       const field = Object.getOwnPropertyDescriptor(value, key)
-      if (field === undefined || !('value' in field)) throw new TypeError(cannotStore('a getter'))
+      if (field === undefined || !('value' in field)) throw new TypeError(cannotStoreMessage('a getter'))
       const item = field.value === undefined ? this.#detail('["undefined"]') : this.encode(field.value, levels)
       text += `,${JSON.stringify(key)},${item}`
     }
@@ -103,7 +105,7 @@ class Encoder {
     if (prototype === null) return this.#detail(this.#record('bare', value, levels))
     // An array from another realm, such as a test runner's, also counts as an array.
     if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levels)
-    this.extra += LONGER_TAG
+    this.extra += MAX_EXTRA_TAG_BYTES
     if (kind === 'Set') return this.#list('set', value as Set<unknown>, levels)
     if (kind === 'Map') {
       const map = value as Map<unknown, unknown>
@@ -120,7 +122,7 @@ class Encoder {
       return Buffer.isBuffer(value) ? this.#detail(`["buffer","${base64}"]`) : `["bytes","${base64}"]`
     }
     throw new TypeError(
-      cannotStore((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
+      cannotStoreMessage((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
     )
   }
 }
@@ -129,15 +131,15 @@ class Encoder {
  * @param levels - The maximum nesting. Values that an earlier release has stored have no limit.
  * @throws TypeError for a value that cannot be copied, such as a function or an instance of a class.
  */
-export function encodeState(value: unknown, levels: number = MAX_DEPTH): StateText {
-  const encoder = new Encoder()
+export function encodeState(value: unknown, levels: number = MAX_NESTING_DEPTH): EncodedState {
+  const encoder = new StateEncoder()
   const text = encoder.encode(value, levels)
   const { isPlain, flaw, extra } = encoder
   return { text, isPlain, flaw, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extra }
 }
 
 /** Encodes a value; null if it cannot be copied. */
-export function textOrNull(value: unknown): string | null {
+export function tryEncodeState(value: unknown): string | null {
   try {
     return encodeState(value).text
   } catch {
@@ -145,7 +147,7 @@ export function textOrNull(value: unknown): string | null {
   }
 }
 
-function decode(json: unknown, seen: unknown[]): unknown {
+function decodeJsonValue(json: unknown, seen: unknown[]): unknown {
   if (!Array.isArray(json)) return json
   const parts: readonly unknown[] = json
   const [tag, first] = parts
@@ -158,7 +160,7 @@ function decode(json: unknown, seen: unknown[]): unknown {
     case 'bare': {
       const record = remember((tag === 'o' ? {} : Object.create(null)) as Record<string, unknown>)
       for (let at = 1; at < parts.length; at += 2) {
-        const [key, value] = [String(parts[at]), decode(parts[at + 1], seen)]
+        const [key, value] = [String(parts[at]), decodeJsonValue(parts[at + 1], seen)]
         if (key !== '__proto__') record[key] = value
         else Object.defineProperty(record, key, { value, configurable: true, enumerable: true, writable: true })
       }
@@ -166,17 +168,18 @@ function decode(json: unknown, seen: unknown[]): unknown {
     }
     case 'a': {
       const list = remember<unknown[]>([])
-      for (let at = 1; at < parts.length; at += 1) list.push(decode(parts[at], seen))
+      for (let at = 1; at < parts.length; at += 1) list.push(decodeJsonValue(parts[at], seen))
       return list
     }
     case 'set': {
       const set = remember(new Set())
-      for (let at = 1; at < parts.length; at += 1) set.add(decode(parts[at], seen))
+      for (let at = 1; at < parts.length; at += 1) set.add(decodeJsonValue(parts[at], seen))
       return set
     }
     case 'map': {
       const map = remember(new Map())
-      for (let at = 1; at < parts.length; at += 2) map.set(decode(parts[at], seen), decode(parts[at + 1], seen))
+      for (let at = 1; at < parts.length; at += 2)
+        map.set(decodeJsonValue(parts[at], seen), decodeJsonValue(parts[at + 1], seen))
       return map
     }
     case 'date':
@@ -199,4 +202,4 @@ function decode(json: unknown, seen: unknown[]): unknown {
 }
 
 /** Returns a new copy of the value that {@link encodeState} has encoded. */
-export const decodeState = (text: string): unknown => decode(JSON.parse(text), [])
+export const decodeState = (text: string): unknown => decodeJsonValue(JSON.parse(text), [])

@@ -1,6 +1,6 @@
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
-import { ClusterError, codeOf } from '../../errors.ts'
-import { POSTGRES_SCHEMA, RAISED } from './schema.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
+import { POSTGRES_SCHEMA, RAISED_SQLSTATES } from './schema.ts'
 
 /** The part of a `Pool` of the package `pg` that the log uses. Each query must be a transaction of its own. */
 export interface PostgresPool {
@@ -8,15 +8,15 @@ export interface PostgresPool {
 }
 
 /** Calls the functions of the schema. */
-export interface Database {
+export interface PostgresDatabase {
   /** @throws EtcdLogError, or the reason of the signal. */
-  readonly call: (name: FunctionName, request: unknown, signal: AbortSignal) => Promise<unknown>
+  readonly call: (name: SqlFunctionName, request: unknown, signal: AbortSignal) => Promise<unknown>
   readonly close: () => Promise<void>
 }
 
-type FunctionName = 'changes' | 'compact' | 'lease' | 'range' | 'txn'
+type SqlFunctionName = 'changes' | 'compact' | 'lease' | 'range' | 'txn'
 
-interface Pools {
+interface ConnectionPools {
   readonly main: PostgresPool
   /** Leases have a connection of their own, so that they are renewed while all other connections are busy. */
   readonly leases: PostgresPool
@@ -25,9 +25,9 @@ interface Pools {
 
 // Limit (Members): silence of PostgreSQL during one call | $ | `ETCD_UNREACHABLE`
 const CALL_TIMEOUT_MS = 10_000
-const CONNECTIONS = 3
+const MAIN_POOL_SIZE = 3
 
-async function openPools(connectionString: string): Promise<Pools> {
+async function openPools(connectionString: string): Promise<ConnectionPools> {
   const { default: pg } = await import('pg').catch((cause: unknown) => {
     throw new ClusterError('USAGE', 'the package pg cannot be loaded; install it with npm install pg', { cause })
   })
@@ -40,7 +40,7 @@ async function openPools(connectionString: string): Promise<Pools> {
       keepAlive: true,
       // The pool drops an idle connection that fails. Without a listener that error would end the process.
     }).on('error', () => undefined)
-  const [main, leases] = [open(CONNECTIONS), open(1)]
+  const [main, leases] = [open(MAIN_POOL_SIZE), open(1)]
   return {
     main,
     leases,
@@ -50,20 +50,20 @@ async function openPools(connectionString: string): Promise<Pools> {
   }
 }
 
-const unreachable = (what: string): EtcdLogError =>
+const databaseUnreachableError = (what: string): EtcdLogError =>
   new EtcdLogError('ETCD_UNREACHABLE', `${what}; check the address of the primary database, and try again`)
 
 /** The SQLSTATEs of a missing function, table, and row of the counter. */
-const MISSING = ['42883', '42P01', 'P0002']
+const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', 'P0002']
 
 /** Translates an error of the driver. The result has no cause, because that may hold the connection string. */
-function translate(error: unknown): Error {
+function translateDriverError(error: unknown): Error {
   if (error instanceof EtcdLogError || error instanceof ClusterError) return error
-  const code = codeOf(error) ?? ''
+  const code = errorCodeOf(error) ?? ''
   const said = error instanceof Error && 'severity' in error ? `${code}: ${error.message}` : code
-  if (code === RAISED.compacted)
+  if (code === RAISED_SQLSTATES.compacted)
     return new EtcdLogError('ETCD_COMPACTED', 'PostgreSQL no longer has this revision; read the newest one')
-  if (code === RAISED.standby) return unreachable('this PostgreSQL server is a standby')
+  if (code === RAISED_SQLSTATES.standby) return databaseUnreachableError('this PostgreSQL server is a standby')
   if (code === 'ERR_INVALID_URL')
     return new ClusterError('USAGE', 'the connection string is no URL; give postgres://USER:PASSWORD@HOST/DATABASE')
   if (code === '53100') return new EtcdLogError('ETCD_FULL', 'the disk of PostgreSQL is full; free some space')
@@ -72,20 +72,20 @@ function translate(error: unknown): Error {
       'ETCD_UNTRUSTED',
       `the login to PostgreSQL failed (${said}); check the user, the password and the certificates`,
     )
-  if (code === RAISED.refused || /^(22|23|3D|3F|42)...$/.test(code))
+  if (code === RAISED_SQLSTATES.refused || /^(22|23|3D|3F|42)...$/.test(code))
     return new EtcdLogError(
       'ETCD_REFUSED',
       `PostgreSQL refused the request (${said}); check the name of the database and the rights of the role`,
     )
-  return unreachable(`PostgreSQL did not answer${said === '' ? '' : ` (${said})`}`)
+  return databaseUnreachableError(`PostgreSQL did not answer${said === '' ? '' : ` (${said})`}`)
 }
 
 /** Waits for the work until the signal fires or the time is over. The work itself may go on. */
-async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+async function awaitWithTimeout<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let end = (): void => undefined
   const over = new Promise<never>((_, reject) => {
     end = () => {
-      reject(unreachable('PostgreSQL did not answer in time'))
+      reject(databaseUnreachableError('PostgreSQL did not answer in time'))
     }
   })
   const timer = setTimeout(end, CALL_TIMEOUT_MS)
@@ -102,12 +102,12 @@ async function within<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
  * Opens the database. It connects at the first call, and then creates the schema if it is missing. A pool that the
  * application has passed is never closed.
  */
-export function openDatabase(target: string | PostgresPool): Database {
-  let pools: Promise<Pools> | null = null
+export function openDatabase(target: string | PostgresPool): PostgresDatabase {
+  let pools: Promise<ConnectionPools> | null = null
   let closing: Promise<void> | null = null
   let hasAnswered = false
 
-  const query = async (name: FunctionName, request: unknown): Promise<unknown> => {
+  const query = async (name: SqlFunctionName, request: unknown): Promise<unknown> => {
     pools ??=
       typeof target === 'string'
         ? openPools(target)
@@ -118,7 +118,7 @@ export function openDatabase(target: string | PostgresPool): Database {
       await pool.query(`SELECT leastwise_v1_${name}($1::jsonb)::text AS answer`, [JSON.stringify(request)])
     const isFirst = !hasAnswered
     const { rows } = await send().catch(async (error: unknown) => {
-      if (!MISSING.includes(codeOf(error) ?? '')) throw error
+      if (!MISSING_SCHEMA_SQLSTATES.includes(errorCodeOf(error) ?? '')) throw error
       if (!isFirst) throw new EtcdLogError('LOG_ROLLED_BACK', 'the tables in PostgreSQL are gone; restore the database')
       await pool.query(POSTGRES_SCHEMA)
       return await send()
@@ -135,10 +135,10 @@ export function openDatabase(target: string | PostgresPool): Database {
       signal.throwIfAborted()
       if (closing !== null) throw new EtcdLogError('ETCD_UNREACHABLE', 'the client of PostgreSQL is closed')
       try {
-        return await within(query(name, request), signal)
+        return await awaitWithTimeout(query(name, request), signal)
       } catch (error) {
         signal.throwIfAborted()
-        throw translate(error)
+        throw translateDriverError(error)
       }
     },
     close: async () => {

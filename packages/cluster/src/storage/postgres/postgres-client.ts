@@ -8,24 +8,24 @@ import {
   type RangeRequest,
 } from '@leastwise/raftlog-etcd'
 import { openDatabase, type PostgresPool } from './database.ts'
-import { keyValueOf, type Row } from './rows.ts'
+import { type KeyVersionRow, toKeyValue } from './rows.ts'
 import { createSharedPoll } from './shared-poll.ts'
 
-interface Rows {
+interface RangeResult {
   readonly revision: string
   /** The rows. If more rows exist than the limit allows, one extra row is included. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly KeyVersionRow[]
 }
 
-interface Outcome {
+interface TransactionResult {
   readonly revision: string
   readonly succeeded: boolean
-  readonly ranges: readonly Rows[]
+  readonly ranges: readonly RangeResult[]
 }
 
 const MIN_LEASE_SECONDS = 2
 
-const base64 = (bytes: Uint8Array): string =>
+const toBase64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 
 const encodeRange = (range: RangeRequest): object => ({ ...range, revision: range.revision?.toString() })
@@ -33,14 +33,14 @@ const encodeRange = (range: RangeRequest): object => ({ ...range, revision: rang
 function encodeOperation(operation: Operation): object {
   if (operation.kind === 'range') return { kind: 'range', range: encodeRange(operation.range) }
   if (operation.kind === 'delete') return operation
-  return { ...operation, value: base64(operation.value), lease: operation.lease?.toString() }
+  return { ...operation, value: toBase64(operation.value), lease: operation.lease?.toString() }
 }
 
-function decodeRange({ revision, rows }: Rows, limit = rows.length): RangeAnswer {
-  return { revision: BigInt(revision), kvs: rows.slice(0, limit).map(keyValueOf), more: rows.length > limit }
+function decodeRange({ revision, rows }: RangeResult, limit = rows.length): RangeAnswer {
+  return { revision: BigInt(revision), kvs: rows.slice(0, limit).map(toKeyValue), more: rows.length > limit }
 }
 
-const sizeOf = (operations: readonly Operation[]): number =>
+const sizeOfOperations = (operations: readonly Operation[]): number =>
   operations.reduce((sum, each) => sum + (each.kind === 'put' ? each.key.length + each.value.length : 0), 0)
 
 /**
@@ -48,7 +48,7 @@ const sizeOf = (operations: readonly Operation[]): number =>
  *
  * @param target - A connection string, or a pool that stays open.
  */
-export function postgresClient(target: string | PostgresPool): EtcdClient {
+export function createPostgresClient(target: string | PostgresPool): EtcdClient {
   const database = openDatabase(target)
   const closed = new AbortController()
   const lease = async (kind: string, id: bigint, signal: AbortSignal, seconds?: number): Promise<number> =>
@@ -59,20 +59,20 @@ export function postgresClient(target: string | PostgresPool): EtcdClient {
   }
   return {
     range: async (request, { signal }) =>
-      decodeRange((await database.call('range', encodeRange(request), signal)) as Rows, request.limit),
+      decodeRange((await database.call('range', encodeRange(request), signal)) as RangeResult, request.limit),
     txn: async ({ compare, success, failure = [] }, { signal }) => {
-      if (sizeOf(success) + sizeOf(failure) > MAX_REQUEST_BYTES)
+      if (sizeOfOperations(success) + sizeOfOperations(failure) > MAX_REQUEST_BYTES)
         throw new EtcdLogError('ETCD_REFUSED', 'the request is too large for one transaction; write less at a time')
       const request = {
         compare: compare.map(({ value, holds, ...rest }) => ({
           ...rest,
           value: String(value),
-          holds: holds === undefined ? undefined : base64(holds),
+          holds: holds === undefined ? undefined : toBase64(holds),
         })),
         success: success.map(encodeOperation),
         failure: failure.map(encodeOperation),
       }
-      const { revision, succeeded, ranges } = (await database.call('txn', request, signal)) as Outcome
+      const { revision, succeeded, ranges } = (await database.call('txn', request, signal)) as TransactionResult
       const asked = (succeeded ? success : failure).filter((operation) => operation.kind === 'range')
       return {
         revision: BigInt(revision),

@@ -1,7 +1,7 @@
 import type { KeyValue } from '@leastwise/raftlog-etcd'
 
 /** One version of a key, as the SQL functions return it. Numbers are strings. A null value marks a deletion. */
-export type Row = readonly [
+export type KeyVersionRow = readonly [
   key: string,
   base64: string | null,
   revision: string,
@@ -10,7 +10,7 @@ export type Row = readonly [
   lease: string,
 ]
 
-export const keyValueOf = ([key, base64, revision, created, version, lease]: Row): KeyValue => ({
+export const toKeyValue = ([key, base64, revision, created, version, lease]: KeyVersionRow): KeyValue => ({
   key,
   value: new Uint8Array(Buffer.from(base64 ?? '', 'base64')),
   modRevision: BigInt(revision),

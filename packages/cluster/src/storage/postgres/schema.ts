@@ -4,14 +4,14 @@
 // Each call is one statement, so a frozen client holds no lock, and a pooler in transaction mode needs no session.
 
 /** The SQLSTATEs that the functions raise. */
-export const RAISED = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
+export const RAISED_SQLSTATES = { compacted: 'LW001', refused: 'LW002', standby: 'LW003' } as const
 
 // The options of each function, which force the use of indexes. The tables are tiny when a connection plans its
 // statements, and the connection keeps those plans when the tables grow.
-const PLPGSQL = `LANGUAGE plpgsql
+const PLPGSQL_FUNCTION_OPTIONS = `LANGUAGE plpgsql
   SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off`
 
-const TABLES = `
+const CREATE_TABLES_SQL = `
 CREATE TABLE IF NOT EXISTS leastwise_counter (
   id boolean PRIMARY KEY DEFAULT true CHECK (id),
   revision bigint NOT NULL,
@@ -36,8 +36,8 @@ CREATE TABLE IF NOT EXISTS leastwise_leases (
 );`
 
 /** The SQL function that reads a range of keys from one snapshot. */
-const RANGE = `
-CREATE OR REPLACE FUNCTION leastwise_v1_range(request jsonb) RETURNS jsonb STABLE ${PLPGSQL} AS $$
+const RANGE_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_range(request jsonb) RETURNS jsonb STABLE ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   head leastwise_counter;
   low text := request->>'key';
@@ -46,11 +46,11 @@ DECLARE
   as_of bigint;
   rows jsonb;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
   SELECT * INTO STRICT head FROM leastwise_counter WHERE id;
   as_of := coalesce((request->>'revision')::bigint, head.revision);
-  IF as_of < head.compacted THEN RAISE SQLSTATE '${RAISED.compacted}'; END IF;
-  IF as_of > head.revision THEN RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED.refused}'; END IF;
+  IF as_of < head.compacted THEN RAISE SQLSTATE '${RAISED_SQLSTATES.compacted}'; END IF;
+  IF as_of > head.revision THEN RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED_SQLSTATES.refused}'; END IF;
   IF high IS NULL THEN
     SELECT jsonb_agg(leastwise_v1_row(k)) INTO rows FROM (
       SELECT * FROM leastwise_keys WHERE key = low AND revision <= as_of ORDER BY key, revision DESC LIMIT 1
@@ -68,7 +68,7 @@ BEGIN
 END $$;`
 
 /** Small functions that the planner inlines. */
-const VIEWS = `
+const HELPER_FUNCTIONS_SQL = `
 CREATE OR REPLACE FUNCTION leastwise_v1_row(k leastwise_keys) RETURNS jsonb STABLE LANGUAGE sql AS $$
   SELECT jsonb_build_array(k.key, encode(k.value, 'base64'), k.revision::text, k.created::text, k.version::text, k.lease::text)
 $$;
@@ -83,13 +83,13 @@ $$;`
  * The SQL function that begins each write. It takes the lock, ends the expired leases and one revoked lease, and
  * returns the revision.
  */
-const LOCK = `
-CREATE OR REPLACE FUNCTION leastwise_v1_lock(revoked bigint) RETURNS bigint ${PLPGSQL} AS $$
+const LOCK_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_lock(revoked bigint) RETURNS bigint ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   newest bigint;
   ended bigint;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
   IF current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') THEN
     PERFORM set_config('synchronous_commit', 'on', true);
   END IF;
@@ -104,8 +104,8 @@ BEGIN
 END $$;`
 
 /** The SQL function that runs a transaction. Writing a key twice in one transaction violates the primary key. */
-const TXN = `
-CREATE OR REPLACE FUNCTION leastwise_v1_txn(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
+const TXN_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_txn(request jsonb) RETURNS jsonb ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   newest bigint := leastwise_v1_lock(0);
   writing bigint := newest + 1;
@@ -139,7 +139,7 @@ BEGIN
       held := coalesce((step->>'lease')::bigint, 0);
       IF held <> 0 THEN
         PERFORM FROM leastwise_leases WHERE id = held;
-        IF NOT FOUND THEN RAISE 'the lease has ended' USING ERRCODE = '${RAISED.refused}'; END IF;
+        IF NOT FOUND THEN RAISE 'the lease has ended' USING ERRCODE = '${RAISED_SQLSTATES.refused}'; END IF;
       END IF;
       SELECT * INTO old FROM leastwise_keys WHERE key = name ORDER BY key, revision DESC LIMIT 1;
       INSERT INTO leastwise_keys VALUES (name, writing, decode(step->>'value', 'base64'),
@@ -160,12 +160,12 @@ export const REVISIONS_PER_POLL = 256
  * The SQL function that answers all watches of one client. It also ends expired leases, since an idle cluster makes no
  * other call.
  */
-const CHANGES = `
-CREATE OR REPLACE FUNCTION leastwise_v1_changes(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
+const CHANGES_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_changes(request jsonb) RETURNS jsonb ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   answer jsonb;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
   PERFORM FROM leastwise_leases WHERE expires <= clock_timestamp();
   IF FOUND THEN PERFORM leastwise_v1_lock(0); END IF;
   SELECT jsonb_build_object('revision', head.revision::text, 'compacted', head.compacted::text, 'watches', (
@@ -178,15 +178,15 @@ BEGIN
   RETURN answer;
 END $$;`
 
-const COMPACT = `
-CREATE OR REPLACE FUNCTION leastwise_v1_compact(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
+const COMPACT_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_compact(request jsonb) RETURNS jsonb ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   up_to bigint := (request->>'revision')::bigint;
   since bigint;
   top record;
 BEGIN
   IF up_to > leastwise_v1_lock(0) THEN
-    RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED.refused}';
+    RAISE 'the revision lies in the future' USING ERRCODE = '${RAISED_SQLSTATES.refused}';
   END IF;
   SELECT compacted INTO since FROM leastwise_counter WHERE id;
   FOR top IN
@@ -203,13 +203,13 @@ END $$;`
  * The SQL function that grants, renews or revokes a lease, by the database's clock. It returns the lease's seconds, or
  * 0 if the lease has ended.
  */
-const LEASE = `
-CREATE OR REPLACE FUNCTION leastwise_v1_lease(request jsonb) RETURNS jsonb ${PLPGSQL} AS $$
+const LEASE_FUNCTION_SQL = `
+CREATE OR REPLACE FUNCTION leastwise_v1_lease(request jsonb) RETURNS jsonb ${PLPGSQL_FUNCTION_OPTIONS} AS $$
 DECLARE
   named bigint := (request->>'id')::bigint;
   lasts integer := (request->>'seconds')::integer;
 BEGIN
-  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED.standby}'; END IF;
+  IF pg_is_in_recovery() THEN RAISE SQLSTATE '${RAISED_SQLSTATES.standby}'; END IF;
   IF request->>'kind' = 'grant' THEN
     INSERT INTO leastwise_leases VALUES (named, lasts, clock_timestamp() + lasts * interval '1 second');
   ELSIF request->>'kind' = 'keep' THEN
@@ -229,12 +229,12 @@ END $$;`
 export const POSTGRES_SCHEMA: string = [
   // The lock ends with the transaction, so it also works through a pooler.
   `SELECT pg_advisory_xact_lock(hashtext('leastwise schema'));`,
-  TABLES,
-  VIEWS,
-  RANGE,
-  LOCK,
-  TXN,
-  CHANGES,
-  COMPACT,
-  LEASE,
+  CREATE_TABLES_SQL,
+  HELPER_FUNCTIONS_SQL,
+  RANGE_FUNCTION_SQL,
+  LOCK_FUNCTION_SQL,
+  TXN_FUNCTION_SQL,
+  CHANGES_FUNCTION_SQL,
+  COMPACT_FUNCTION_SQL,
+  LEASE_FUNCTION_SQL,
 ].join('\n')

@@ -1,18 +1,18 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { type EtcdClient, EtcdLogError, type KeyRange, type WatchAnswer } from '@leastwise/raftlog-etcd'
-import type { Database } from './database.ts'
-import { keyValueOf, type Row } from './rows.ts'
+import type { PostgresDatabase } from './database.ts'
+import { type KeyVersionRow, toKeyValue } from './rows.ts'
 import { REVISIONS_PER_POLL } from './schema.ts'
 
 /**
  * The interval at which changes are polled. LISTEN would be faster, but it does not work through a connection pooler.
  */
-const POLL_MS = 50
+const POLL_INTERVAL_MS = 50
 
-interface Changes {
+interface PollResult {
   readonly revision: string
   readonly compacted: string
-  readonly watches: readonly (readonly Row[])[]
+  readonly watches: readonly (readonly KeyVersionRow[])[]
 }
 
 /** A watch that waits for its next changes. */
@@ -20,28 +20,29 @@ interface Waiting {
   readonly range: KeyRange
   /** The first revision that no poll has covered. */
   from: bigint
-  readonly resolve: (rows: readonly Row[]) => void
+  readonly resolve: (rows: readonly KeyVersionRow[]) => void
   readonly reject: (error: unknown) => void
 }
 
-const gone = (why: string): EtcdLogError => new EtcdLogError('ETCD_COMPACTED', `${why}; read the newest revision`)
+const compactedError = (why: string): EtcdLogError =>
+  new EtcdLogError('ETCD_COMPACTED', `${why}; read the newest revision`)
 
 /** Returns the `watch` of a client. All its watches share one query in each interval, until `closed` fires. */
-export function createSharedPoll(database: Database, closed: AbortSignal): EtcdClient['watch'] {
+export function createSharedPoll(database: PostgresDatabase, closed: AbortSignal): EtcdClient['watch'] {
   const waiting = new Set<Waiting>()
   let isPolling = false
 
   /** @returns whether a watch has more changes to read. */
   const poll = async (asked: readonly Waiting[]): Promise<boolean> => {
     const request = asked.map(({ range: { key, end }, from }) => ({ key, end, from: String(from) }))
-    const answer = (await database.call('changes', request, closed)) as Changes
+    const answer = (await database.call('changes', request, closed)) as PollResult
     const next = BigInt(answer.revision) + 1n
     let isBehind = false
     for (const [at, watch] of asked.entries()) {
       const rows = answer.watches[at] ?? []
-      if (watch.from <= BigInt(answer.compacted)) watch.reject(gone('PostgreSQL no longer has this revision'))
+      if (watch.from <= BigInt(answer.compacted)) watch.reject(compactedError('PostgreSQL no longer has this revision'))
       // The reader then reads the newest state, and so notices the rollback.
-      else if (watch.from > next) watch.reject(gone('PostgreSQL is at an earlier revision than before'))
+      else if (watch.from > next) watch.reject(compactedError('PostgreSQL is at an earlier revision than before'))
       else {
         const covered = watch.from + BigInt(REVISIONS_PER_POLL)
         watch.from = covered < next ? covered : next
@@ -59,7 +60,7 @@ export function createSharedPoll(database: Database, closed: AbortSignal): EtcdC
         for (const watch of asked) watch.reject(error)
         return false
       })
-      if (!isBehind) await pause(POLL_MS, undefined, { signal: closed }).catch(() => undefined)
+      if (!isBehind) await pause(POLL_INTERVAL_MS, undefined, { signal: closed }).catch(() => undefined)
     }
     isPolling = false
   }
@@ -67,7 +68,7 @@ export function createSharedPoll(database: Database, closed: AbortSignal): EtcdC
   const nextRows = async (range: KeyRange, from: bigint, signal: AbortSignal) => {
     signal.throwIfAborted()
     let settle: Pick<Waiting, 'reject' | 'resolve'> = { resolve: () => undefined, reject: () => undefined }
-    const answered = new Promise<readonly Row[]>((resolve, reject) => {
+    const answered = new Promise<readonly KeyVersionRow[]>((resolve, reject) => {
       settle = { resolve, reject }
     })
     const watch: Waiting = { range, from, ...settle }
@@ -90,7 +91,7 @@ export function createSharedPoll(database: Database, closed: AbortSignal): EtcdC
       const { rows, next } = await nextRows(range, from, signal)
       from = next
       const events = rows.map((row) => {
-        const { key, value, modRevision } = keyValueOf(row)
+        const { key, value, modRevision } = toKeyValue(row)
         return { kind: row[1] === null ? ('delete' as const) : ('put' as const), key, value, modRevision }
       })
       yield { revision: next - 1n, events }

@@ -2,7 +2,7 @@ import { chmodSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClusterError } from '../../errors.ts'
 import { hasStrictFileRules, warnOfPermissions } from './file-rules.ts'
-import { tighten, tightenTree } from './tighten.ts'
+import { tightenPermissions, tightenPermissionsRecursively } from './tighten.ts'
 
 // Table (directories and key files):
 // - missing, also its parents | created with mode 0700
@@ -15,44 +15,47 @@ import { tighten, tightenTree } from './tighten.ts'
 // - another key that all can read; files of another user | refused
 
 /** The program that keeps its state in a data directory. */
-export type DirectoryUser = 'journal' | 'manager' | 'node'
+export type DirectoryOwnerKind = 'journal' | 'manager' | 'node'
 
 /**
  * The file names that each kind of program creates in its directory. Other files in the directory are never changed.
  */
-const OWN_NAMES: Readonly<Record<DirectoryUser, RegExp>> = {
+const OWN_FILE_NAME_PATTERNS: Readonly<Record<DirectoryOwnerKind, RegExp>> = {
   journal: /^(log|keys|keys\.tmp|creating)$/,
   manager: /^(state|founding|operator\.sock)$/,
   node: /^(\.?((node|joining|recovery)\.key|evictions|(managers|trust)\.json|tasks\.jsonl|trust-begun)(\..+)?|tasks|worker\.sock)$/,
 }
 
 /** A directory with only these names counts as empty: those of a new volume, and the temporary names of a lock. */
-const IGNORED = /^(lost\+found|\.gitkeep|\.keep|\.[\da-f]{8})$/
+const IGNORED_NAME_PATTERN = /^(lost\+found|\.gitkeep|\.keep|\.[\da-f]{8})$/
 
-const PRIVATE_NAME = '.leastwise-data'
-const OWNER = 0o700
-const GROUP_AND_OTHERS = 0o077
-const GROUP_WRITE = 0o020
-const OTHERS_WRITE = 0o002
+const PRIVATE_SUBDIRECTORY_NAME = '.leastwise-data'
+const OWNER_BITS = 0o700
+const GROUP_AND_OTHERS_BITS = 0o077
+const GROUP_WRITE_BIT = 0o020
+const OTHERS_WRITE_BIT = 0o002
 
-const namesIn = (path: string): readonly string[] => readdirSync(path).filter((name) => !IGNORED.test(name))
+const listRelevantNames = (path: string): readonly string[] =>
+  readdirSync(path).filter((name) => !IGNORED_NAME_PATTERN.test(name))
 
 /**
  * Returns the directory that holds the state. That is `path`, unless `path` is an empty directory that root owns and
  * all users can write, such as an `emptyDir` of Kubernetes. This user cannot change its permissions, and so uses a
  * subdirectory.
  */
-export function dataDirectoryIn(path: string): string {
+export function resolveDataDirectory(path: string): string {
   const user = process.geteuid?.()
   if (user === undefined || hasStrictFileRules()) return path
   try {
-    const names = namesIn(path)
+    const names = listRelevantNames(path)
     const { uid, mode } = statSync(path)
-    const isOpenVolume = uid === 0 && user !== 0 && (mode & OTHERS_WRITE) !== 0 && names.length === 0
+    const isOpenVolume = uid === 0 && user !== 0 && (mode & OTHERS_WRITE_BIT) !== 0 && names.length === 0
     // If the directory already holds state, a subdirectory is never used in its place, because another user may have
     // created that subdirectory.
-    const hasState = names.some((name) => Object.values(OWN_NAMES).some((own) => own.test(name)))
-    return isOpenVolume || (names.includes(PRIVATE_NAME) && !hasState) ? join(path, PRIVATE_NAME) : path
+    const hasState = names.some((name) => Object.values(OWN_FILE_NAME_PATTERNS).some((own) => own.test(name)))
+    return isOpenVolume || (names.includes(PRIVATE_SUBDIRECTORY_NAME) && !hasState)
+      ? join(path, PRIVATE_SUBDIRECTORY_NAME)
+      : path
   } catch {
     // The caller creates the directory, or reports why it cannot be used.
     return path
@@ -75,34 +78,34 @@ function checkOwner(path: string, user: number): void {
  *
  * @throws ClusterError `DATA_DIRECTORY_OPEN` if the directory is not empty and all users can write to it.
  */
-export function adoptDirectory(path: string, program: DirectoryUser, user: number): void {
-  const isOwn = (name: string): boolean => OWN_NAMES[program].test(name)
+export function adoptDirectory(path: string, program: DirectoryOwnerKind, user: number): void {
+  const isOwn = (name: string): boolean => OWN_FILE_NAME_PATTERNS[program].test(name)
   // The names are read before the mode, because another process may tighten and then fill the directory meanwhile.
-  const names = namesIn(path)
+  const names = listRelevantNames(path)
   const { uid, mode } = statSync(path)
-  if ((mode & OTHERS_WRITE) !== 0 && (names.length > 0 || uid !== user))
+  if ((mode & OTHERS_WRITE_BIT) !== 0 && (names.length > 0 || uid !== user))
     throw new ClusterError(
       'DATA_DIRECTORY_OPEN',
       `every user of this machine can write to ${path}, and may have changed its files; check them and run chmod 700 on it, or choose a new directory`,
     )
-  const isOpen = (mode & GROUP_AND_OTHERS) !== 0
+  const isOpen = (mode & GROUP_AND_OTHERS_BITS) !== 0
   const isTightened = isOpen && uid === user && names.every(isOwn)
   const checkOwners = (): void => {
-    if ((mode & (GROUP_WRITE | OTHERS_WRITE)) !== 0)
-      for (const name of namesIn(path).filter(isOwn)) checkOwner(join(path, name), user)
+    if ((mode & (GROUP_WRITE_BIT | OTHERS_WRITE_BIT)) !== 0)
+      for (const name of listRelevantNames(path).filter(isOwn)) checkOwner(join(path, name), user)
   }
   // The first check leaves a refused directory unchanged. The second finds a file that was added meanwhile.
   checkOwners()
-  if (isTightened) chmodSync(path, mode & OWNER)
+  if (isTightened) chmodSync(path, mode & OWNER_BITS)
   checkOwners()
-  for (const name of namesIn(path).filter(isOwn)) {
+  for (const name of listRelevantNames(path).filter(isOwn)) {
     const entry = join(path, name)
     // The files of tasks have the modes that their tasks asked for.
-    if (name === 'tasks') tighten(entry)
-    else tightenTree(entry)
+    if (name === 'tasks') tightenPermissions(entry)
+    else tightenPermissionsRecursively(entry)
   }
   if (!isOpen || isTightened) return
-  const risk = (mode & GROUP_WRITE) === 0 ? 'other users can list' : 'the members of its group can delete or rename'
+  const risk = (mode & GROUP_WRITE_BIT) === 0 ? 'other users can list' : 'the members of its group can delete or rename'
   warnOfPermissions(
     `${risk} the files in ${path}, but cannot read the keys there; to prevent that, use a subdirectory of it`,
   )

@@ -1,5 +1,5 @@
-let isStrict = false
-const warned = new Set<string>()
+let areRulesStrict = false
+const emittedWarnings = new Set<string>()
 
 /**
  * Sets the rules for directories and key files in this process. Strict rules refuse a missing parent directory or wide
@@ -9,18 +9,18 @@ const warned = new Set<string>()
  * @returns a function that restores the former rules.
  */
 export function setStrictFileRules(strict: boolean): () => void {
-  const before = isStrict
-  isStrict = strict
+  const before = areRulesStrict
+  areRulesStrict = strict
   return () => {
-    isStrict = before
+    areRulesStrict = before
   }
 }
 
-export const hasStrictFileRules = (): boolean => isStrict
+export const hasStrictFileRules = (): boolean => areRulesStrict
 
 /** Emits a process warning about permissions that this process cannot change. Each message is emitted once. */
 export function warnOfPermissions(message: string): void {
-  if (warned.has(message)) return
-  warned.add(message)
+  if (emittedWarnings.has(message)) return
+  emittedWarnings.add(message)
   process.emitWarning(message, { code: 'LEASTWISE_PERMISSIONS' })
 }

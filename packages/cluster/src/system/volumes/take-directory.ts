@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { ClusterError } from '../../errors.ts'
-import { holdSocket } from '../listen-alone.ts'
-import { workerSocket } from '../socket-paths.ts'
+import { acquireSocketLock } from '../listen-alone.ts'
+import { workerSocketPath } from '../socket-paths.ts'
 
 /**
  * Locks a data directory against a second worker. That worker would use the same identity and delete the first worker's
@@ -11,12 +11,12 @@ import { workerSocket } from '../socket-paths.ts'
  * @param onConnection - Serves other processes of the same node. By default they get no answer.
  * @returns a function that releases the directory.
  */
-export async function takeDirectory(
+export async function lockDataDirectory(
   dataDirectory: string,
   shown: string = dataDirectory,
   onConnection?: (caller: Socket) => void,
 ): Promise<() => void> {
-  const leave = await holdSocket(workerSocket(dataDirectory), onConnection)
+  const leave = await acquireSocketLock(workerSocketPath(dataDirectory), onConnection)
   if (leave === null) throw new ClusterError('ALREADY_RUNNING', `another worker runs in ${shown}; stop it first`)
   return leave
 }

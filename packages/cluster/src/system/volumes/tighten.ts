@@ -1,46 +1,46 @@
 import { closeSync, constants, fchmodSync, fstatSync, lstatSync, openSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 
-const OWNER = 0o700
-const GROUP = 0o070
-const OTHERS = 0o007
-const OTHERS_WRITE = 0o002
+const OWNER_BITS = 0o700
+const GROUP_BITS = 0o070
+const OTHERS_BITS = 0o007
+const OTHERS_WRITE_BIT = 0o002
 
 /**
  * Whether the group's access should be removed. A mode that lets all users read a file or write a directory is kept, so
  * that the later check refuses it.
  */
 function needsTightening(found: Stats): boolean {
-  if (found.uid !== process.geteuid?.() || (found.mode & GROUP) === 0) return false
-  if (found.isDirectory()) return (found.mode & OTHERS_WRITE) === 0
-  return found.isFile() && (found.mode & OTHERS) === 0
+  if (found.uid !== process.geteuid?.() || (found.mode & GROUP_BITS) === 0) return false
+  if (found.isDirectory()) return (found.mode & OTHERS_WRITE_BIT) === 0
+  return found.isFile() && (found.mode & OTHERS_BITS) === 0
 }
 
 /**
  * Removes the group's access from a file or directory of this user. Kubernetes grants that access to everything in a
  * volume with `fsGroup`, each time it mounts the volume. A symbolic link is not followed.
  */
-export function tighten(path: string): void {
+export function tightenPermissions(path: string): void {
   if (!needsTightening(lstatSync(path))) return
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const opened = fstatSync(descriptor)
-    if (needsTightening(opened)) fchmodSync(descriptor, opened.mode & OWNER)
+    if (needsTightening(opened)) fchmodSync(descriptor, opened.mode & OWNER_BITS)
   } finally {
     closeSync(descriptor)
   }
 }
 
-/** Applies {@link tighten} to a path and to everything below it. */
-export function tightenTree(path: string): void {
+/** Applies {@link tightenPermissions} to a path and to everything below it. */
+export function tightenPermissionsRecursively(path: string): void {
   try {
-    tighten(path)
+    tightenPermissions(path)
     const found = lstatSync(path)
     if (!found.isDirectory() || found.uid !== process.geteuid?.()) return
-    for (const name of readdirSync(path)) tightenTree(join(path, name))
+    for (const name of readdirSync(path)) tightenPermissionsRecursively(join(path, name))
   } catch (error) {
     // A process that still runs in the directory may remove files meanwhile.
-    if (codeOf(error) !== 'ENOENT') throw error
+    if (errorCodeOf(error) !== 'ENOENT') throw error
   }
 }

@@ -1,11 +1,11 @@
 import type { Clock } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { codeOf } from '../../errors.ts'
+import { errorCodeOf } from '../../errors.ts'
 
-const RETRY_MS = 100
+const RETRY_PAUSE_MS = 100
 
 /** How long to wait for a directory that another process holds. */
-export interface DirectoryWait {
+export interface DirectoryWaitOptions {
   readonly waitForDirectoryMs?: number | undefined
   readonly signal?: AbortSignal | undefined
   readonly clock?: Clock | undefined
@@ -13,7 +13,7 @@ export interface DirectoryWait {
 
 /** Calls `take` until the directory is free. When the time is over, the last refusal is thrown. */
 export async function waitForDirectory<Taken>(
-  { waitForDirectoryMs = 0, signal = new AbortController().signal, clock = systemClock }: DirectoryWait,
+  { waitForDirectoryMs = 0, signal = new AbortController().signal, clock = systemClock }: DirectoryWaitOptions,
   take: () => Promise<Taken> | Taken,
 ): Promise<Taken> {
   const until = clock.now() + waitForDirectoryMs
@@ -21,10 +21,10 @@ export async function waitForDirectory<Taken>(
     try {
       return await take()
     } catch (error) {
-      const code = codeOf(error)
+      const code = errorCodeOf(error)
       if ((code !== 'ALREADY_RUNNING' && code !== 'LOG_BUSY') || waitForDirectoryMs === 0 || clock.now() >= until)
         throw error
     }
-    await clock.sleep(RETRY_MS, { signal })
+    await clock.sleep(RETRY_PAUSE_MS, { signal })
   }
 }

@@ -15,7 +15,7 @@ export interface OutputPipes extends Disposable {
 }
 
 /** The file mode of a pipe. The pipe is unlinked at once, so only a process that has it open can open it again. */
-const MODE = '622'
+const PIPE_MODE = '622'
 
 /**
  * Opens real pipes. Node's pipes are sockets, which cannot be opened by path, so a command that writes to /dev/stderr
@@ -31,7 +31,7 @@ export async function openOutputPipes(): Promise<OutputPipes> {
   }
   try {
     const paths = [join(directory, '1'), join(directory, '2')] as const
-    await promisify(execFile)('mkfifo', ['-m', MODE, ...paths])
+    await promisify(execFile)('mkfifo', ['-m', PIPE_MODE, ...paths])
     const [out, errors] = paths.map((path) => opened(path, constants.O_RDONLY | constants.O_NONBLOCK))
     const [toOut = 1, toErrors = 2] = paths.map((path) => opened(path, constants.O_WRONLY))
     return {

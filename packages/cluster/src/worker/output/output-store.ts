@@ -2,22 +2,22 @@ import type { OutputRange, TaskOutput, Worker } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 // Limit (Secrets and tasks): output of a task that its worker keeps, until an hour after its end | $ | the oldest is dropped
-const MAX_TASK_BYTES = 1024 * 1024
+const MAX_OUTPUT_PER_TASK_BYTES = 1024 * 1024
 // Limit (Secrets and tasks): output of all tasks of a worker | $ | the oldest is dropped
-const MAX_ALL_BYTES = 64 * 1024 * 1024
+const MAX_TOTAL_OUTPUT_BYTES = 64 * 1024 * 1024
 /** How long a task's output is kept after the task has ended. */
-const KEPT_MS = 60 * 60 * 1000
+const OUTPUT_RETENTION_MS = 60 * 60 * 1000
 // Limit (Secrets and tasks): ended tasks of a worker whose output it keeps | $ | the oldest is dropped
-const MAX_ENDED = 10_000
+const MAX_ENDED_TASKS = 10_000
 const BLOCK_BYTES = 65_536
-/** The size of one batch. Each piece counts as its data plus `PIECE_BYTES` of overhead. */
+/** The size of one batch. Each piece counts as its data plus `PIECE_OVERHEAD_BYTES` of overhead. */
 const BATCH_BYTES = 65_536
-const PIECE_BYTES = 128
+const PIECE_OVERHEAD_BYTES = 128
 /** The header of each piece: its stream, its timestamp in microseconds, and its length. */
-const HEAD_BYTES = 13
+const PIECE_HEADER_BYTES = 13
 
 /** A buffer that holds consecutive pieces of one task's output. */
-interface Block {
+interface OutputBlock {
   readonly owner: StoredOutput
   readonly bytes: Buffer
   used: number
@@ -25,7 +25,7 @@ interface Block {
 }
 
 interface StoredOutput {
-  readonly blocks: Block[]
+  readonly blocks: OutputBlock[]
   readonly sleepers: Set<() => void>
   size: number
   lastAt: number
@@ -46,7 +46,7 @@ export interface OutputStore {
   readonly read: NonNullable<Worker['taskOutput']>
 }
 
-const microsOf = (ms: number): number => Math.round(ms * 1000)
+const toMicroseconds = (ms: number): number => Math.round(ms * 1000)
 
 /** Returns the pieces from the timestamp `since` on, as many as fit into one message. */
 function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: number): readonly TaskOutput[] {
@@ -55,7 +55,7 @@ function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: n
   for (const { bytes, used, lastAt } of blocks) {
     if (lastAt < since) continue
     for (let next = 0; next < used; ) {
-      const [at, from] = [bytes.readDoubleLE(next + 1), next + HEAD_BYTES]
+      const [at, from] = [bytes.readDoubleLE(next + 1), next + PIECE_HEADER_BYTES]
       const stream = bytes[next] === 0 ? 'stdout' : 'stderr'
       next = from + bytes.readUInt32LE(next + 9)
       if (at < since) continue
@@ -67,7 +67,7 @@ function readBatch(taskId: string, { blocks, droppedAt }: StoredOutput, since: n
         data: bytes.subarray(from, next),
         ...(isAfterGap ? { missed: 'some' as const } : {}),
       })
-      size += PIECE_BYTES + next - from
+      size += PIECE_OVERHEAD_BYTES + next - from
       if (size >= BATCH_BYTES) return batch
     }
   }
@@ -79,12 +79,12 @@ async function* readPieces(
   kept: StoredOutput,
   { since, follow, signal }: OutputRange & { readonly signal: AbortSignal },
 ): AsyncGenerator<readonly TaskOutput[], void, void> {
-  let from = microsOf(since)
+  let from = toMicroseconds(since)
   while (!signal.aborted) {
     const batch = readBatch(taskId, kept, from)
     const last = batch.at(-1)
     if (last !== undefined) {
-      from = microsOf(last.at) + 1
+      from = toMicroseconds(last.at) + 1
       yield batch
     } else if (follow && !kept.isOver) await sleepUntilWoken(kept.sleepers, signal)
     else return
@@ -96,10 +96,10 @@ export function createOutputStore(now: () => number): OutputStore {
   /** The end time of each ended task, oldest first. */
   const ended = new Map<string, number>()
   /** The blocks of all tasks, the oldest first. */
-  const blocks = new Set<Block>()
+  const blocks = new Set<OutputBlock>()
   let size = 0
 
-  const drop = (block: Block | undefined): void => {
+  const drop = (block: OutputBlock | undefined): void => {
     if (block === undefined) return
     const { owner, bytes, lastAt } = block
     blocks.delete(block)
@@ -116,13 +116,13 @@ export function createOutputStore(now: () => number): OutputStore {
   }
   const forgetOld = (): void => {
     for (const [taskId, at] of ended) {
-      if (ended.size <= MAX_ENDED && now() - at < KEPT_MS) break
+      if (ended.size <= MAX_ENDED_TASKS && now() - at < OUTPUT_RETENTION_MS) break
       forget(taskId)
     }
   }
 
   /** A new block is as large as all earlier blocks together, so a task with little output uses little memory. */
-  const blockWithRoom = (owner: StoredOutput, bytes: number): Block => {
+  const blockWithRoom = (owner: StoredOutput, bytes: number): OutputBlock => {
     const last = owner.blocks.at(-1)
     if (last !== undefined && last.bytes.length - last.used >= bytes) return last
     const block = {
@@ -135,8 +135,8 @@ export function createOutputStore(now: () => number): OutputStore {
     blocks.add(block)
     owner.size += block.bytes.length
     size += block.bytes.length
-    while (owner.size > MAX_TASK_BYTES) drop(owner.blocks[0])
-    while (size > MAX_ALL_BYTES) drop(blocks.values().next().value)
+    while (owner.size > MAX_OUTPUT_PER_TASK_BYTES) drop(owner.blocks[0])
+    while (size > MAX_TOTAL_OUTPUT_BYTES) drop(blocks.values().next().value)
     return block
   }
 
@@ -157,14 +157,14 @@ export function createOutputStore(now: () => number): OutputStore {
       }
       return {
         write: (stream, data) => {
-          const block = blockWithRoom(kept, HEAD_BYTES + data.length)
+          const block = blockWithRoom(kept, PIECE_HEADER_BYTES + data.length)
           // Timestamps are unique, because a reader uses them as its position.
-          kept.lastAt = Math.max(microsOf(now()), kept.lastAt + 1)
+          kept.lastAt = Math.max(toMicroseconds(now()), kept.lastAt + 1)
           block.bytes[block.used] = stream === 'stdout' ? 0 : 1
           block.bytes.writeDoubleLE(kept.lastAt, block.used + 1)
           block.bytes.writeUInt32LE(data.length, block.used + 9)
-          block.bytes.set(data, block.used + HEAD_BYTES)
-          block.used += HEAD_BYTES + data.length
+          block.bytes.set(data, block.used + PIECE_HEADER_BYTES)
+          block.used += PIECE_HEADER_BYTES + data.length
           block.lastAt = kept.lastAt
           wake()
         },
@@ -180,7 +180,7 @@ export function createOutputStore(now: () => number): OutputStore {
       forgetOld()
       const kept = tasks.get(taskId)
       // Null means that the output was dropped. An empty result would mean that the task printed nothing.
-      if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= microsOf(options.since)))
+      if (kept === undefined || (kept.isOver && kept.size === 0 && kept.droppedAt >= toMicroseconds(options.since)))
         return null
       return readPieces(taskId, kept, options)
     },

@@ -1,5 +1,5 @@
 import type { Secret } from '@leastwise/secrets'
-import { cutMessage, MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
+import { MAX_MESSAGE_CHARS, truncateTaskMessage } from '../../contract/task-message.ts'
 
 /** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
@@ -10,17 +10,17 @@ export interface SecretMask {
 }
 
 /** The bytes that replace a secret in the output. */
-const MASK = Buffer.from('***')
-const NOTHING = Buffer.alloc(0)
+const MASK_REPLACEMENT = Buffer.from('***')
+const EMPTY_BUFFER = Buffer.alloc(0)
 /**
  * A longer secret is masked wherever its first bytes of this length occur, and for as long as the following bytes
  * match. So at most this many bytes of output are held back.
  */
 const MAX_PREFIX_BYTES = 4096
 /** Whitespace around a secret is ignored, because programs often drop or change its line ending. */
-const WHITESPACE: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
+const WHITESPACE_BYTE_VALUES: ReadonlySet<number | undefined> = new Set([9, 10, 11, 12, 13, 32])
 
-type Found = (from: number, to: number) => void
+type OnSecretFound = (from: number, to: number) => void
 
 /**
  * Builds the Knuth-Morris-Pratt table: for each prefix, the length of the longest shorter prefix that is also its
@@ -37,22 +37,23 @@ function buildFallbackTable(word: Uint8Array): Uint16Array {
 }
 
 /** All tasks with the same secret share one table. A table takes two bytes for each byte of the prefix. */
-const tables = new WeakMap<Secret, Uint16Array>()
+const fallbackTableCache = new WeakMap<Secret, Uint16Array>()
 
 /** Searches a stream of chunks for one secret. The finder returns how many trailing bytes may be a prefix of it. */
-function createFinder(secret: Secret): (bytes: Buffer, found: Found) => number {
+function createSecretFinder(secret: Secret): (bytes: Buffer, found: OnSecretFound) => number {
   const [from, to] = secret.expose((bytes) => [
-    bytes.findIndex((byte) => !WHITESPACE.has(byte)),
-    bytes.findLastIndex((byte) => !WHITESPACE.has(byte)) + 1,
+    bytes.findIndex((byte) => !WHITESPACE_BYTE_VALUES.has(byte)),
+    bytes.findLastIndex((byte) => !WHITESPACE_BYTE_VALUES.has(byte)) + 1,
   ])
   if (from < 0) return () => 0
   const length = to - from
   const beginning = Math.min(length, MAX_PREFIX_BYTES)
   const fallbacks =
-    tables.get(secret) ?? secret.expose((bytes) => buildFallbackTable(bytes.subarray(from, from + beginning)))
-  tables.set(secret, fallbacks)
+    fallbackTableCache.get(secret) ??
+    secret.expose((bytes) => buildFallbackTable(bytes.subarray(from, from + beginning)))
+  fallbackTableCache.set(secret, fallbacks)
   let matched = 0
-  const look = (word: Uint8Array, bytes: Buffer, found: Found): number => {
+  const look = (word: Uint8Array, bytes: Buffer, found: OnSecretFound): number => {
     for (let at = 0; at < bytes.length; at += 1) {
       if (matched === 0) {
         at = bytes.indexOf(word[0] ?? 0, at)
@@ -72,13 +73,13 @@ function createFinder(secret: Secret): (bytes: Buffer, found: Found) => number {
 
 /** Creates a mask for one stream. The list may change later. A secret must not be wiped while it is in the list. */
 export function createSecretMask(secrets: readonly Secret[]): SecretMask {
-  const finders = new WeakMap<Secret, ReturnType<typeof createFinder>>()
-  const finderFor = (secret: Secret): ReturnType<typeof createFinder> => {
-    const finder = finders.get(secret) ?? createFinder(secret)
+  const finders = new WeakMap<Secret, ReturnType<typeof createSecretFinder>>()
+  const finderFor = (secret: Secret): ReturnType<typeof createSecretFinder> => {
+    const finder = finders.get(secret) ?? createSecretFinder(secret)
     finders.set(secret, finder)
     return finder
   }
-  let held: Uint8Array = NOTHING
+  let held: Uint8Array = EMPTY_BUFFER
   /** The ranges of the buffered bytes that are known to be secret. */
   let hidden: readonly (readonly [from: number, to: number])[] = []
   /** Whether the output so far ends with a mask. An adjacent match then needs no second mask. */
@@ -88,7 +89,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
     const before = held.length
     const bytes = Buffer.concat([held, printed])
     const ranges = hidden.map(([from, to]): [number, number] => [from, to])
-    const found: Found = (from, to) => {
+    const found: OnSecretFound = (from, to) => {
       const last = ranges.at(-1)
       if (last !== undefined && before + from <= last[1] && before + from >= last[0])
         last[1] = Math.max(last[1], before + to)
@@ -103,7 +104,7 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
       if (from >= end) break
       if (to <= at) continue
       if (from > at) shown.push(bytes.subarray(at, from))
-      if (from > at || (at === 0 && !isMasked)) shown.push(MASK)
+      if (from > at || (at === 0 && !isMasked)) shown.push(MASK_REPLACEMENT)
       isMasked = true
       at = Math.min(to, end)
     }
@@ -113,12 +114,12 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
     }
     held = Uint8Array.from(bytes.subarray(end))
     hidden = ranges.flatMap(([from, to]) => (to > end ? [[Math.max(from - end, 0), to - end] as const] : []))
-    return shown.length === 1 ? (shown[0] ?? NOTHING) : Buffer.concat(shown)
+    return shown.length === 1 ? (shown[0] ?? EMPTY_BUFFER) : Buffer.concat(shown)
   }
 
   return {
     next: (printed) => (secrets.length === 0 && held.length === 0 ? printed : next(printed)),
-    end: () => next(NOTHING, true),
+    end: () => next(EMPTY_BUFFER, true),
   }
 }
 
@@ -131,6 +132,6 @@ export function maskMessage(secrets: readonly Secret[], message: string): string
   const mask = createSecretMask(secrets)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_READ_CHARS)))
   // Truncating the message may have split a secret.
-  const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? NOTHING : mask.end()])
-  return cutMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
+  const bytes = Buffer.concat([shown, message.length > MAX_READ_CHARS ? EMPTY_BUFFER : mask.end()])
+  return truncateTaskMessage(bytes.toString('utf8', 0, 4 * MAX_MESSAGE_CHARS))
 }

@@ -6,12 +6,12 @@ import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, maskMessage } from './secret-mask.ts'
 
 /** How long an ended task waits for its remaining output, or for a slow reader. */
-const LONGEST_COPY_MS = 2_000
+const OUTPUT_DRAIN_TIMEOUT_MS = 2_000
 
 /** A line is stored when it ends, or when it reaches this size. */
 const MAX_LINE_BYTES = 16_384
 const LINE_FEED = 10
-const MAX_UTF8_BYTES = 4
+const MAX_UTF8_CHARACTER_BYTES = 4
 
 /** Passes the output of one task's programs to its readers. */
 export interface TaskPrinter {
@@ -24,10 +24,10 @@ export interface TaskPrinter {
 }
 
 /** Returns the length of the bytes without an incomplete UTF-8 character at their end. */
-function wholeCharacters(bytes: Uint8Array): number {
-  const begun = bytes.subarray(-MAX_UTF8_BYTES).findLastIndex((byte) => byte >= 0xc0)
+function completeUtf8Length(bytes: Uint8Array): number {
+  const begun = bytes.subarray(-MAX_UTF8_CHARACTER_BYTES).findLastIndex((byte) => byte >= 0xc0)
   if (begun < 0) return bytes.length
-  const at = Math.max(0, bytes.length - MAX_UTF8_BYTES) + begun
+  const at = Math.max(0, bytes.length - MAX_UTF8_CHARACTER_BYTES) + begun
   const lead = bytes[at] ?? 0
   const size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2
   return at + size > bytes.length ? at : bytes.length
@@ -54,7 +54,7 @@ export function createTaskPrinter(
     const keep = (shown: Uint8Array): void => {
       const bytes = Buffer.concat([line, shown])
       const ended = bytes.lastIndexOf(LINE_FEED) + 1
-      const end = bytes.length - ended < MAX_LINE_BYTES ? ended : wholeCharacters(bytes)
+      const end = bytes.length - ended < MAX_LINE_BYTES ? ended : completeUtf8Length(bytes)
       if (end > 0) writer.write(name, bytes.subarray(0, end))
       line = Uint8Array.from(bytes.subarray(end))
     }
@@ -93,7 +93,7 @@ export function createTaskPrinter(
     },
     mask: (message) => maskMessage(secrets, message),
     end: async () => {
-      await Promise.race([Promise.all(taken), pause(LONGEST_COPY_MS, undefined, { ref: false })])
+      await Promise.race([Promise.all(taken), pause(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })])
       isOver = true
       for (const [stream, flush] of streams) {
         flush()

@@ -3,10 +3,10 @@ import { connect } from 'node:net'
 import { resolve } from 'node:path'
 import { isWindows } from '@leastwise/base/node'
 import { systemClock, systemFiles } from '@leastwise/identity/node'
-import { ClusterError, codeOf } from '../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { describeSystemError, prepareDataDirectory } from '../../system/data-directory.ts'
-import { workerSocket } from '../../system/socket-paths.ts'
-import { dataDirectoryIn } from '../../system/volumes/adopt-directory.ts'
+import { workerSocketPath } from '../../system/socket-paths.ts'
+import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import type { NodeSettings } from '../node-settings.ts'
 import { closedError, evictedError } from '../run-node.ts'
 import { openChannel } from './channel.ts'
@@ -58,7 +58,7 @@ async function follow(
 async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
   const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
   // The program may change its working directory before this process takes over.
-  const directory = resolve(dataDirectoryIn(settings.directory))
+  const directory = resolve(resolveDataDirectory(settings.directory))
   prepareDataDirectory(directory, 'node')
   // A follower believes the process behind the socket, so no other user may be able to replace the socket.
   if ((statSync(directory).mode & WRITABLE_BY_OTHERS) !== 0)
@@ -70,7 +70,7 @@ async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'e
   const signal = AbortSignal.any([settings.signal, mirror.evicted])
   let refusals = { count: 0, since: 0 }
   while (!signal.aborted) {
-    const outcome = await follow(workerSocket(home.path), mirror, { announce, signal })
+    const outcome = await follow(workerSocketPath(home.path), mirror, { announce, signal })
     if (settings.signal.aborted || mirror.evicted.aborted) break
     const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
@@ -83,8 +83,8 @@ async function takeTurns(settings: NodeSettings, mirror: NodeMirror): Promise<'e
       try {
         return await holdSession({ ...settings, directory }, mirror)
       } catch (error) {
-        if (codeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
-        if (codeOf(error) !== 'ALREADY_RUNNING') throw error
+        if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
+        if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
       }
     await clock.sleep(RETRY_MS, { signal }).catch(() => undefined)
   }

@@ -1,8 +1,8 @@
 import { parseSecretName, SecretsError } from '@leastwise/secrets'
 import { SwarmError } from '@leastwise/swarm'
 import type { Abortable } from '../../contract/caller.ts'
-import { asError, ClusterError, codeOf, toPublicError } from '../../errors.ts'
-import { checkArgument, knownOptions } from '../../system/options.ts'
+import { asError, ClusterError, errorCodeOf, toPublicError } from '../../errors.ts'
+import { checkArgument, validateOptions } from '../../system/options.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { NodeSecrets } from '../secrets/node-secrets.ts'
 import { baseSecretId } from '../secrets/task-contents.ts'
@@ -52,7 +52,7 @@ export function createSecretServer(secrets: NodeSecrets, send: (answer: SecretAn
           value?.fill(0)
         },
         (failure: unknown) => {
-          const isClosing = codeOf(failure) === 'NODE_CLOSED' || codeOf(failure) === 'NODE_EVICTED'
+          const isClosing = errorCodeOf(failure) === 'NODE_CLOSED' || errorCodeOf(failure) === 'NODE_EVICTED'
           const error = { name: asError(failure).name, ...toPublicError(failure) }
           send({ type: 'secret', id, ...(isClosing ? {} : { error }) })
         },
@@ -113,7 +113,7 @@ export function createSecretClient(closed: AbortSignal): SecretClient {
   }
   const begin = (method: string, name: string, options: Abortable): { id: number; signal: AbortSignal } => {
     checkArgument(method, 'name', name, 'a string')
-    const { signal } = knownOptions(method, options, { signal: 'an AbortSignal?' })
+    const { signal } = validateOptions(method, options, { signal: 'an AbortSignal?' })
     parseSecretName(baseSecretId(name))
     lastId += 1
     return { id: lastId, signal: AbortSignal.any(signal === undefined ? [closed] : [closed, signal]) }

@@ -19,7 +19,7 @@ export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyW
 export const canVerifyTmpfs = (): boolean => hasProcFile('/proc/self/mountinfo')
 
 /** The capabilities of a machine on which every task runs with the rights of this process. */
-export const WITHOUT_ISOLATION: IsolationCapabilities = {
+export const NO_ISOLATION_CAPABILITIES: IsolationCapabilities = {
   root: false,
   levels: ['directory'],
   runSecrets: false,

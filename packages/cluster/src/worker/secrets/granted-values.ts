@@ -1,10 +1,10 @@
 import { Secret, SecretsError } from '@leastwise/secrets'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { READER_PREFIX } from '../../contract/grantee.ts'
+import { READER_ID_PREFIX } from '../../contract/grantee.ts'
 import { VERSION_LABEL } from '../../contract/labels.ts'
 import type { SecretReporter } from './secret-reports.ts'
-import { createUptake, type Uptake } from './secret-uptake.ts'
+import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
 import { baseSecretId } from './task-contents.ts'
 
 /** A secret that the node reads without a task. */
@@ -14,7 +14,7 @@ export interface GrantedSecret {
   readonly name: string
   /** The values by id: the current value, and during a rotation the other valid value. */
   readonly values: Map<string, { readonly value: Secret; readonly version: number }>
-  readonly uptake: Uptake
+  readonly uptake: SecretUseTracker
   /** The callbacks to call at each change. */
   readonly watchers: Set<() => void>
 }
@@ -42,26 +42,30 @@ interface GrantedValuesOptions {
   readonly announce: AnnounceNode
 }
 
-function idOf(change: AssignmentChange): string {
+function changedSecretId(change: AssignmentChange): string {
   if (change.item.kind === 'task') return ''
   if (change.action === 'remove') return change.item.id
   return change.item.secret.id
 }
 
-const isForReader = (change: AssignmentChange): boolean => idOf(change).startsWith(READER_PREFIX)
+const isForReader = (change: AssignmentChange): boolean => changedSecretId(change).startsWith(READER_ID_PREFIX)
 
-const versionsOf = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
+const versionsOfSecret = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
   new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
 
-function createSecret(id: string, name: string, reporter: GrantedValuesOptions['reporter']): GrantedSecret {
+function createGrantedSecret(id: string, name: string, reporter: GrantedValuesOptions['reporter']): GrantedSecret {
   const values: GrantedSecret['values'] = new Map()
   const valueOf = (valueId: string): Secret => {
     const held = values.get(valueId)
     if (held === undefined) throw new SecretsError('SECRET_WIPED', 'the secret has been wiped; read it again')
     return held.value
   }
-  const uptake = createUptake({
-    secrets: { has: (valueId) => values.has(valueId), valueOf, versions: (valueId) => versionsOf({ values }, valueId) },
+  const uptake = createSecretUseTracker({
+    secrets: {
+      has: (valueId) => values.has(valueId),
+      valueOf,
+      versions: (valueId) => versionsOfSecret({ values }, valueId),
+    },
     signal: null,
     taken: (versions) => {
       if (versions.size > 0) reporter.taken(id, versions)
@@ -85,7 +89,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
     using value = new Secret(bytes)
     const version = Number(labels[VERSION_LABEL])
     if (isClosed || !id.startsWith(`${readerId}.`) || !Number.isSafeInteger(version) || version < 1) return
-    const secret = byId.get(baseSecretId(id)) ?? createSecret(baseSecretId(id), name.toLowerCase(), reporter)
+    const secret = byId.get(baseSecretId(id)) ?? createGrantedSecret(baseSecretId(id), name.toLowerCase(), reporter)
     byId.set(secret.id, secret)
     byName.set(secret.name, secret)
     const before = secret.values.get(id)
@@ -107,7 +111,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
   const report = (secret: GrantedSecret): void => {
     const { id, name, values, uptake, watchers } = secret
     // The manager accepts a report only if its version is higher than all earlier ones.
-    const versions = new Map([...versionsOf(secret)].sort(([, a], [, b]) => a - b))
+    const versions = new Map([...versionsOfSecret(secret)].sort(([, a], [, b]) => a - b))
     if (values.size > 0) reporter.held(id, versions)
     reporter.wiped(id, versions)
     uptake.renewed()
@@ -127,7 +131,7 @@ export function createGrantedValues({ readerId, reporter, announce }: GrantedVal
   return {
     apply: (set) => {
       const own = set.changes.filter(isForReader)
-      const named = new Set(own.map(idOf))
+      const named = new Set(own.map(changedSecretId))
       const missing = set.kind === 'complete' ? allIds().filter((id) => !named.has(id)) : []
       for (const id of missing) drop(id)
       for (const change of own)

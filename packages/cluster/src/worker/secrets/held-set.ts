@@ -6,7 +6,7 @@ import { VERSION_LABEL } from '../../contract/labels.ts'
 export interface HeldTask extends AssignedTask {
   readonly task: Task
 }
-const VERSION = /^[1-9]\d{0,14}$/
+const VERSION_NUMBER_PATTERN = /^[1-9]\d{0,14}$/
 
 /** Whether the set is partial: a Leastwise manager sends the remaining changes in the next set. */
 export const isPartialSet = (resultsIn: string): boolean => resultsIn.includes('.')
@@ -38,7 +38,7 @@ export function toSecretSet({ kind, appliesTo, resultsIn, changes }: AssignmentS
         id,
         name,
         value: new Secret(value),
-        ...(VERSION.test(version) ? { valueVersion: Number(version) } : {}),
+        ...(VERSION_NUMBER_PATTERN.test(version) ? { valueVersion: Number(version) } : {}),
       }
       return { action: 'update', item: { kind: 'secret', secret } }
     }),

@@ -4,10 +4,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { openTmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
-import { holdSocket } from '../../system/listen-alone.ts'
+import { acquireSocketLock } from '../../system/listen-alone.ts'
 
 /** Matches the default names of delivery roots. A delivery root is the directory that holds a worker's secret files. */
-const ROOT = /^leastwise-[\w.-]+$/
+const DELIVERY_ROOT_NAME_PATTERN = /^leastwise-[\w.-]+$/
 /**
  * The suffix of the socket next to a delivery root. The socket answers while its worker is running, even if that worker
  * is in another container.
@@ -18,12 +18,12 @@ const SOCKET_SUFFIX = '.alive'
  * How often a worker tries to bind its socket. Another worker may hold the socket while it wipes the files of a dead
  * worker.
  */
-const TRIES = 50
-const PAUSE_MS = 100
+const MAX_BIND_ATTEMPTS = 50
+const BIND_RETRY_PAUSE_MS = 100
 
-const uid = process.geteuid?.() ?? 0
+const effectiveUid = process.geteuid?.() ?? 0
 
-function namesIn(directory: string): readonly string[] {
+function listDirectoryOrEmpty(directory: string): readonly string[] {
   try {
     return readdirSync(directory)
   } catch {
@@ -36,12 +36,12 @@ function namesIn(directory: string): readonly string[] {
  * Lists the delivery roots that have a socket, even if only the socket is left. A process that runs as root gets the
  * directories of all users. Any other process gets only those of its own user.
  */
-function rootsWithSocket(): readonly string[] {
-  const parents = tmpfsCandidates({ name: 'any' }, uid).map((path) => dirname(path))
-  const users = uid === 0 ? namesIn('/run/user').map((name) => join('/run/user', name)) : []
+function listRootsWithSocket(): readonly string[] {
+  const parents = tmpfsCandidates({ name: 'any' }, effectiveUid).map((path) => dirname(path))
+  const users = effectiveUid === 0 ? listDirectoryOrEmpty('/run/user').map((name) => join('/run/user', name)) : []
   return [...new Set([...parents, ...users])].flatMap((parent) =>
-    namesIn(parent)
-      .filter((name) => ROOT.test(name) && name.endsWith(SOCKET_SUFFIX))
+    listDirectoryOrEmpty(parent)
+      .filter((name) => DELIVERY_ROOT_NAME_PATTERN.test(name) && name.endsWith(SOCKET_SUFFIX))
       .map((name) => join(parent, name.slice(0, -SOCKET_SUFFIX.length))),
   )
 }
@@ -50,18 +50,18 @@ function rootsWithSocket(): readonly string[] {
  * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because it may belong
  * to a running worker of an earlier release.
  */
-async function clear(root: string): Promise<boolean> {
+async function wipeRootOfDeadWorker(root: string): Promise<boolean> {
   const there = { throwIfNoEntry: false } as const
   const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
-  if (owner === undefined || (uid !== 0 && owner !== uid)) return false
+  if (owner === undefined || (effectiveUid !== 0 && owner !== effectiveUid)) return false
   // The socket works as a lock: the directory's worker cannot restart while this process holds the socket.
-  const releaseSocket = await holdSocket(root + SOCKET_SUFFIX)
+  const releaseSocket = await acquireSocketLock(root + SOCKET_SUFFIX)
   if (releaseSocket === null) return false
   try {
     // A worker that has just ended has removed the directory, and opening the mount would create it again.
     if (lstatSync(root, there) === undefined) return false
     // The mount opens only a directory that this user owns, and never a link.
-    if (owner !== uid) lchownSync(root, uid, -1)
+    if (owner !== effectiveUid) lchownSync(root, effectiveUid, -1)
     await openTmpfsMount(root).remove()
     return true
   } finally {
@@ -75,17 +75,17 @@ async function clear(root: string): Promise<boolean> {
  *
  * @returns a function that removes the mark.
  */
-export async function clearLeftovers(own: string, announce: AnnounceNode): Promise<() => void> {
+export async function wipeFilesOfDeadWorkers(own: string, announce: AnnounceNode): Promise<() => void> {
   let releaseSocket: (() => void) | null = null
-  if (ROOT.test(basename(own)))
-    for (let tries = 0; releaseSocket === null && tries < TRIES; tries += 1) {
-      releaseSocket = await holdSocket(own + SOCKET_SUFFIX)
-      if (releaseSocket === null) await pause(PAUSE_MS)
+  if (DELIVERY_ROOT_NAME_PATTERN.test(basename(own)))
+    for (let tries = 0; releaseSocket === null && tries < MAX_BIND_ATTEMPTS; tries += 1) {
+      releaseSocket = await acquireSocketLock(own + SOCKET_SUFFIX)
+      if (releaseSocket === null) await pause(BIND_RETRY_PAUSE_MS)
     }
-  for (const root of rootsWithSocket()) {
+  for (const root of listRootsWithSocket()) {
     if (root === own) continue
     try {
-      if (await clear(root)) announce({ event: 'leftovers-wiped', root })
+      if (await wipeRootOfDeadWorker(root)) announce({ event: 'leftovers-wiped', root })
     } catch (error) {
       announce({ event: 'wipe-failed', root, ...toPublicError(error) })
     }

@@ -4,8 +4,8 @@ import type { ExchangeableMount } from '@leastwise/secrets'
 import { chooseTmpfs, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node'
 import type { AnnounceNode } from '../../contract/events.ts'
 import type { DeliveryPlace } from './delivery-place.ts'
-import { canVerifyTmpfs, openTaskDirectories, WITHOUT_ISOLATION } from './disk-mount.ts'
-import { clearLeftovers } from './leftovers.ts'
+import { canVerifyTmpfs, NO_ISOLATION_CAPABILITIES, openTaskDirectories } from './disk-mount.ts'
+import { wipeFilesOfDeadWorkers } from './leftovers.ts'
 
 /** Options of {@link openDeliveryPlace}. */
 export interface DeliveryPlaceOptions {
@@ -28,9 +28,14 @@ export function openMount(name: string, directory?: string): ExchangeableMount &
   return chooseTmpfs({ ...where, reach: process.geteuid?.() === 0 ? 'tasks' : 'owner' })
 }
 
-async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceOptions): Promise<DeliveryPlace> {
+async function openInMemoryDeliveryPlace({
+  nodeId,
+  chosen,
+  announce,
+  signal,
+}: DeliveryPlaceOptions): Promise<DeliveryPlace> {
   let mount = chosen ?? openMount(nodeId)
-  const releaseSocket = await clearLeftovers(mount.root, announce)
+  const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, announce)
   try {
     // Another worker may have removed the directory as unused, before this worker marked it as in use.
     if (chosen === null && !existsSync(mount.root)) mount = openMount(nodeId)
@@ -55,11 +60,11 @@ async function openInMemory({ nodeId, chosen, announce, signal }: DeliveryPlaceO
 /** Opens the place for secret files, and wipes the files that dead workers have left on this machine. */
 export async function openDeliveryPlace(options: DeliveryPlaceOptions): Promise<DeliveryPlace> {
   const { chosen, dataDirectory, writeToDisk, announce } = options
-  if (chosen !== null || canVerifyTmpfs()) return await openInMemory(options)
+  if (chosen !== null || canVerifyTmpfs()) return await openInMemoryDeliveryPlace(options)
   const mount = openTaskDirectories(join(dataDirectory, 'tasks'), { mayHoldSecrets: writeToDisk })
   const kind = writeToDisk ? 'disk' : 'none'
   announce({ event: 'delivery', root: mount.root, kind, swappable: writeToDisk, isolation: 'directory' })
   // Tasks cannot be isolated here. So a worker that runs as root accepts tasks only if the user has chosen
   // `writeToDisk`.
-  return { mount, capabilities: { ...WITHOUT_ISOLATION, root: !writeToDisk && process.geteuid?.() === 0 } }
+  return { mount, capabilities: { ...NO_ISOLATION_CAPABILITIES, root: !writeToDisk && process.geteuid?.() === 0 } }
 }

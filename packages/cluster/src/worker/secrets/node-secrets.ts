@@ -5,14 +5,14 @@ import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { Abortable } from '../../contract/caller.ts'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { READER_LABEL, READER_PREFIX } from '../../contract/grantee.ts'
-import { deadlineOf } from '../../system/deadline.ts'
-import { checkArgument, knownOptions } from '../../system/options.ts'
+import { READER_ID_PREFIX, READER_LABEL } from '../../contract/grantee.ts'
+import { createDeadline } from '../../system/deadline.ts'
+import { checkArgument, validateOptions } from '../../system/options.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { createGrantedValues, type GrantedSecret, type GrantedValue } from './granted-values.ts'
 import { createSecretReporter } from './secret-reports.ts'
-import { type Answer, createSecretRequests } from './secret-requests.ts'
+import { createSecretRequests, type SecretRequestOutcome } from './secret-requests.ts'
 import { baseSecretId } from './task-contents.ts'
 
 /**
@@ -48,7 +48,7 @@ export interface NodeSecrets {
 }
 
 /** The part of a node that reads secrets for its own program. */
-export interface SecretReading {
+export interface NodeSecretReader {
   readonly secrets: NodeSecrets
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
@@ -59,26 +59,26 @@ export interface SecretReading {
 }
 
 // Limit (Secrets and tasks): wait of `node.secrets.get` for a manager | 30 s | `MANAGER_UNREACHABLE`
-const PATIENCE_MS = 30_000
-const RETRY_MS = 1_000
+const FIRST_READ_TIMEOUT_MS = 30_000
+const RETRY_PAUSE_MS = 1_000
 /** How long a closing node tries to tell its manager that it has stopped reading. */
-const LONGEST_REPORT_MS = 2_000
+const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 /** The copy avoids Node's buffer pool, whose memory is shared with other buffers. */
-const copyOf = (value: Secret): Buffer => value.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
+const copyToBuffer = (value: Secret): Buffer => value.expose((bytes) => Buffer.from(Uint8Array.from(bytes).buffer))
 
 /** Validates the arguments of a call, and returns the name in lower case. */
-function keyOf(method: string, name: string, options: Abortable): string {
+function validateNameArgument(method: string, name: string, options: Abortable): string {
   checkArgument(method, 'name', name, 'a string')
-  knownOptions(method, options, { signal: 'an AbortSignal?' })
+  validateOptions(method, options, { signal: 'an AbortSignal?' })
   parseSecretName(baseSecretId(name))
   return name.toLowerCase()
 }
 
 /** Waits for an answer. Returns an empty one if the signal fires first. */
-async function untilAnswered(asked: Promise<Answer>, signal: AbortSignal): Promise<Answer> {
+async function waitForAnswer(asked: Promise<SecretRequestOutcome>, signal: AbortSignal): Promise<SecretRequestOutcome> {
   const sleepers = new Set<() => void>()
-  let answer: Answer = {}
+  let answer: SecretRequestOutcome = {}
   void asked.then((given) => {
     answer = given
     for (const wake of [...sleepers]) wake()
@@ -87,22 +87,23 @@ async function untilAnswered(asked: Promise<Answer>, signal: AbortSignal): Promi
   return answer
 }
 
-const unreachable = (cause: unknown): SwarmError =>
+const managerUnreachableError = (cause: unknown): SwarmError =>
   new SwarmError('MANAGER_UNREACHABLE', 'no manager has sent the secret in time; see that one runs, and try again', {
     cause,
   })
 
-export function createSecretReading(
+export function createNodeSecretReader(
   worker: Worker,
   { clock, announce }: { readonly clock: Clock; readonly announce: AnnounceNode },
-): SecretReading {
-  const readerId = READER_PREFIX + createId(systemRandom)
+): NodeSecretReader {
+  const readerId = READER_ID_PREFIX + createId(systemRandom)
   const closed = createSharedAbort()
   const reporter = createSecretReporter(clock.now, worker.secretReports)
   const values = createGrantedValues({ readerId, reporter, announce })
   /** The callbacks to call at each new session and each assignment set. */
   const sleepers = new Set<() => void>()
-  let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<Answer> } | null = null
+  let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<SecretRequestOutcome> } | null =
+    null
   let hasAsked = false
   let lastFailure: Error | undefined
 
@@ -114,30 +115,30 @@ export function createSecretReading(
     signal.throwIfAborted()
     const used = link
     hasAsked ||= used !== null
-    const { refusal = null, failure } = used === null ? {} : await untilAnswered(used.request(name), signal)
+    const { refusal = null, failure } = used === null ? {} : await waitForAnswer(used.request(name), signal)
     if (refusal !== null) throw refusal
     lastFailure = failure
     const isOver = (): boolean => link !== used || values.find(name) !== null
     if (isOver()) return
-    using retry = deadlineOf(signal, RETRY_MS, clock)
+    using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
     await sleepUntilWoken(sleepers, retry.signal, isOver)
   }
 
   const get: NodeSecrets['get'] = async (given, options = {}) => {
-    const name = keyOf('node.secrets.get', given, options)
+    const name = validateNameArgument('node.secrets.get', given, options)
     options.signal?.throwIfAborted()
     let found = values.find(name)
     if (found === null) {
       const signal = untilClosed(options)
-      using patience = deadlineOf(signal, PATIENCE_MS, clock)
+      using patience = createDeadline(signal, FIRST_READ_TIMEOUT_MS, clock)
       for (; found === null; found = values.find(name)) {
         signal.throwIfAborted()
-        if (patience.signal.aborted) throw unreachable(lastFailure)
+        if (patience.signal.aborted) throw managerUnreachableError(lastFailure)
         await request(name, patience.signal)
       }
     }
     found.secret.uptake.read(found.id)
-    return copyOf(found.value)
+    return copyToBuffer(found.value)
   }
 
   async function* watch(name: string, options: Abortable): AsyncGenerator<Buffer, void, void> {
@@ -156,7 +157,7 @@ export function createSecretReading(
         } else {
           if (found.secret !== last?.secret) reading = found.secret.uptake.watch(found.id)
           last = found
-          yield copyOf(found.value)
+          yield copyToBuffer(found.value)
         }
       }
     } finally {
@@ -167,7 +168,7 @@ export function createSecretReading(
   return {
     secrets: {
       get,
-      watch: (name, options = {}) => watch(keyOf('node.secrets.watch', name, options), options),
+      watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
     },
     labels: { [READER_LABEL]: readerId },
     worker: {
@@ -189,7 +190,9 @@ export function createSecretReading(
       // The manager is told that the reading has ended. Otherwise rotations would wait for this node until it restarts
       // or is removed.
       if (hasAsked)
-        await link?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(LONGEST_REPORT_MS) }).catch(() => null)
+        await link
+          ?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
+          .catch(() => null)
     },
   }
 }

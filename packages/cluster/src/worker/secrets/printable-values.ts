@@ -1,9 +1,9 @@
 import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
-import type { SharedValues } from './shared-values.ts'
-import { withoutLineBreaks } from './task-environment.ts'
+import type { SharedSecretValues } from './shared-values.ts'
+import { withoutTrailingLineBreaks } from './task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
-export interface PrintableValues {
+export interface ValuesToMask {
   /** All values, and each escaped form of a value in a template or a variable. The array is updated in place. */
   readonly all: readonly Secret[]
   /** Takes ownership of a value. Equal values of one secret get the same handle. */
@@ -14,8 +14,8 @@ export interface PrintableValues {
   readonly clear: () => void
 }
 
-interface PrintableOptions {
-  readonly shared: SharedValues
+interface ValuesToMaskOptions {
+  readonly shared: SharedSecretValues
   /** Returns the names of the task's files that hold this secret. */
   readonly namesOf: (secretId: string) => readonly string[]
   readonly templates: Iterable<Template>
@@ -23,16 +23,20 @@ interface PrintableOptions {
 }
 
 /** How many former values of a task are still masked in its output. */
-const MAX_FORMER = 64
+const MAX_FORMER_VALUES = 64
 
 /** Returns the distinct placeholders of the templates. */
-const placeholdersIn = (templates: Iterable<Template>): readonly Placeholder[] => [
+const listPlaceholders = (templates: Iterable<Template>): readonly Placeholder[] => [
   ...new Map(
     [...templates].flat().flatMap((part) => (typeof part === 'string' ? [] : [[JSON.stringify(part), part] as const])),
   ).values(),
 ]
 
-function formsAt(places: readonly Placeholder[], names: readonly string[], value: Secret): readonly Secret[] {
+function renderEscapedForms(
+  places: readonly Placeholder[],
+  names: readonly string[],
+  value: Secret,
+): readonly Secret[] {
   return places
     .filter(({ file }) => names.includes(file))
     .flatMap((place) => {
@@ -45,8 +49,8 @@ function formsAt(places: readonly Placeholder[], names: readonly string[], value
     })
 }
 
-export function createPrintableValues({ shared, namesOf, templates, variables }: PrintableOptions): PrintableValues {
-  const [inTemplates, inVariables] = [placeholdersIn(templates), placeholdersIn(variables)]
+export function createValuesToMask({ shared, namesOf, templates, variables }: ValuesToMaskOptions): ValuesToMask {
+  const [inTemplates, inVariables] = [listPlaceholders(templates), listPlaceholders(variables)]
   const all: Secret[] = []
   /**
    * The escaped forms of each value, with the most recently added value last. Each list begins with the value itself.
@@ -61,9 +65,12 @@ export function createPrintableValues({ shared, namesOf, templates, variables }:
   }
   const formsOf = (secretId: string, value: Secret): readonly Secret[] => {
     const names = namesOf(secretId)
-    using short = withoutLineBreaks(value)
+    using short = withoutTrailingLineBreaks(value)
     const forms = [value]
-    for (const form of [...formsAt(inTemplates, names, value), ...formsAt(inVariables, names, short)]) {
+    for (const form of [
+      ...renderEscapedForms(inTemplates, names, value),
+      ...renderEscapedForms(inVariables, names, short),
+    ]) {
       if (form.sizeBytes === 0 || forms.some((one) => one.equals(form))) form[Symbol.dispose]()
       else forms.push(shared.share(`${secretId} form`, form))
     }
@@ -82,7 +89,7 @@ export function createPrintableValues({ shared, namesOf, templates, variables }:
       return value
     },
     trim: (current) => {
-      forget([...entries.keys()].filter((value) => !current.has(value)).slice(0, -MAX_FORMER))
+      forget([...entries.keys()].filter((value) => !current.has(value)).slice(0, -MAX_FORMER_VALUES))
     },
     clear: () => {
       forget([...entries.keys()])

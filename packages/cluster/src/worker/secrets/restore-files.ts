@@ -4,9 +4,9 @@ import { toPublicError } from '../../errors.ts'
 import type { DeliveryMount } from './delivery-place.ts'
 
 /** How often a worker checks that the files of its tasks are still there. */
-const POLL_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
-const FILES_NOT_VISIBLE = {
+const FILES_NOT_VISIBLE_ERROR = {
   code: 'MOUNT_FAILED',
   message:
     'a program in a namespace cannot see restored secret files, so it is stopped; keep the files from being deleted',
@@ -18,14 +18,18 @@ export type RestoreFiles = () => Promise<boolean>
 /**
  * Restores deleted files of running tasks. When an ordinary user logs out, systemd empties that user's shared memory.
  */
-export interface FileWatch {
+export interface DeletedFileWatcher {
   readonly add: (taskId: string, place: RestoreFiles) => void
   readonly remove: (taskId: string) => void
   /** Resolves when the watch has stopped. */
   readonly close: () => Promise<void>
 }
 
-export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: AnnounceNode, clock: Clock): FileWatch {
+export function createDeletedFileWatcher(
+  mount: Pick<DeliveryMount, 'list'>,
+  announce: AnnounceNode,
+  clock: Clock,
+): DeletedFileWatcher {
   const delivered = new Map<string, RestoreFiles>()
   const closed = new AbortController()
   let watching: Promise<void> | null = null
@@ -36,7 +40,7 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
       if (there.has(taskId) || !delivered.has(taskId)) continue
       try {
         if (await place()) announce({ event: 'files-put-back', taskId })
-        else announce({ event: 'files-missing', taskId, ...FILES_NOT_VISIBLE })
+        else announce({ event: 'files-missing', taskId, ...FILES_NOT_VISIBLE_ERROR })
       } catch (error) {
         if (delivered.has(taskId)) announce({ event: 'files-missing', taskId, ...toPublicError(error) })
       }
@@ -44,7 +48,7 @@ export function createFileWatch(mount: Pick<DeliveryMount, 'list'>, announce: An
   }
   const watch = async (): Promise<void> => {
     while (delivered.size > 0) {
-      await clock.sleep(POLL_MS, { signal: closed.signal })
+      await clock.sleep(POLL_INTERVAL_MS, { signal: closed.signal })
       await restoreFiles().catch((error: unknown) => {
         if (!closed.signal.aborted) announce({ event: 'files-missing', ...toPublicError(error) })
       })

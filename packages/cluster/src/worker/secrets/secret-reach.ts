@@ -1,7 +1,7 @@
 import { parseCertificateChain, parseNodeSubject, readNodeNames } from '@leastwise/identity'
 import { checkPlace, type Reach } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
-import { REACH_LABEL } from '../../contract/labels.ts'
+import { RESTRICTIONS_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 
 /** Returns the zone in the node's own certificate. */
@@ -12,7 +12,7 @@ export function zoneOfNode(certificateChain: string): string | undefined {
     : (readNodeNames(leaf.dnsNames, parseNodeSubject(leaf.subject))?.zone ?? undefined)
 }
 
-function readReach(text: string): readonly Reach[] {
+function parseRestrictionsLabel(text: string): readonly Reach[] {
   try {
     const reach: unknown = JSON.parse(text)
     if (Array.isArray(reach)) return reach.map((one) => Object(one) as Reach)
@@ -30,7 +30,7 @@ function readReach(text: string): readonly Reach[] {
  *
  * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE`
  */
-export function checkSecretReach({ container, serviceName }: Task, zone: string | undefined): void {
+export function checkSecretRestrictions({ container, serviceName }: Task, zone: string | undefined): void {
   const place = { ...(zone === undefined ? {} : { zone }), ...(serviceName === '' ? {} : { service: serviceName }) }
-  for (const reach of readReach(container.labels[REACH_LABEL] ?? '[]')) checkPlace(reach, place)
+  for (const reach of parseRestrictionsLabel(container.labels[RESTRICTIONS_LABEL] ?? '[]')) checkPlace(reach, place)
 }

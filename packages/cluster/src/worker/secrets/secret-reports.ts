@@ -4,31 +4,31 @@ import {
   type SecretReportQueue,
   type SecretReportState,
 } from '@leastwise/swarm'
-import { ALL_SECRETS } from '../../contract/labels.ts'
+import { ALL_SECRETS_ID } from '../../contract/labels.ts'
 import { baseSecretId } from './task-contents.ts'
-import type { Versions } from './task-secrets.ts'
+import type { VersionsBySecretId } from './task-secrets.ts'
 
 /** Reports to the manager which task has which version of a secret. Each change is reported once. */
 export interface SecretReporter {
   readonly queue: SecretReportQueue
   /** Reports that the task's files hold these versions. */
-  readonly held: (taskId: string, versions: Versions) => void
+  readonly held: (taskId: string, versions: VersionsBySecretId) => void
   /** Reports that the task has started to use these versions. */
-  readonly taken: (taskId: string, versions: Versions) => void
+  readonly taken: (taskId: string, versions: VersionsBySecretId) => void
   /**
    * Records the versions in the program's environment variables. Those variables never change, so the task never uses a
    * later version of them.
    */
-  readonly fixed: (taskId: string, versions: Versions) => void
+  readonly fixed: (taskId: string, versions: VersionsBySecretId) => void
   /** Reports that all versions of the task are wiped, except those in `left`. */
-  readonly wiped: (taskId: string, left?: Versions) => void
+  readonly wiped: (taskId: string, left?: VersionsBySecretId) => void
   /**
    * Reports that a task from an earlier run of the worker has no files any more. Only the manager knows which versions
    * that task had.
    */
   readonly wipedAll: (taskId: string) => void
   /** Reports that the program cannot be notified of these versions. Versions that it already uses are skipped. */
-  readonly notNotified: (taskId: string, versions: Versions, reason: string) => void
+  readonly notNotified: (taskId: string, versions: VersionsBySecretId, reason: string) => void
   /** Reports that the task does not get this version. A later `held` or `taken` clears the refusal. */
   readonly refused: (taskId: string, secretId: string, version: number, reason: string) => void
 }
@@ -40,8 +40,8 @@ export function createSecretReporter(
   /** The last report for each version, by task. */
   const known = new Map<string, Map<string, SecretReport>>()
   /** The versions in environment variables, by task. */
-  const inVariables = new Map<string, Versions>()
-  const addReports = (taskId: string, versions: Versions, state: SecretReportState): void => {
+  const inVariables = new Map<string, VersionsBySecretId>()
+  const addReports = (taskId: string, versions: VersionsBySecretId, state: SecretReportState): void => {
     const ofTask = known.get(taskId) ?? new Map<string, SecretReport>()
     known.set(taskId, ofTask)
     const reports: SecretReport[] = []
@@ -86,7 +86,7 @@ export function createSecretReporter(
       if (gone.length > 0) queue.add(gone.map(([, report]) => ({ ...report, state: 'wiped', at: now() })))
     },
     wipedAll: (taskId) => {
-      queue.add([{ taskId, secretId: ALL_SECRETS, version: 1, state: 'wiped', at: now(), reason: '' }])
+      queue.add([{ taskId, secretId: ALL_SECRETS_ID, version: 1, state: 'wiped', at: now(), reason: '' }])
     },
     notNotified: (taskId, versions, reason) => {
       for (const [id, version] of versions) {

@@ -4,24 +4,24 @@ import { MAX_READ_SECRETS } from '../../contract/grantee.ts'
 import { asError, ClusterError } from '../../errors.ts'
 
 /** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
-const notGranted = (): SecretsError =>
+const notGrantedError = (): SecretsError =>
   new SecretsError(
     'SECRET_NOT_GRANTED',
     'no secret of this name is granted to this node; check the name, or grant the secret to the node or its zone',
   )
 
-function refusalOf(code: string | undefined): Error | null {
+function toRefusalError(code: string | undefined): Error | null {
   if (code === '') return null
   if (code === 'SECRET_EXPIRED') return new SecretsError(code, 'the value of the secret has expired; update it')
   if (code === 'NODE_FULL')
     return new ClusterError(code, `a node reads at most ${MAX_READ_SECRETS} secrets; merge some, or revoke some`)
   if (code === 'CLUSTER_FULL')
     return new ClusterError(code, 'the log has no room to note another reader; remove some secrets or tasks')
-  return notGranted()
+  return notGrantedError()
 }
 
 /** The outcome of a request. Without `refusal` and `failure`, the value follows in the assignments. */
-export interface Answer {
+export interface SecretRequestOutcome {
   readonly refusal?: Error | null
   /** The reason why no answer arrived. */
   readonly failure?: Error
@@ -34,7 +34,7 @@ export interface Answer {
 export function createSecretRequests(
   ask: AskForSecrets,
   { readerId, signal }: { readonly readerId: string; readonly signal: AbortSignal },
-): (name: string) => Promise<Answer> {
+): (name: string) => Promise<SecretRequestOutcome> {
   let next: { readonly names: string[]; readonly codes: ReturnType<AskForSecrets> } | null = null
   let previous: Promise<unknown> = Promise.resolve()
   return async (name) => {
@@ -51,7 +51,7 @@ export function createSecretRequests(
     if (!names.includes(name)) names.push(name)
     try {
       const all = await codes
-      if (all !== null) return { refusal: refusalOf(all[names.indexOf(name)]) }
+      if (all !== null) return { refusal: toRefusalError(all[names.indexOf(name)]) }
       return { refusal: new ClusterError('MANAGER_TOO_OLD', 'the manager grants no secrets to nodes; update it') }
     } catch (error) {
       return { failure: asError(error) }

@@ -2,8 +2,8 @@ import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { toPublicError } from '../../errors.ts'
 import type { SecretReporter } from './secret-reports.ts'
-import type { Uptake } from './secret-uptake.ts'
-import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
+import type { SecretUseTracker } from './secret-uptake.ts'
+import type { TaskSecrets, VersionsBySecretId, WipeFormerFiles } from './task-secrets.ts'
 
 // Table (new values for programs):
 // - reads the file each time | needs nothing more
@@ -15,22 +15,22 @@ import type { TaskSecrets, Versions, WipeFormer } from './task-secrets.ts'
 //   change
 
 /** How long replaced secret files are kept, so that a program can finish reading the files that it has open. */
-const FORMER_MS = 2_000
+const FORMER_FILES_RETENTION_MS = 2_000
 /**
  * While this many replaced sets of files are not wiped yet, further updates wait. Only the newest waiting update is
  * delivered.
  */
-const MAX_FORMER_SETS = 4
-const RETRY_MS = 2_000
+const MAX_FORMER_FILE_SETS = 4
+const RETRY_PAUSE_MS = 2_000
 /** How often to check a program that does not handle its signal yet. The program may have just started. */
-const POLL_MS = 100
-const UNHANDLED_AFTER_MS = 2_000
+const POLL_INTERVAL_MS = 100
+const SIGNAL_UNHANDLED_AFTER_MS = 2_000
 const SLOW_POLL_MS = 1_000
 
 interface UpdaterOptions {
   readonly taskId: string
   readonly secrets: TaskSecrets
-  readonly uptake: Pick<Uptake, 'renewed' | 'tell'>
+  readonly uptake: Pick<SecretUseTracker, 'renewed' | 'tell'>
   /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
   /** Called when the task has new values. */
@@ -63,7 +63,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
   let isAllWiped = true
   let turn = 0
   /** The versions that the task can read now, through any path to its files. */
-  let readable: Versions = secrets.versions()
+  let readable: VersionsBySecretId = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
 
   /** Reports each refused version to the manager once. Returns the errors that are new. */
@@ -86,12 +86,12 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     while (own === turn && !isOver()) {
       const reason = uptake.tell(versions)
       if (reason === null) return
-      if (!isReported && clock.now() - began >= UNHANDLED_AFTER_MS) {
+      if (!isReported && clock.now() - began >= SIGNAL_UNHANDLED_AFTER_MS) {
         isReported = true
         announce({ event: 'signal-unhandled', taskId })
         reporter.notNotified(taskId, versions, reason)
       }
-      await pause(isReported ? SLOW_POLL_MS : POLL_MS)
+      await pause(isReported ? SLOW_POLL_MS : POLL_INTERVAL_MS)
     }
   }
   const tell = (): void => {
@@ -99,7 +99,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     tellPrograms().catch(() => undefined)
   }
   /** Wipes the replaced files, and returns whether that succeeded. Any remaining files are wiped when the task ends. */
-  const wipe = async (wipeFormer: WipeFormer): Promise<boolean> =>
+  const wipe = async (wipeFormer: WipeFormerFiles): Promise<boolean> =>
     await wipeFormer().then(
       () => true,
       (error: unknown) => {
@@ -108,8 +108,8 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
         return false
       },
     )
-  const wipeLater = (wipeFormer: WipeFormer): void => {
-    const wiping = pause(FORMER_MS)
+  const wipeLater = (wipeFormer: WipeFormerFiles): void => {
+    const wiping = pause(FORMER_FILES_RETENTION_MS)
       .then(
         async () => await wipe(wipeFormer),
         () => false,
@@ -121,7 +121,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     formers.add(wiping)
   }
   /** A program may reach its files by its working directory, or by a real path that it remembers. */
-  const redirectAndTell = async (wipeFormer: WipeFormer, versions: Versions): Promise<void> => {
+  const redirectAndTell = async (wipeFormer: WipeFormerFiles, versions: VersionsBySecretId): Promise<void> => {
     const isRedirected = await wipeFormer({ keepOpenFiles: true }).then(
       () => true,
       async () => await wipe(wipeFormer),
@@ -145,7 +145,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     uptake.renewed()
     renewed()
     if (signal !== null) await redirectAndTell(wipeFormer, versions)
-    if (formers.size >= MAX_FORMER_SETS) await Promise.race(formers)
+    if (formers.size >= MAX_FORMER_FILE_SETS) await Promise.race(formers)
   }
   const run = async (): Promise<void> => {
     while (isDue && !isOver()) {
@@ -157,7 +157,7 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
         reportUnfit()
         announce({ event: 'secrets-delayed', taskId, ...toPublicError(error) })
         isDue = true
-        await pause(RETRY_MS).catch(() => undefined)
+        await pause(RETRY_PAUSE_MS).catch(() => undefined)
       }
     }
     isBusy = false

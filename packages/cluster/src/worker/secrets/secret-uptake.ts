@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Secret } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
-import type { TaskSecrets, Versions } from './task-secrets.ts'
+import type { TaskSecrets, VersionsBySecretId } from './task-secrets.ts'
 
 /**
  * Tracks each reader of a task's secrets, and reports when the task has "taken up" a version, which means that the task
@@ -10,51 +10,51 @@ import type { TaskSecrets, Versions } from './task-secrets.ts'
  * A version is taken up when every reader of that secret has it. If a function watches a secret, the watch counts in
  * place of the function's earlier reads, and in place of programs that get no signal.
  */
-export interface Uptake {
+export interface SecretUseTracker {
   /** Records that the function has read the current content of a file. */
   readonly read: (name: string) => void
   /** Records that the function watches a file. Call `took` when it has processed the current content. */
   readonly watch: (name: string) => { readonly took: () => void; readonly end: () => void }
   /** Records that a program was started with files of these versions, or newer ones. */
-  readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: Versions) => void
+  readonly started: (program: Pick<RunningTask, 'exited' | 'reload'>, versions: VersionsBySecretId) => void
   /**
    * Sends the signal to each program that was not notified of these versions yet. Returns the reason if a program could
    * not be notified.
    */
-  readonly tell: (versions: Versions) => string | null
+  readonly tell: (versions: VersionsBySecretId) => string | null
   /** Call it when the task has new versions. */
   readonly renewed: () => void
 }
 
-interface UptakeOptions {
+interface SecretUseTrackerOptions {
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
   /** The signal that notifies programs of new values; null for none. */
   readonly signal: NodeJS.Signals | null
-  readonly taken: (versions: Versions) => void
+  readonly taken: (versions: VersionsBySecretId) => void
 }
 
-interface Reader {
-  versions: Versions
+interface TrackedReader {
+  versions: VersionsBySecretId
 }
 
-interface Program extends Reader, Pick<RunningTask, 'reload'> {
+interface TrackedProgram extends TrackedReader, Pick<RunningTask, 'reload'> {
   /** The program's most recent notification, which may still be in progress. */
-  latest?: { readonly versions: Versions; readonly proceed: () => string | null }
+  latest?: { readonly versions: VersionsBySecretId; readonly proceed: () => string | null }
 }
 
-export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake {
+export function createSecretUseTracker({ secrets, signal, taken }: SecretUseTrackerOptions): SecretUseTracker {
   /** The last read of each file. */
-  const reads = new Map<string, Reader & { readonly value: Secret | null }>()
-  const watches = new Set<Reader>()
-  const programs = new Set<Program>()
+  const reads = new Map<string, TrackedReader & { readonly value: Secret | null }>()
+  const watches = new Set<TrackedReader>()
+  const programs = new Set<TrackedProgram>()
   /**
    * The versions that the most recently started program got. They never delay a report, since that program may have
    * ended.
    */
-  let lastStarted: Versions = new Map()
+  let lastStarted: VersionsBySecretId = new Map()
 
   const isTaken = ([id, version]: readonly [string, number]): boolean => {
-    const versionsOf = (readers: Iterable<Reader>): readonly number[] =>
+    const versionsOf = (readers: Iterable<TrackedReader>): readonly number[] =>
       [...readers].flatMap(({ versions }) => versions.get(id) ?? [])
     const watched = versionsOf(watches)
     const all =
@@ -66,7 +66,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
   const report = (): void => {
     taken(new Map([...secrets.versions()].filter(isTaken)))
   }
-  const send = (program: Program, name: NodeJS.Signals, versions: Versions): string | null => {
+  const send = (program: TrackedProgram, name: NodeJS.Signals, versions: VersionsBySecretId): string | null => {
     if (program.latest === undefined || !isDeepStrictEqual(program.latest.versions, versions))
       program.latest = { versions, proceed: program.reload(name) }
     try {
@@ -87,7 +87,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
     },
     watch: (name) => {
       // The watch starts at version 0, which is below every real version.
-      const own: Reader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
+      const own: TrackedReader = { versions: new Map([...secrets.versions(name).keys()].map((id) => [id, 0])) }
       watches.add(own)
       return {
         took: () => {
@@ -103,7 +103,7 @@ export function createUptake({ secrets, signal, taken }: UptakeOptions): Uptake 
       }
     },
     started: ({ exited, reload }, versions) => {
-      const own: Program = { reload, versions }
+      const own: TrackedProgram = { reload, versions }
       programs.add(own)
       lastStarted = versions
       report()

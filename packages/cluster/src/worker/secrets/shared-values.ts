@@ -1,14 +1,14 @@
 import type { Secret } from '@leastwise/secrets'
 
 /** The secret values of all tasks of a worker. A value that several tasks use is in memory only once. */
-export interface SharedValues {
+export interface SharedSecretValues {
   /** Takes ownership of a value, and returns the shared handle for it. Each call needs one call of `release`. */
   readonly share: (secretId: string, value: Secret) => Secret
   /** Wipes the value when no task has it any more. */
   readonly release: (shared: Secret) => void
 }
 
-function createSharedValues(): SharedValues {
+function createSharedValues(): SharedSecretValues {
   /** A secret can have several values: former versions, and values for single tasks. */
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
@@ -38,11 +38,11 @@ function createSharedValues(): SharedValues {
   }
 }
 
-const ofWorkers = new WeakMap<object, SharedValues>()
+const sharedValuesByMount = new WeakMap<object, SharedSecretValues>()
 
 /** @param mount - Identifies the worker, since each worker has one mount. */
-export function sharedValuesOf(mount: object): SharedValues {
-  const values = ofWorkers.get(mount) ?? createSharedValues()
-  ofWorkers.set(mount, values)
+export function sharedValuesOf(mount: object): SharedSecretValues {
+  const values = sharedValuesByMount.get(mount) ?? createSharedValues()
+  sharedValuesByMount.set(mount, values)
   return values
 }

@@ -19,14 +19,14 @@ export interface HeldValue {
 export type HeldValues = ReadonlyMap<string, HeldValue>
 
 /** A version of a secret that a task does not get, with the reason. */
-export interface Unfit {
+export interface RefusedVersion {
   readonly secretId: string
   readonly version: number
   readonly error: unknown
 }
 
 /** Computes the contents of one task's files from the values of its secrets. */
-export interface TaskContents {
+export interface TaskFileContents {
   /** The ids of the task's secrets. */
   readonly ids: readonly string[]
   /** Returns the ids of the secret values that a file contains. */
@@ -40,24 +40,31 @@ export interface TaskContents {
    */
   readonly render: (values: HeldValues) => ReadonlyMap<string, Secret>
   /** Returns the values that the task can get. A secret keeps its former value if a template refuses the new one. */
-  readonly fit: (wanted: HeldValues, former: HeldValues) => { readonly values: HeldValues; readonly unfit: Unfit[] }
+  readonly fit: (
+    wanted: HeldValues,
+    former: HeldValues,
+  ) => { readonly values: HeldValues; readonly unfit: RefusedVersion[] }
   readonly files: (values: HeldValues, rendered: ReadonlyMap<string, Secret>) => ReadonlyMap<string, SecretFile>
 }
 
 /** During a rotation, the second valid value of a secret is in a file with one of these suffixes. */
-const OTHERS = ['next', 'previous']
+const ROTATION_SUFFIXES = ['next', 'previous']
 
 /** Strips the rotation suffix from an id, since both values of a rotation are versions of one secret. */
 export const baseSecretId = (id: string): string => id.replace(/\.(?:next|previous)$/, '')
 
 /** @param plan - The delivery plan, with a file for each secret and for each template. */
-export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskContents {
+export function createTaskFileContents(plan: DeliveryPlan, templates: ReadonlyMap<string, Template>): TaskFileContents {
   const names = new Set(plan.files.map(({ name }) => name))
   const own = plan.files.filter(({ name }) => !templates.has(name))
   // If the task has a file of the same name, that file takes precedence.
   const others = own
     .flatMap((file) =>
-      OTHERS.map((other) => ({ ...file, name: `${file.name}.${other}`, secretId: `${file.secretId}.${other}` })),
+      ROTATION_SUFFIXES.map((other) => ({
+        ...file,
+        name: `${file.name}.${other}`,
+        secretId: `${file.secretId}.${other}`,
+      })),
     )
     .filter(({ name }) => !names.has(name) && Buffer.byteLength(name) <= MAX_TARGET_BYTES)
   const idOf = new Map([...own, ...others].map(({ name, secretId }) => [name, secretId]))
@@ -103,7 +110,7 @@ export function taskContents(plan: DeliveryPlan, templates: ReadonlyMap<string, 
     },
     fit: (wanted, former) => {
       const values = new Map(wanted)
-      const unfit: Unfit[] = []
+      const unfit: RefusedVersion[] = []
       const accepts = (secretId: string, held: HeldValue): boolean => {
         const error = faultOf([secretId], new Map(values).set(secretId, held))
         if (error !== null) unfit.push({ secretId, version: held.version, error })

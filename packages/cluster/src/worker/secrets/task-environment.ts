@@ -2,16 +2,16 @@ import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secre
 import { ClusterError } from '../../errors.ts'
 
 /** The directory of secrets in a container. Environment variables refer to secret files by this path. */
-const RUN_SECRETS = '/run/secrets/'
+const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'
 const [LINE_FEED, CARRIAGE_RETURN] = [10, 13]
 
 /** Returns a copy without trailing line breaks, as a shell does when it reads a file into a variable. */
-export const withoutLineBreaks = (secret: Secret): Secret =>
+export const withoutTrailingLineBreaks = (secret: Secret): Secret =>
   secret.expose((bytes) =>
     Secret.copyOf(bytes.subarray(0, bytes.findLastIndex((byte) => byte !== LINE_FEED && byte !== CARRIAGE_RETURN) + 1)),
   )
 
-function textOf(name: string, secret: Secret): string {
+function toVariableText(name: string, secret: Secret): string {
   const text = secret.expose((bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8'))
   if (!text.includes('\0') && !text.includes('\ufffd')) return text
   throw new ClusterError(
@@ -36,10 +36,10 @@ export function buildEnvironment(
   const values = new Map<string, Secret>()
   try {
     for (const file of new Set([...variables.values()].flatMap(filesOf)))
-      values.set(file, withoutLineBreaks(valueOf(file)))
+      values.set(file, withoutTrailingLineBreaks(valueOf(file)))
     const withSecrets = [...variables].map(([name, template]) => {
       using value = renderTemplate(template, values)
-      return [name, textOf(name, value)] as const
+      return [name, toVariableText(name, value)] as const
     })
     return Object.fromEntries([...plain, ...withSecrets])
   } finally {
@@ -48,13 +48,15 @@ export function buildEnvironment(
 }
 
 /** Rewrites paths below `/run/secrets/` to the task's real secrets directory. */
-export const withPathsTo = (
+export const rewriteSecretPaths = (
   secretsDirectory: string,
   environment: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(environment).map(([name, value]) => [
       name,
-      value.startsWith(RUN_SECRETS) ? `${secretsDirectory}/${value.slice(RUN_SECRETS.length)}` : value,
+      value.startsWith(CONTAINER_SECRETS_DIRECTORY)
+        ? `${secretsDirectory}/${value.slice(CONTAINER_SECRETS_DIRECTORY.length)}`
+        : value,
     ]),
   )

@@ -8,15 +8,21 @@ import {
   type Template,
 } from '@leastwise/secrets'
 import type { DeliveryMount } from './delivery-place.ts'
-import { createPrintableValues } from './printable-values.ts'
+import { createValuesToMask } from './printable-values.ts'
 import { sharedValuesOf } from './shared-values.ts'
-import { baseSecretId, type HeldValue, type HeldValues, taskContents, type Unfit } from './task-contents.ts'
+import {
+  baseSecretId,
+  createTaskFileContents,
+  type HeldValue,
+  type HeldValues,
+  type RefusedVersion,
+} from './task-contents.ts'
 
 /** Version numbers by secret id. */
-export type Versions = ReadonlyMap<string, number>
+export type VersionsBySecretId = ReadonlyMap<string, number>
 
 /** Wipes the files that an update has replaced. */
-export type WipeFormer = Awaited<ReturnType<DeliveryMount['exchange']>>
+export type WipeFormerFiles = Awaited<ReturnType<DeliveryMount['exchange']>>
 
 /** The secrets of one task, for its files, its handler and the masking of its output. */
 export interface TaskSecrets {
@@ -29,9 +35,9 @@ export interface TaskSecrets {
    * Returns the secret versions in one file, which may be a template's file. Without a name, returns the versions in
    * all files.
    */
-  readonly versions: (name?: string) => Versions
+  readonly versions: (name?: string) => VersionsBySecretId
   /** The versions that the last update could not deliver to the task. */
-  readonly unfit: () => readonly Unfit[]
+  readonly unfit: () => readonly RefusedVersion[]
   /** Whether there is a file of this name. */
   readonly has: (name: string) => boolean
   /**
@@ -48,7 +54,7 @@ export interface TaskSecrets {
    * @returns a function that wipes the former values, or null if no value and no version has changed.
    * @throws the mount's errors. The task keeps all its values in that case.
    */
-  readonly renew: () => Promise<WipeFormer | null>
+  readonly renew: () => Promise<WipeFormerFiles | null>
   /** Wipes every value that no other task has. */
   readonly end: () => void
 }
@@ -61,42 +67,43 @@ interface TaskSecretsOptions {
   readonly variables: ReadonlyMap<string, Template>
   readonly reader: SecretReader
   /** Returns the versions of the values that the secret reader returns now. */
-  readonly versions: () => Versions
+  readonly versions: () => VersionsBySecretId
   readonly signal: AbortSignal
 }
 
 /** The values and files that a task has at one time. */
-interface Delivered {
+interface DeliveredSecrets {
   readonly values: HeldValues
   readonly rendered: ReadonlyMap<string, Secret>
   readonly files: ReadonlyMap<string, SecretFile>
 }
 
-const NOTHING: Delivered = { values: new Map(), rendered: new Map(), files: new Map() }
+const NOTHING_DELIVERED: DeliveredSecrets = { values: new Map(), rendered: new Map(), files: new Map() }
 
-const nothing = async (): Promise<void> => {
+const doNothing = async (): Promise<void> => {
   await Promise.resolve()
 }
 
-const versionsOf = (values: HeldValues): Versions => new Map([...values].map(([id, { version }]) => [id, version]))
+const toVersionMap = (values: HeldValues): VersionsBySecretId =>
+  new Map([...values].map(([id, { version }]) => [id, version]))
 
 /** @throws the reader's error for a missing value, or a template's error. The task cannot start in that case. */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
   const { mount, plan, templates, variables, reader, signal } = options
   const shared = sharedValuesOf(mount)
-  const contents = taskContents(plan, templates)
-  const printable = createPrintableValues({
+  const contents = createTaskFileContents(plan, templates)
+  const printable = createValuesToMask({
     shared,
     namesOf: contents.namesOf,
     templates: templates.values(),
     variables: variables.values(),
   })
-  let now = NOTHING
-  let unfit: readonly Unfit[] = []
+  let now = NOTHING_DELIVERED
+  let unfit: readonly RefusedVersion[] = []
   let isOver = false
   let isPlaced = false
 
-  const release = ({ rendered }: Delivered): void => {
+  const release = ({ rendered }: DeliveredSecrets): void => {
     for (const value of rendered.values()) shared.release(value)
   }
   const end = (): void => {
@@ -132,7 +139,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     return values
   }
   /** Delivers the newest values that the templates accept. */
-  const take = async (): Promise<WipeFormer | null> => {
+  const take = async (): Promise<WipeFormerFiles | null> => {
     const fitting = contents.fit(await read(), now.values)
     const { values } = fitting
     unfit = fitting.unfit
@@ -142,11 +149,11 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
       next.files.size === now.files.size &&
       [...next.files].every(([name, { value }]) => now.files.get(name)?.value === value)
     // A later version may have the same value as an earlier one.
-    const isKnown = isSame && isDeepStrictEqual(versionsOf(values), versionsOf(now.values))
-    let spare = next as Delivered
+    const isKnown = isSame && isDeepStrictEqual(toVersionMap(values), toVersionMap(now.values))
+    let spare = next as DeliveredSecrets
     try {
       const wipeFormer =
-        isSame || !isPlaced ? nothing : await mount.exchange(plan.taskId, [...next.files.values()], { signal })
+        isSame || !isPlaced ? doNothing : await mount.exchange(plan.taskId, [...next.files.values()], { signal })
       checkOpen()
       ;[spare, now] = [now, next]
       return isKnown ? null : wipeFormer
@@ -179,7 +186,7 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
     printable: printable.all,
     versions: (name) => {
       const ids = name === undefined ? null : contents.idsIn(name)
-      return versionsOf(ids === null ? now.values : new Map([...now.values].filter(([id]) => ids.includes(id))))
+      return toVersionMap(ids === null ? now.values : new Map([...now.values].filter(([id]) => ids.includes(id))))
     },
     unfit: () => unfit,
     has: (name) => now.files.has(name),

@@ -1,13 +1,13 @@
 import type { Clock } from '@leastwise/identity'
 import type { Worker } from '@leastwise/swarm'
-import { deadlineOf } from '../../system/deadline.ts'
+import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
-type Confirm = Parameters<Worker['applyAssignments']>[1]['confirm']
+type ConfirmAssignments = Parameters<Worker['applyAssignments']>[1]['confirm']
 
 /** How long a confirmation is valid, measured from the request. */
-const VALID_MS = 1_000
-const RETRY_MS = 1_000
+const CONFIRMATION_VALID_MS = 1_000
+const RETRY_PAUSE_MS = 1_000
 
 /**
  * Prevents a worker from starting a task from an outdated assignment. An assignment set can wait in a socket for
@@ -15,14 +15,14 @@ const RETRY_MS = 1_000
  */
 export interface AssignmentCheck {
   /** Records a new set of assignments, and returns its number. */
-  readonly received: (confirm: Confirm) => number
+  readonly received: (confirm: ConfirmAssignments) => number
   /** Resolves when the manager has just confirmed this set or a later one. One request serves many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
 }
 
 export function createAssignmentCheck(clock: Clock): AssignmentCheck {
   const sleepers = new Set<() => void>()
-  let newest: { readonly number: number; readonly confirm: Confirm } = { number: 0, confirm: undefined }
+  let newest: { readonly number: number; readonly confirm: ConfirmAssignments } = { number: 0, confirm: undefined }
   let last = { number: 0, askedAt: 0 }
 
   const ask = async (signal: AbortSignal): Promise<void> => {
@@ -33,7 +33,7 @@ export function createAssignmentCheck(clock: Clock): AssignmentCheck {
       last = { number, askedAt }
     } catch {
       // Waits for a retry, or for the new assignment set that a new session brings.
-      using retry = deadlineOf(signal, RETRY_MS, clock)
+      using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
       if (newest.number === number) await sleepUntilWoken(sleepers, retry.signal)
     }
   }
@@ -45,7 +45,10 @@ export function createAssignmentCheck(clock: Clock): AssignmentCheck {
     },
     confirmed: async (setNumber, signal) => {
       // The time limit grows with each late answer, so that a slow manager delays a task but does not block it forever.
-      for (let validMs = VALID_MS; last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs; ) {
+      for (
+        let validMs = CONFIRMATION_VALID_MS;
+        last.number < setNumber || Math.abs(clock.now() - last.askedAt) > validMs;
+      ) {
         signal.throwIfAborted()
         const before = last
         await ask(signal)

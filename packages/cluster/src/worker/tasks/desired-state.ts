@@ -1,7 +1,7 @@
 import type { Task, TaskState } from '@leastwise/swarm'
 
 /** The states of a task that no worker has started. */
-export const NOT_STARTED: ReadonlySet<TaskState> = new Set([
+export const NOT_STARTED_STATES: ReadonlySet<TaskState> = new Set([
   'new',
   'pending',
   'assigned',
@@ -13,5 +13,5 @@ export const NOT_STARTED: ReadonlySet<TaskState> = new Set([
 /** Returns what the manager wants the task to do: wait, run or end. */
 export const desiredActionOf = ({ desiredState }: Task): 'end' | 'run' | 'wait' => {
   if (desiredState === 'starting' || desiredState === 'running') return 'run'
-  return NOT_STARTED.has(desiredState) ? 'wait' : 'end'
+  return NOT_STARTED_STATES.has(desiredState) ? 'wait' : 'end'
 }

@@ -6,14 +6,14 @@ import { createOutputStore } from '../output/output-store.ts'
 import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
 import { createSecretReporter } from '../secrets/secret-reports.ts'
 import { createAssignmentCheck } from './assignment-check.ts'
-import { desiredActionOf, NOT_STARTED } from './desired-state.ts'
+import { desiredActionOf, NOT_STARTED_STATES } from './desired-state.ts'
 import { createHandlerQueue } from './handler-queue.ts'
-import { createStatusBoard } from './status-board.ts'
-import { UNKNOWN_END } from './task-history.ts'
-import { createTaskRuns, type RunOptions, stoppingError, type Waiting } from './task-runs.ts'
+import { createTaskStatusStore } from './status-board.ts'
+import { UNKNOWN_TASK_END } from './task-history.ts'
+import { createTaskRuns, stoppingError, type TaskRunOptions, type Waiting } from './task-runs.ts'
 
 /** Runs exactly the tasks that are assigned to this node. */
-export interface Executor {
+export interface TaskExecutor {
   readonly worker: Worker
   /**
    * Accepts no more tasks, and stops each running task within its grace period. Resolves when all have ended, or when
@@ -27,12 +27,12 @@ export interface Executor {
 }
 
 /** How long a stopping worker tries to report the ends of its tasks to its manager. */
-const LONGEST_REPORT_MS = 2_000
+const FINAL_REPORT_TIMEOUT_MS = 2_000
 
-export function createExecutor(options: RunOptions): Executor {
+export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { history, announce, clock } = options
   const hold = createHold<HeldTask>()
-  const board = createStatusBoard()
+  const board = createTaskStatusStore()
   const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(clock.now)
   const reporter = createSecretReporter(clock.now)
@@ -79,7 +79,7 @@ export function createExecutor(options: RunOptions): Executor {
       return
     }
     // If the manager knows of a start that this node has not recorded, the node's disk was restored from an older copy.
-    const past = history.endOf(task.id) ?? (NOT_STARTED.has(task.state) ? null : UNKNOWN_END)
+    const past = history.endOf(task.id) ?? (NOT_STARTED_STATES.has(task.state) ? null : UNKNOWN_TASK_END)
     if (past === null && action === 'run') {
       if (!withoutHandler.keep({ task, setNumber })) waiting.set(task.id, { task, setNumber })
       return
@@ -131,7 +131,7 @@ export function createExecutor(options: RunOptions): Executor {
     waiting.clear()
     withoutHandler.clear()
   }
-  let wiping: ReturnType<Executor['wipe']> | null = null
+  let wiping: ReturnType<TaskExecutor['wipe']> | null = null
 
   return {
     worker: {
@@ -156,7 +156,7 @@ export function createExecutor(options: RunOptions): Executor {
       return await (wiping ??= runs.wipe())
     },
     told: async () => {
-      await board.told({ signal: AbortSignal.timeout(LONGEST_REPORT_MS) })
+      await board.told({ signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
     },
   }
 }

@@ -11,14 +11,14 @@ const MAX_OUTPUT_BYTES = 1024 * 1024
 const SIGNAL_EXIT_BASE = 128
 
 /** The working directory and the environment of a task's program. */
-export type ProgramPlace = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
+export type ProgramCwdAndEnv = Pick<NonNullable<Parameters<HandledTask['spawn']>[2]>, 'cwd' | 'env'>
 
-/** Options of {@link createPrograms}. */
+/** Options of {@link createProgramRunner}. */
 export interface ProgramOptions {
   readonly secrets: Pick<TaskSecrets, 'versions'>
   readonly tracked: Pick<TrackedTask, 'started'>
   /** Resolves when the secret files exist. */
-  readonly planProgram: (program: string, args: readonly string[], where: ProgramPlace) => Promise<IsolationPlan>
+  readonly planProgram: (program: string, args: readonly string[], where: ProgramCwdAndEnv) => Promise<IsolationPlan>
   readonly printer: Pick<TaskPrinter, 'take'>
   /** Aborts when the task is told to stop. */
   readonly stop: AbortSignal
@@ -29,7 +29,7 @@ export interface ProgramOptions {
 }
 
 /** Keeps the first bytes of a stream. The rest is read and dropped, so that the program never blocks. */
-function keepOutput(stream: ChildProcess['stdout']): () => string {
+function captureOutput(stream: ChildProcess['stdout']): () => string {
   const chunks: Buffer[] = []
   let left = MAX_OUTPUT_BYTES
   stream?.on('data', (chunk: Buffer) => {
@@ -49,7 +49,7 @@ function decodeSignalExit({ code, signal }: TaskExit): TaskExit {
 }
 
 /** Starts and stops the programs of one task's function. */
-export function createPrograms({ secrets, tracked, planProgram, printer, stop, over, onRefused }: ProgramOptions) {
+export function createProgramRunner({ secrets, tracked, planProgram, printer, stop, over, onRefused }: ProgramOptions) {
   const programs = new Set<Promise<RunningTask>>()
   const running = new Set<RunningTask>()
   /** Programs that have received SIGTERM. They are killed only at the end of the grace period. */
@@ -96,7 +96,7 @@ export function createPrograms({ secrets, tracked, planProgram, printer, stop, o
     try {
       const { child, exited } = await starting
       printer.take(child)
-      const [stdout, stderr] = [keepOutput(child.stdout), keepOutput(child.stderr)]
+      const [stdout, stderr] = [captureOutput(child.stdout), captureOutput(child.stderr)]
       const printed = new Promise<void>((resolve) => {
         child.once('close', () => {
           resolve()

@@ -1,5 +1,5 @@
 import { SPEC_LABEL } from '../../contract/labels.ts'
-import type { RunOptions, Waiting } from './task-runs.ts'
+import type { TaskRunOptions, Waiting } from './task-runs.ts'
 
 /**
  * The delay before the event `handler-missing`. Tasks can arrive before a program that has just reopened its node has
@@ -19,7 +19,7 @@ export interface HandlerQueue {
 
 /** @param release - Called when the handler is set, with the waiting tasks in the order of their arrival. */
 export function createHandlerQueue(
-  { handler, announce, clock }: Pick<RunOptions, 'announce' | 'clock' | 'handler'>,
+  { handler, announce, clock }: Pick<TaskRunOptions, 'announce' | 'clock' | 'handler'>,
   release: (turns: readonly Waiting[]) => void,
 ): HandlerQueue {
   const kept = new Map<string, { readonly turn: Waiting; readonly timer: AbortController }>()

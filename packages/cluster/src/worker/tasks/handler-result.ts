@@ -1,22 +1,22 @@
 import { isNativeError } from 'node:util/types'
 import { checkArgument } from '../../system/options.ts'
-import type { HandledExit } from './task-end.ts'
+import type { TaskWorkExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 
 /** The result that a task's function has returned. */
-export interface HandlerResult extends Omit<HandledExit, 'isInterrupted'> {
+export interface HandlerResult extends Omit<TaskWorkExit, 'isInterrupted'> {
   /** False if the function returned neither an exit code nor a message. */
   readonly isStated: boolean
 }
 
-type Fields = Readonly<Record<string, unknown>>
+type UnknownFields = Readonly<Record<string, unknown>>
 
 /** The functions that have already returned an invalid result. Each function causes only one warning. */
-const warned = new WeakSet<TaskHandler>()
+const warnedHandlers = new WeakSet<TaskHandler>()
 
 function warnOnce(handler: TaskHandler): void {
-  if (warned.has(handler)) return
-  warned.add(handler)
+  if (warnedHandlers.has(handler)) return
+  warnedHandlers.add(handler)
   process.emitWarning(
     'A function of node.run should return { exitCode, message } or nothing. Other values are dropped.',
   )
@@ -31,29 +31,29 @@ const isSignal = (value: unknown): value is NodeJS.Signals =>
  * Reads a program's exit code. `task.spawn` and `runWithSecrets` name the field `code`, and Node's `spawnSync` names it
  * `status`.
  */
-const programCodeOf = ({ code, status }: Fields): unknown => (code === undefined ? status : code)
+const readProgramExitCode = ({ code, status }: UnknownFields): unknown => (code === undefined ? status : code)
 
 /** Whether a value describes the exit of a program, with both its code and its signal. */
-const isWholeEnd = (fields: Fields): boolean =>
-  programCodeOf(fields) !== undefined && (fields['signal'] === null || isSignal(fields['signal']))
+const hasCodeAndSignal = (fields: UnknownFields): boolean =>
+  readProgramExitCode(fields) !== undefined && (fields['signal'] === null || isSignal(fields['signal']))
 
 /** Nested lists are searched to this depth. */
-const LIST_DEPTH = 3
+const MAX_LIST_DEPTH = 3
 
 /**
  * Returns the first failed program in a result of `Promise.all` or `Promise.allSettled`. If all succeeded, returns the
  * first program.
  */
-function decidingEndOf(list: readonly unknown[]): Fields | undefined {
+function findDecidingProgramEnd(list: readonly unknown[]): UnknownFields | undefined {
   const items = list
-    .flat(LIST_DEPTH)
-    .map((item) => Object(item) as Fields)
-    .map((item) => (item['status'] === 'fulfilled' ? (Object(item['value']) as Fields) : item))
+    .flat(MAX_LIST_DEPTH)
+    .map((item) => Object(item) as UnknownFields)
+    .map((item) => (item['status'] === 'fulfilled' ? (Object(item['value']) as UnknownFields) : item))
   const ends = items.filter((item) => {
-    const code = programCodeOf(item)
-    return isWholeEnd(item) && (Number.isInteger(code) || (code === null && isSignal(item['signal'])))
+    const code = readProgramExitCode(item)
+    return hasCodeAndSignal(item) && (Number.isInteger(code) || (code === null && isSignal(item['signal'])))
   })
-  return ends.find((end) => programCodeOf(end) !== 0) ?? (ends.length === items.length ? ends[0] : undefined)
+  return ends.find((end) => readProgramExitCode(end) !== 0) ?? (ends.length === items.length ? ends[0] : undefined)
 }
 
 /**
@@ -71,17 +71,17 @@ export function parseHandlerResult(
   programCodes: ReadonlySet<unknown>,
 ): HandlerResult {
   if (isError(given)) throw given
-  const deciding = Array.isArray(given) ? decidingEndOf(given) : undefined
+  const deciding = Array.isArray(given) ? findDecidingProgramEnd(given) : undefined
   if (deciding !== undefined) return parseHandlerResult(handler, deciding, programCodes)
   const isRecord = typeof given === 'object' && !Array.isArray(given) && !ArrayBuffer.isView(given)
-  const fields = (isRecord ? (given ?? {}) : {}) as Fields
+  const fields = (isRecord ? (given ?? {}) : {}) as UnknownFields
   const { exitCode, message, code, signal } = fields
-  const isProgramEnd = programCodes.has(code) || isWholeEnd(fields)
+  const isProgramEnd = programCodes.has(code) || hasCodeAndSignal(fields)
   const isKnown = isRecord
     ? isProgramEnd || Object.keys(fields).every((name) => name === 'exitCode' || name === 'message')
     : typeof given !== 'string' && typeof given !== 'object'
   if (!isKnown) warnOnce(handler)
-  const stated = exitCode === undefined && isProgramEnd ? programCodeOf(fields) : exitCode
+  const stated = exitCode === undefined && isProgramEnd ? readProgramExitCode(fields) : exitCode
   if (stated !== undefined && stated !== null && !Number.isInteger(stated))
     checkArgument('node.run', 'exitCode', stated, 'a whole number')
   if (message !== undefined) checkArgument('node.run', 'message', message, 'a string')
@@ -94,9 +94,9 @@ export function parseHandlerResult(
 }
 
 /** Whether the thrown value is an `AbortError`. */
-export function isAbort(thrown: unknown): boolean {
+export function isAbortError(thrown: unknown): boolean {
   try {
-    return (Object(thrown) as Fields)['name'] === 'AbortError'
+    return (Object(thrown) as UnknownFields)['name'] === 'AbortError'
   } catch {
     return false
   }
@@ -108,7 +108,7 @@ export function isAbort(thrown: unknown): boolean {
  */
 export function describeThrown(thrown: unknown): string {
   try {
-    const { code, message } = (typeof thrown === 'string' ? { message: thrown } : Object(thrown)) as Fields
+    const { code, message } = (typeof thrown === 'string' ? { message: thrown } : Object(thrown)) as UnknownFields
     // Only the type is named, because the value may be a secret in a form that the mask does not recognize.
     const kind = thrown === null || thrown === undefined ? String(thrown) : `a value of type ${typeof thrown}`
     const text = typeof message === 'string' ? message : `it threw ${kind} instead of an Error`

@@ -17,7 +17,7 @@ import { buildEnvironment } from '../secrets/task-environment.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
 import { type PlanOptions, planTask } from './plan-task.ts'
 import { runHandler } from './run-handler.ts'
-import type { HandledExit } from './task-end.ts'
+import type { TaskWorkExit } from './task-end.ts'
 import type { TaskHandler } from './task-handler.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
@@ -33,7 +33,7 @@ export interface LaunchOptions extends PlanOptions {
 }
 
 /** The callbacks for starting one task. */
-export interface LaunchSteps {
+export interface LaunchCallbacks {
   readonly reader: SecretReader
   /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
@@ -48,13 +48,13 @@ export interface LaunchSteps {
 /** A running task. */
 export interface LaunchedTask {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
-  readonly exited: Promise<HandledExit>
+  readonly exited: Promise<TaskWorkExit>
   readonly printer: TaskPrinter
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
 }
 
-const FILES_LOST =
+const FILES_LOST_MESSAGE =
   'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
 
 /**
@@ -65,7 +65,7 @@ const FILES_LOST =
 export async function launchTask(
   task: Task,
   options: LaunchOptions,
-  { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchSteps,
+  { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { mount, announce, reporter, clock } = options
@@ -191,7 +191,11 @@ export async function launchTask(
   }
   tracked = track(() => undefined)
   tracked.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
-  const exited = running.exited.then((exit) => ({ ...exit, message: hasLostFiles ? FILES_LOST : '', isInterrupted }))
+  const exited = running.exited.then((exit) => ({
+    ...exit,
+    message: hasLostFiles ? FILES_LOST_MESSAGE : '',
+    isInterrupted,
+  }))
   return {
     running: { pid: running.pid, signal: stop },
     exited: exited.finally(tracked.end),

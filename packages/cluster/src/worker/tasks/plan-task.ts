@@ -6,8 +6,8 @@ import type { Task } from '@leastwise/swarm'
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
-import { withPathsTo } from '../secrets/task-environment.ts'
-import type { ProgramPlace } from './handler-programs.ts'
+import { rewriteSecretPaths } from '../secrets/task-environment.ts'
+import type { ProgramCwdAndEnv } from './handler-programs.ts'
 
 /** The options that a worker needs to plan tasks. */
 export interface PlanOptions {
@@ -20,9 +20,9 @@ export interface PlanOptions {
 }
 
 /** The `PATH` of every task. Tasks inherit no environment variable from the worker. */
-const TASK_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const TASK_PATH_VARIABLE = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
-const ownerId = (text: string): number | null => (text === '' ? null : Number(text))
+const parseOwnerId = (text: string): number | null => (text === '' ? null : Number(text))
 
 /** Validates a working directory. Otherwise `spawn` would report that the program is missing. */
 function resolveDirectory(path: string): string {
@@ -45,8 +45,8 @@ export function planTask({ id, container }: Task, options: PlanOptions, reader: 
   const secretFiles = container.secrets.map(({ secretId, target, uid, gid, mode }) => ({
     secretId,
     target,
-    uid: ownerId(uid),
-    gid: ownerId(gid),
+    uid: parseOwnerId(uid),
+    gid: parseOwnerId(gid),
     mode,
   }))
   const templates = readTemplates(container.labels[TEMPLATES_LABEL] ?? '{}')
@@ -58,7 +58,7 @@ export function planTask({ id, container }: Task, options: PlanOptions, reader: 
   const planProgram = (
     command: string,
     args: readonly string[],
-    { env = {}, cwd }: ProgramPlace = {},
+    { env = {}, cwd }: ProgramCwdAndEnv = {},
   ): IsolationPlan => {
     const request = {
       deliveryRoot: mount.root,
@@ -67,14 +67,14 @@ export function planTask({ id, container }: Task, options: PlanOptions, reader: 
       command,
       args,
       ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
-      env: { PATH: TASK_PATH, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
+      env: { PATH: TASK_PATH_VARIABLE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
       // The directory may have been renamed, so its current path is used.
       hide: [realpathSync(options.dataDirectory)],
       share: options.share,
       ...(user === null ? {} : { user }),
     }
     const { secretsDirectory } = planIsolation(capabilities, request)
-    return planIsolation(capabilities, { ...request, env: withPathsTo(secretsDirectory, request.env) })
+    return planIsolation(capabilities, { ...request, env: rewriteSecretPaths(secretsDirectory, request.env) })
   }
   return { files, templates, variables, planProgram }
 }

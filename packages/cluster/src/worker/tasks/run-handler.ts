@@ -4,24 +4,31 @@ import { ClusterError } from '../../errors.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
-import { createPrograms, type ProgramOptions } from './handler-programs.ts'
-import { describeThrown, isAbort, parseHandlerResult } from './handler-result.ts'
-import type { HandledExit } from './task-end.ts'
+import { createProgramRunner, type ProgramOptions } from './handler-programs.ts'
+import { describeThrown, isAbortError, parseHandlerResult } from './handler-result.ts'
+import type { TaskWorkExit } from './task-end.ts'
 import type { HandledTask, TaskHandler } from './task-handler.ts'
 import type { TrackedTask } from './track-task.ts'
 
 /** The task that a handler runs, and the dependencies for running it. */
-export interface HandlerWork extends Pick<HandledTask, 'id' | 'spec'>, Pick<ProgramOptions, 'planProgram' | 'printer'> {
+export interface HandlerRunOptions
+  extends Pick<HandledTask, 'id' | 'spec'>,
+    Pick<ProgramOptions, 'planProgram' | 'printer'> {
   /** The task's secrets. They stay valid after the handler has returned. */
   readonly secrets: Pick<TaskSecrets, 'has' | 'valueOf' | 'versions'>
   /** Is notified whenever the handler reads or watches a secret, or starts a program. */
   readonly tracked: Pick<TrackedTask, 'read' | 'started' | 'watch'>
 }
 
-const endedBy = (signal: NodeJS.Signals): HandledExit => ({ code: null, signal, message: '', isInterrupted: true })
+const exitBySignal = (signal: NodeJS.Signals): TaskWorkExit => ({
+  code: null,
+  signal,
+  message: '',
+  isInterrupted: true,
+})
 
 /** Makes copies of a task's secrets for its handler. They are wiped when the task ends. */
-function createSecretCopies({ valueOf }: HandlerWork['secrets']): {
+function createSecretCopies({ valueOf }: HandlerRunOptions['secrets']): {
   readonly copyOf: HandledTask['secret']
   readonly wipe: () => void
 } {
@@ -48,10 +55,10 @@ function createSecretCopies({ valueOf }: HandlerWork['secrets']): {
  */
 export function runHandler(
   handler: Promise<TaskHandler>,
-  { id, spec, secrets, tracked, planProgram, printer }: HandlerWork,
+  { id, spec, secrets, tracked, planProgram, printer }: HandlerRunOptions,
 ): {
   readonly running: Pick<RunningTask, 'pid' | 'signal'>
-  readonly exited: Promise<HandledExit>
+  readonly exited: Promise<TaskWorkExit>
   /** Call it when the task's secrets have changed. */
   readonly renewed: () => void
 } {
@@ -88,7 +95,7 @@ export function runHandler(
     }
     mayKnowOfStop = true
   }
-  const programs = createPrograms({
+  const programs = createProgramRunner({
     secrets,
     tracked,
     planProgram,
@@ -116,8 +123,8 @@ export function runHandler(
     },
   }
   let hasBegun = false
-  const aborted = (): HandledExit => ({ ...endedBy('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
-  const act = async (): Promise<HandledExit> => {
+  const aborted = (): TaskWorkExit => ({ ...exitBySignal('SIGTERM'), isAbortOnly: !programs.wereTerminated() })
+  const act = async (): Promise<TaskWorkExit> => {
     const work = await handler
     if (isStopping()) return aborted()
     hasBegun = true
@@ -133,12 +140,12 @@ export function runHandler(
       if (!isStated && (mayKnowOfStop || programs.wereTerminated())) return aborted()
       return { ...exit, isInterrupted: programs.wereTerminated() }
     } catch (thrown) {
-      if (stop.signal.aborted && isAbort(thrown)) return aborted()
+      if (stop.signal.aborted && isAbortError(thrown)) return aborted()
       return { code: 1, signal: null, message: describeThrown(thrown), isInterrupted: isStopping() }
     }
   }
-  let giveUp: (exit: HandledExit) => void = () => undefined
-  const givenUp = new Promise<HandledExit>((resolve) => {
+  let giveUp: (exit: TaskWorkExit) => void = () => undefined
+  const givenUp = new Promise<TaskWorkExit>((resolve) => {
     giveUp = resolve
   })
   const end = (): void => {
@@ -151,7 +158,7 @@ export function runHandler(
   })
   const signal = (name: NodeJS.Signals): void => {
     if (name === 'SIGKILL') {
-      giveUp(endedBy(name))
+      giveUp(exitBySignal(name))
       end()
       programs.kill()
     } else if (!hasBegun) giveUp(aborted())

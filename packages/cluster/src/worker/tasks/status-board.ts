@@ -2,7 +2,7 @@ import type { TaskStatusUpdate } from '@leastwise/swarm'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 
 /** Holds the newest state of each task, and passes changes to readers. */
-export interface StatusBoard {
+export interface TaskStatusStore {
   readonly post: (update: TaskStatusUpdate) => void
   /** Drops the state of a task that is no longer assigned. */
   readonly forget: (taskId: string) => void
@@ -14,7 +14,7 @@ export interface StatusBoard {
   }) => AsyncGenerator<readonly TaskStatusUpdate[], void, void>
 }
 
-export function createStatusBoard(): StatusBoard {
+export function createTaskStatusStore(): TaskStatusStore {
   const newest = new Map<string, TaskStatusUpdate>()
   /** For each reader, the updates that it has not read yet. */
   const unread = new Set<Map<string, TaskStatusUpdate>>()

@@ -1,9 +1,9 @@
 import type { TaskExit } from '@leastwise/secrets/node'
-import { WHEN_STOPPED } from '../../contract/task-message.ts'
+import { WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import type { TaskEnd } from './task-history.ts'
 
 /** How the program or the function of a task ended. */
-export interface HandledExit extends TaskExit {
+export interface TaskWorkExit extends TaskExit {
   /** The result or the error of a function, not masked yet. */
   readonly message: string
   /** Whether a stop interrupted the work. */
@@ -16,22 +16,22 @@ export interface HandledExit extends TaskExit {
 export type StopReason = 'unwanted' | 'worker'
 
 /** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
-export const fitsProtocol = (code: number | null): code is number => code !== null && code === (code | 0)
+export const isInt32ExitCode = (code: number | null): code is number => code !== null && code === (code | 0)
 
 /**
  * Returns the end of a task in the form that is stored and reported.
  *
  * @param exit - Its message must be masked already.
  */
-export function taskEndOf(exit: HandledExit, stop: StopReason | null): TaskEnd {
+export function toTaskEnd(exit: TaskWorkExit, stop: StopReason | null): TaskEnd {
   const { code, signal, message, isInterrupted, isAbortOnly = false } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
   // A server exits with 0 on SIGTERM although its work is not done. That code is dropped, because callers would read it
   // as success.
-  const exitCode = code !== 0 && fitsProtocol(code) ? code : null
+  const exitCode = code !== 0 && isInt32ExitCode(code) ? code : null
   const how = signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
-  const why = stop === 'worker' ? `${how} ${WHEN_STOPPED}` : how
+  const why = stop === 'worker' ? `${how} ${WORKER_STOPPED_ERROR_TEXT}` : how
   const isMessageEnough = stop !== 'worker' && signal === null && exitCode === code
   const error = message === '' ? why : isMessageEnough ? message : `${why}: ${message}`
   return { state: stop === 'unwanted' ? 'shutdown' : 'failed', exitCode, error }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { syncFile } from '@leastwise/base/node'
 import { systemFiles } from '@leastwise/identity/node'
 import type { TaskState } from '@leastwise/swarm'
-import { ClusterError, codeOf } from '../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
 
 /** How a task ended on this node, as reported to the manager. */
 export interface TaskEnd {
@@ -18,7 +18,8 @@ export interface TaskEnd {
 /** Records which tasks this node has started, and how they ended. A recorded task is never started again. */
 export interface TaskHistory {
   /**
-   * Returns how the task ended, or {@link UNKNOWN_END} until that is known; `null` if it never started on this node.
+   * Returns how the task ended, or {@link UNKNOWN_TASK_END} until that is known; `null` if it never started on this
+   * node.
    */
   readonly endOf: (taskId: string) => TaskEnd | null
   /** The tasks that were running when the previous worker process died. */
@@ -33,66 +34,71 @@ export interface TaskHistory {
 }
 
 /** The result that is reported for a task whose start was recorded, but not its end. */
-export const UNKNOWN_END: TaskEnd = {
+export const UNKNOWN_TASK_END: TaskEnd = {
   state: 'failed',
   exitCode: null,
   error: 'unknown end: its worker went away while the task ran; it is not run again, start a new one if it has to be',
 }
 
 /** The number of ended tasks to keep. Older ones are dropped. */
-const MAX_ENDED = 100_000
+const MAX_ENDED_TASKS = 100_000
 /**
  * The file is rewritten when it has more lines than this. Each task adds one line when it starts, and one when it ends.
  */
-const MAX_LINES = 3 * MAX_ENDED
-const HEAD = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
-const NEW_FILE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
+const MAX_HISTORY_LINES = 3 * MAX_ENDED_TASKS
+const HISTORY_HEADER_LINE = JSON.stringify({ format: 'leastwise-task-history', version: 1 })
+const NEW_FILE_FLAGS =
+  constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_APPEND | constants.O_NOFOLLOW
 
-const pathIn = (dataDirectory: string): string => join(dataDirectory, 'tasks.jsonl')
+const historyFilePath = (dataDirectory: string): string => join(dataDirectory, 'tasks.jsonl')
 
-const ENDED: ReadonlySet<string> = new Set(['complete', 'failed', 'rejected', 'shutdown'])
+const ENDED_STATES: ReadonlySet<string> = new Set(['complete', 'failed', 'rejected', 'shutdown'])
 
-type Line = readonly [taskId: string, end?: TaskEnd]
+type HistoryLine = readonly [taskId: string, end?: TaskEnd]
 
-const isEnd = (value: unknown): value is TaskEnd => {
+const isTaskEnd = (value: unknown): value is TaskEnd => {
   const { state, exitCode, error, message = '' } = Object(value) as Readonly<Record<string, unknown>>
   const isCode = exitCode === null || Number.isInteger(exitCode)
   return (
-    typeof state === 'string' && ENDED.has(state) && isCode && typeof error === 'string' && typeof message === 'string'
+    typeof state === 'string' &&
+    ENDED_STATES.has(state) &&
+    isCode &&
+    typeof error === 'string' &&
+    typeof message === 'string'
   )
 }
 
-function parseLine(text: string): Line | null {
+function parseLine(text: string): HistoryLine | null {
   try {
     const line: unknown = JSON.parse(text)
     if (!Array.isArray(line)) return null
     const [taskId, end] = line as readonly unknown[]
     if (typeof taskId !== 'string') return null
-    return end === undefined ? [taskId] : isEnd(end) ? [taskId, end] : null
+    return end === undefined ? [taskId] : isTaskEnd(end) ? [taskId, end] : null
   } catch {
     return null
   }
 }
 
-const unreadable = (): ClusterError =>
+const unreadableHistoryError = (): ClusterError =>
   new ClusterError(
     'JOURNAL_UNREADABLE',
     'the task history tasks.jsonl in the data directory of this worker is damaged, or a later version wrote it; use that version, or remove the file: tasks that ended while no manager was connected may then run again',
   )
 
 /** Ignores a truncated end of the file. A crash can leave one, and the tasks in those lines had not started. */
-function parseLines(text: string): readonly Line[] {
+function parseLines(text: string): readonly HistoryLine[] {
   const [head, ...rest] = text.split('\n')
-  if (head !== HEAD) throw unreadable()
+  if (head !== HISTORY_HEADER_LINE) throw unreadableHistoryError()
   const lines = rest.slice(0, -1).map(parseLine)
   const good = lines.findIndex((line) => line === null)
   const kept = good < 0 ? lines : lines.slice(0, good)
-  if (lines.slice(kept.length).some((line) => line !== null)) throw unreadable()
-  return kept as readonly Line[]
+  if (lines.slice(kept.length).some((line) => line !== null)) throw unreadableHistoryError()
+  return kept as readonly HistoryLine[]
 }
 
-export async function forgetTaskHistory(dataDirectory: string): Promise<void> {
-  await rm(pathIn(dataDirectory), { force: true })
+export async function deleteTaskHistory(dataDirectory: string): Promise<void> {
+  await rm(historyFilePath(dataDirectory), { force: true })
 }
 
 /**
@@ -101,36 +107,36 @@ export async function forgetTaskHistory(dataDirectory: string): Promise<void> {
  * @throws ClusterError `JOURNAL_UNREADABLE` when the file is damaged in its middle.
  */
 export async function openTaskHistory(dataDirectory: string): Promise<TaskHistory> {
-  const path = pathIn(dataDirectory)
+  const path = historyFilePath(dataDirectory)
   const ends = new Map<string, TaskEnd>()
   const running = new Set<string>()
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
-    if (codeOf(error) === 'ENOENT') return null
+    if (errorCodeOf(error) === 'ENOENT') return null
     throw error
   })
-  for (const [taskId, end = UNKNOWN_END] of text === null ? [] : parseLines(text)) ends.set(taskId, end)
-  const interrupted = [...ends].flatMap(([taskId, end]) => (end === UNKNOWN_END ? [taskId] : []))
+  for (const [taskId, end = UNKNOWN_TASK_END] of text === null ? [] : parseLines(text)) ends.set(taskId, end)
+  const interrupted = [...ends].flatMap(([taskId, end]) => (end === UNKNOWN_TASK_END ? [taskId] : []))
 
   let file: FileHandle | null = null
   let lines = 0
-  let waiting: Line[] = []
+  let waiting: HistoryLine[] = []
   let last: Promise<void> = Promise.resolve()
   let next: Promise<void> | null = null
 
   /** Writes the whole history from memory to a new file, which replaces the old file when it is durable. */
   const rewrite = async (): Promise<void> => {
     for (const taskId of ends.keys()) {
-      if (ends.size - running.size <= MAX_ENDED) break
+      if (ends.size - running.size <= MAX_ENDED_TASKS) break
       if (!running.has(taskId)) ends.delete(taskId)
     }
     await file?.close()
     file = null
     const fresh = `${path}.new`
     await rm(fresh, { force: true })
-    const written = await open(fresh, NEW_FILE, 0o600)
+    const written = await open(fresh, NEW_FILE_FLAGS, 0o600)
     try {
       const all = [...ends].map(([taskId, end]) => JSON.stringify(running.has(taskId) ? [taskId] : [taskId, end]))
-      await written.writeFile(`${[HEAD, ...all].join('\n')}\n`)
+      await written.writeFile(`${[HISTORY_HEADER_LINE, ...all].join('\n')}\n`)
       await syncFile(written)
       await rename(fresh, path)
       await systemFiles.syncDirectory(dirname(path))
@@ -147,7 +153,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     const batch = waiting
     waiting = []
     // After a failed append the content on the disk is unknown, so the file is rewritten.
-    if (file === null || lines > MAX_LINES) {
+    if (file === null || lines > MAX_HISTORY_LINES) {
       await rewrite()
       return
     }
@@ -162,7 +168,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     }
   }
   /** Lines that arrive while the disk is busy are written together in the next batch. */
-  const write = async (line: Line): Promise<void> => {
+  const write = async (line: HistoryLine): Promise<void> => {
     waiting.push(line)
     next ??= last = last.catch(() => undefined).then(flush)
     await next
@@ -173,7 +179,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
     interrupted,
     endOf: (taskId) => ends.get(taskId) ?? null,
     begin: async (taskId) => {
-      ends.set(taskId, UNKNOWN_END)
+      ends.set(taskId, UNKNOWN_TASK_END)
       running.add(taskId)
       try {
         await write([taskId])
@@ -191,7 +197,7 @@ export async function openTaskHistory(dataDirectory: string): Promise<TaskHistor
           ends.delete(taskId)
           running.delete(taskId)
           await rewrite().catch((error: unknown) => {
-            ends.set(taskId, UNKNOWN_END)
+            ends.set(taskId, UNKNOWN_TASK_END)
             throw error
           })
         }))

@@ -1,14 +1,14 @@
 import type { TaskState } from '@leastwise/swarm'
-import { WORKER_STOPS } from '../../contract/task-message.ts'
+import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { toPublicError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import type { LaunchOptions } from './launch-task.ts'
-import type { StatusBoard } from './status-board.ts'
-import { fitsProtocol, type StopReason } from './task-end.ts'
+import type { TaskStatusStore } from './status-board.ts'
+import { isInt32ExitCode, type StopReason } from './task-end.ts'
 import type { TaskEnd, TaskHistory } from './task-history.ts'
 
 /** Reports the state of a task to the manager. */
-export type PostStatus = (
+export type PostTaskStatus = (
   taskId: string,
   state: TaskState,
   facts?: Partial<TaskEnd> & { readonly pid?: number },
@@ -16,17 +16,17 @@ export type PostStatus = (
 
 interface ReportOptions extends Pick<LaunchOptions, 'announce' | 'clock' | 'dataDirectory'> {
   readonly history: TaskHistory
-  readonly board: StatusBoard
+  readonly board: TaskStatusStore
   /** Whether the worker is stopping all its tasks. */
   readonly isStopping: () => boolean
 }
 
 /** Reports the states of tasks, and stores their ends in the history. */
 export function createTaskReports({ history, board, isStopping, dataDirectory, announce, clock }: ReportOptions) {
-  const post: PostStatus = (taskId, state, facts = {}) => {
+  const post: PostTaskStatus = (taskId, state, facts = {}) => {
     const { exitCode = null, error = '', pid = 0, message = state } = facts
     // The history of an earlier release may hold an exit code that does not fit into 32 bits.
-    const code = fitsProtocol(exitCode) ? exitCode : null
+    const code = isInt32ExitCode(exitCode) ? exitCode : null
     board.post({ taskId, state, at: clock.now(), message, error, exitCode: code, pid })
   }
 
@@ -43,7 +43,7 @@ export function createTaskReports({ history, board, isStopping, dataDirectory, a
     })
   }
   const report = (taskId: string, end: TaskEnd): void => {
-    post(taskId, end.state, isStopping() && end.error !== '' ? { ...end, message: WORKER_STOPS } : end)
+    post(taskId, end.state, isStopping() && end.error !== '' ? { ...end, message: WORKER_STOPPING_MESSAGE } : end)
   }
 
   /** Stores and reports the end of a task that did not start. */

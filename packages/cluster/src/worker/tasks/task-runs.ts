@@ -2,25 +2,25 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Hold } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
 import { MAX_STOP_GRACE_MS, stopGracefully } from '../../contract/stop-grace.ts'
-import { WORKER_STOPS } from '../../contract/task-message.ts'
+import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
-import { deadlineOf } from '../../system/deadline.ts'
+import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import type { OutputStore } from '../output/output-store.ts'
 import type { HeldTask } from '../secrets/held-set.ts'
 import { createFileRemover } from '../secrets/remove-files.ts'
-import { createFileWatch } from '../secrets/restore-files.ts'
-import { checkSecretReach } from '../secrets/secret-reach.ts'
+import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
+import { checkSecretRestrictions } from '../secrets/secret-reach.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import type { Admission } from '../trust/admission.ts'
 import type { AssignmentCheck } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
-import type { StatusBoard } from './status-board.ts'
-import { type StopReason, taskEndOf } from './task-end.ts'
+import type { TaskStatusStore } from './status-board.ts'
+import { type StopReason, toTaskEnd } from './task-end.ts'
 import type { TaskHistory } from './task-history.ts'
-import { createTaskReports, type PostStatus } from './task-reports.ts'
+import { createTaskReports, type PostTaskStatus } from './task-reports.ts'
 
-export interface RunOptions extends Omit<LaunchOptions, 'reporter'> {
+export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
   /** Called before a task starts or gets its secrets. By default every task may run. */
   readonly admission?: Admission
@@ -31,7 +31,7 @@ export interface RunOptions extends Omit<LaunchOptions, 'reporter'> {
 /** The parts that this module shares with the executor. */
 interface WorkerParts {
   readonly hold: Hold<HeldTask>
-  readonly board: StatusBoard
+  readonly board: TaskStatusStore
   readonly check: AssignmentCheck
   readonly outputs: OutputStore
   readonly reporter: SecretReporter
@@ -47,7 +47,7 @@ export interface Waiting {
 export interface TaskRuns {
   /** Resolves when the files from the worker's previous run are wiped. */
   readonly ready: Promise<void>
-  readonly post: PostStatus
+  readonly post: PostTaskStatus
   /** Settles when the task is running, or when it is certain that the task will not run. */
   readonly start: (turn: Waiting) => Promise<void>
   /** Whether the task was started, and its end is not reported yet. */
@@ -65,7 +65,7 @@ export interface TaskRuns {
 }
 
 /** The state of a task after `start`. */
-interface Started {
+interface StartedTask {
   readonly id: string
   readonly graceMs: number
   /**
@@ -82,13 +82,13 @@ interface Started {
 }
 
 /** How long a stopping worker waits for the tasks that it has killed. */
-const LONGEST_END_MS = 10_000
+const KILL_WAIT_TIMEOUT_MS = 10_000
 
 export const stoppingError = (): Error => new Error('this node is stopping its tasks')
 
 /** Returns the function that admits a task, records its start in the history, and launches it. */
 function createLauncher(
-  options: RunOptions,
+  options: TaskRunOptions,
   { hold, check, outputs, reporter }: WorkerParts,
   {
     files,
@@ -96,8 +96,8 @@ function createLauncher(
     post,
   }: {
     readonly files: ReturnType<typeof createFileRemover>
-    readonly fileWatch: ReturnType<typeof createFileWatch>
-    readonly post: PostStatus
+    readonly fileWatch: ReturnType<typeof createDeletedFileWatcher>
+    readonly post: PostTaskStatus
   },
 ) {
   const { history } = options
@@ -106,7 +106,7 @@ function createLauncher(
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
     await files.remove(id)
     await options.admission?.(task)
-    checkSecretReach(task, options.zone)
+    checkSecretRestrictions(task, options.zone)
     return await launchTask(
       task,
       { ...options, reporter },
@@ -140,12 +140,12 @@ function createLauncher(
   }
 }
 
-export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRuns {
+export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): TaskRuns {
   const { hold, board, reporter } = parts
   const { mount, history, announce, clock } = options
   const files = createFileRemover(mount, announce, clock)
-  const fileWatch = createFileWatch(mount, announce, clock)
-  const started = new Map<string, Started>()
+  const fileWatch = createDeletedFileWatcher(mount, announce, clock)
+  const started = new Map<string, StartedTask>()
   const killing = new AbortController()
   const ready = files.removeAll()
   let isStopping = false
@@ -171,26 +171,26 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
 
   const launch = createLauncher(options, parts, { files, fileWatch, post })
 
-  const terminate = ({ graceMs }: Started, { running, exited }: LaunchedTask): void => {
+  const terminate = ({ graceMs }: StartedTask, { running, exited }: LaunchedTask): void => {
     stopGracefully({ ...running, exited }, killing.signal.aborted ? 0 : graceMs, clock)
   }
 
-  const stop = (run: Started, reason: StopReason): void => {
+  const stop = (run: StartedTask, reason: StopReason): void => {
     if (run.stopReason !== null) return
     run.stopReason = reason
     if (run.launched === null) run.cancelled.abort(stoppingError())
     else terminate(run, run.launched)
   }
 
-  const follow = async (run: Started, launched: LaunchedTask): Promise<void> => {
+  const follow = async (run: StartedTask, launched: LaunchedTask): Promise<void> => {
     const { running, exited, printer, renew } = launched
     run.launched = launched
-    post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPS } : {}) })
+    post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPPING_MESSAGE } : {}) })
     if (run.hasNewSecrets) renew()
     if (run.stopReason !== null) terminate(run, launched)
     const exit = await exited
     run.launched = null
-    const end = taskEndOf({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
+    const end = toTaskEnd({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
     await Promise.all([store(run.id, end), wipeTask(run.id).then(printer.end)])
     report(run.id, end)
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
@@ -200,7 +200,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
     const { id, container } = turn.task
     const cancelled = new AbortController()
     const launching = launch(turn, cancelled.signal)
-    const run: Started = {
+    const run: StartedTask = {
       id,
       graceMs: container.stopGraceMs,
       cancelled,
@@ -234,7 +234,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
       // This report tells the manager to assign no more tasks to this node. Callers that wait for this task then also
       // wait for its grace period.
       if (isFirst && run.launched !== null)
-        post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPS })
+        post(run.id, 'running', { pid: run.launched.running.pid, message: WORKER_STOPPING_MESSAGE })
       stop(run, 'worker')
     }
     await Promise.all([ready, ...[...started.values()].map(({ ended }) => ended)])
@@ -261,7 +261,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
     stopAll: async () => {
       const longestMs = [...started.values()].reduce((most, { graceMs }) => Math.max(most, graceMs), 0)
       // A process that survives SIGKILL must not block the worker's stop.
-      using limit = deadlineOf(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + LONGEST_END_MS, clock)
+      using limit = createDeadline(killing.signal, Math.min(longestMs, MAX_STOP_GRACE_MS) + KILL_WAIT_TIMEOUT_MS, clock)
       // The timers of an injected clock may not keep the process alive.
       const alive = setInterval(() => undefined, MAX_STOP_GRACE_MS)
       await Promise.race([stopAll(), sleepUntilWoken(new Set(), limit.signal)]).finally(() => {
@@ -278,7 +278,7 @@ export function createTaskRuns(options: RunOptions, parts: WorkerParts): TaskRun
       await fileWatch.close()
       await files.removeAll()
       hold.clear()
-      await Promise.race([ended, pause(LONGEST_END_MS, undefined, { ref: false })])
+      await Promise.race([ended, pause(KILL_WAIT_TIMEOUT_MS, undefined, { ref: false })])
       return { held: hold.size(), files: await files.leave() }
     },
   }

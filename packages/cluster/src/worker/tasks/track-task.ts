@@ -5,15 +5,15 @@ import type { AnnounceNode } from '../../contract/events.ts'
 import { stopGracefully } from '../../contract/stop-grace.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { createSecretUpdater } from '../secrets/secret-updates.ts'
-import { createUptake, type Uptake } from '../secrets/secret-uptake.ts'
-import type { TaskSecrets, Versions } from '../secrets/task-secrets.ts'
+import { createSecretUseTracker, type SecretUseTracker } from '../secrets/secret-uptake.ts'
+import type { TaskSecrets, VersionsBySecretId } from '../secrets/task-secrets.ts'
 
 /** Keeps the secrets of a running task up to date, and reports to the manager which versions the task uses. */
-export interface TrackedTask extends Pick<Uptake, 'read' | 'watch'> {
+export interface TrackedTask extends Pick<SecretUseTracker, 'read' | 'watch'> {
   /** Records that a program of the task was started with files of these versions, or newer ones. */
   readonly started: (
     program: Pick<RunningTask, 'exited' | 'reload' | 'signal'>,
-    facts: { readonly level: IsolationLevel; readonly versions: Versions },
+    facts: { readonly level: IsolationLevel; readonly versions: VersionsBySecretId },
   ) => void
   /** Call it when the task's secrets may have changed. */
   readonly renew: () => void
@@ -46,10 +46,10 @@ export function trackTask(options: TrackOptions): TrackedTask {
   const mounted = new Set<Pick<RunningTask, 'exited' | 'signal'>>()
   reporter.held(taskId, secrets.versions())
   reporter.taken(taskId, secrets.versions())
-  const taken = (versions: Versions): void => {
+  const taken = (versions: VersionsBySecretId): void => {
     if (!over.signal.aborted) reporter.taken(taskId, versions)
   }
-  const uptake = createUptake({ secrets, signal, taken })
+  const uptake = createSecretUseTracker({ secrets, signal, taken })
   const { renew, tell } = createSecretUpdater({ ...options, uptake, over: over.signal })
   return {
     read: uptake.read,

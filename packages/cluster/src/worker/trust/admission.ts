@@ -13,7 +13,7 @@ import { hashFiles } from './file-digests.ts'
  */
 export type Admission = (task: Task) => Promise<void>
 
-const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
+const DENIAL_REASON_TEXTS: Readonly<Partial<Record<Denial['code'], string>>> = {
   NOT_VERIFIED: 'this node has no signed metadata that it could verify',
   NOT_SIGNED: 'the operators have not signed this command with these arguments',
   NO_RULE: 'the policy has no rule for it',
@@ -28,7 +28,7 @@ const REASONS: Readonly<Partial<Record<Denial['code'], string>>> = {
 }
 
 const formatDenial = ({ code, subject }: Denial): string =>
-  `${code}: ${REASONS[code] ?? 'the signed metadata is not valid now'}${subject === null ? '' : ` (${subject})`}`
+  `${code}: ${DENIAL_REASON_TEXTS[code] ?? 'the signed metadata is not valid now'}${subject === null ? '' : ` (${subject})`}`
 
 /** Formats an environment variable with its secret placeholders, as the user wrote it. */
 const formatVariable = ([name, value]: readonly [string, Template]): string =>
@@ -38,7 +38,7 @@ const formatVariable = ([name, value]: readonly [string, Template]): string =>
  * Returns the rights that a task requests in addition to its command. A right that is missing here is not checked
  * against the signed policy.
  */
-const wantsOf = ({ container: { env, labels, secrets } }: Task) => ({
+const requestedRightsOf = ({ container: { env, labels, secrets } }: Task) => ({
   environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(formatVariable)],
   // The program finds a secret by the name of its file.
   secrets: [
@@ -60,7 +60,7 @@ export const createAdmission =
       )
     await policy.refresh()
     const { command, args } = task.container
-    const asked = { image: null, command: [...command, ...args], wants: wantsOf(task) }
+    const asked = { image: null, command: [...command, ...args], wants: requestedRightsOf(task) }
     const ask = (files: Readonly<Record<string, string>>): Verdict =>
       admit(policy.repository(), { ...asked, files }, { zone: policy.zone ?? null }, policy.now())
     const first = ask({})

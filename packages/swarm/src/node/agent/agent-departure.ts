@@ -2,8 +2,8 @@ import { randomFraction } from '../../agent/backoff.ts'
 import type { ManagerPool } from '../../agent/manager-pool.ts'
 import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
-import { type AgentIdentity, isEviction } from './agent-identity.ts'
-import { call } from './manager-link.ts'
+import { type AgentIdentity, isEvictionError } from './agent-identity.ts'
+import { runUnaryCall } from './manager-link.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 /** The number of attempts to leave. An answer may be lost with its connection, and one manager may be down. */
@@ -34,9 +34,9 @@ export function offerDeparture({ onDeparture, random }: RunAgentOptions, parts: 
     const { departure } = link
     if (departure === undefined) throw unsupportedError()
     try {
-      await call<unknown>(signal, async (within) => await departure[method]({}, within))
+      await runUnaryCall<unknown>(signal, async (within) => await departure[method]({}, within))
     } catch (error) {
-      if (!isEviction(error)) throw isUnimplemented(error) ? unsupportedError(error) : error
+      if (!isEvictionError(error)) throw isUnimplemented(error) ? unsupportedError(error) : error
     }
   }
   onDeparture?.({

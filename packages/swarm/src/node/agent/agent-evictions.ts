@@ -1,11 +1,11 @@
 import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity'
-import { onAbort } from '../../abortable.ts'
+import { listenForAbort } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
-import { firstOf } from '../../agent/first-of.ts'
+import { raceJobs } from '../../agent/first-of.ts'
 import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
 import { eventCodeOf } from '../../wire/status.ts'
-import { streamOf } from './manager-link.ts'
+import { runStreamingCall } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link followEvictions}. */
@@ -23,7 +23,7 @@ async function readEvictionStream({
   signal,
 }: FollowEvictionsOptions): Promise<void> {
   const known = BigInt(evictions.view.sequence)
-  const messages = streamOf(signal, (options) => calls().evictions.follow({ known }, options))
+  const messages = runStreamingCall(signal, (options) => calls().evictions.follow({ known }, options))
   const intake = evictions.intake()
   for await (const { list } of messages) {
     const { roots } = parseTrustBundle(trustBundle())
@@ -51,12 +51,12 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
       signal.throwIfAborted()
       if (isUnimplemented(error)) {
         emit({ type: 'evictions-unavailable', address })
-        using abortion = onAbort(signal)
+        using abortion = listenForAbort(signal)
         await abortion.aborted
       }
       const code = eventCodeOf(error)
       if (code === 'NODE_EVICTED') throw error
-      backoffMs = nextSessionBackoff(clock.now() - startedAt >= LONG_STREAM_MS ? 0 : backoffMs)
+      backoffMs = nextSessionBackoff(clock.now() - startedAt >= STABLE_STREAM_MS ? 0 : backoffMs)
       const retryInMs = backoffMs * randomFraction(random)
       emit({ type: 'evictions-refused', code, retryInMs })
       await clock.sleep(retryInMs, { signal })
@@ -65,7 +65,7 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
 }
 
 /** After a stream that lasted this long, the backoff is reset. In milliseconds. */
-const LONG_STREAM_MS = 60_000
+const STABLE_STREAM_MS = 60_000
 
 /** The longest sleep, in milliseconds. It ensures that a suspended machine or a corrected clock is noticed. */
 const LONGEST_SLEEP_MS = 60_000
@@ -74,7 +74,7 @@ const LONGEST_SLEEP_MS = 60_000
  * Emits `evictions-stale` when the node's eviction list expires without a newer one, and has all peers checked again.
  * It works with or without a session.
  */
-export async function watchStaleness({
+export async function watchEvictionListExpiry({
   evictions,
   clock,
   emit,
@@ -93,7 +93,7 @@ export async function watchStaleness({
         emit({ type: 'evictions-stale', since: validUntil })
         evictions.recheck()
       }
-      await firstOf(signal, [
+      await raceJobs(signal, [
         async (waiting) => {
           await clock.sleep(left < 0 ? LONGEST_SLEEP_MS : Math.min(left + 1, LONGEST_SLEEP_MS), { signal: waiting })
         },

@@ -1,22 +1,22 @@
 import { createSerialQueue, equalBytes } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, renewals, type Trigger } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
-import { linkSignals, within } from '../../abortable.ts'
+import { awaitUnlessAborted, linkSignals } from '../../abortable.ts'
 import { acceptTrustBundle } from '../../agent/acceptance.ts'
 import { randomFraction } from '../../agent/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../agent/events.ts'
-import { firstOf } from '../../agent/first-of.ts'
-import { KNOWN_MANAGER_MS } from '../../agent/session-timeout.ts'
-import { isSameReport, tlsReportOf } from '../../agent/tls-report.ts'
-import { codeOf, eventCodeOf } from '../../wire/status.ts'
-import { fetchBridges, isUntrustedManager, ownBridges } from '../server/bridges.ts'
-import { certify } from './certificate-request.ts'
+import { raceJobs } from '../../agent/first-of.ts'
+import { KNOWN_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
+import { buildTlsReport, isSameReport } from '../../agent/tls-report.ts'
+import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
+import { fetchCrossSignedRoots, findOwnCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
+import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, openManagerLink } from './manager-link.ts'
 import { createNextKey } from './next-key.ts'
 import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
-export const isEviction = (error: unknown): boolean => codeOf(error) === 'NODE_EVICTED'
+export const isEvictionError = (error: unknown): boolean => errorCodeOf(error) === 'NODE_EVICTED'
 
 /** The credentials of a running node, and the connections to managers that use these credentials. */
 export interface AgentIdentity {
@@ -39,7 +39,7 @@ export interface AgentIdentity {
 }
 
 /** Holds a node's credentials. Each change is validated and saved before it is used. */
-export function holdIdentity(options: RunAgentOptions): AgentIdentity {
+export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const { clock, description, evictions = null, openLink = openManagerLink } = options
   const trustChanged = createTrigger()
   let credentials: NodeCredentials = options.credentials
@@ -48,7 +48,7 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
   // signed them.
   let learned: { readonly trustBundle: Uint8Array; readonly bridges: readonly string[] } | null = null
   const bridgesOf = (held: NodeCredentials): readonly string[] => [
-    ...ownBridges(held, clock.now()),
+    ...findOwnCrossSignedRoots(held, clock.now()),
     ...(learned !== null && equalBytes(learned.trustBundle, held.trustBundle) ? learned.bridges : []),
   ]
   const evictionOptions = evictions === null ? {} : { evictions }
@@ -57,7 +57,7 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
   const learnBridges = async (error: unknown, at: string, signal: AbortSignal): Promise<void> => {
     if (!isUntrustedManager(error)) return
     const { trustBundle, clusterId } = credentials
-    const bridges = await fetchBridges({ address: at, trustBundle, clusterId, clock, signal })
+    const bridges = await fetchCrossSignedRoots({ address: at, trustBundle, clusterId, clock, signal })
     if (bridges.length > 0) learned = { trustBundle, bridges }
   }
 
@@ -71,7 +71,8 @@ export function holdIdentity(options: RunAgentOptions): AgentIdentity {
       credentials = next
       // A manager learns a node's issuer and trust bundle only from a registration. Docker's root rotation waits for
       // it.
-      if (description.tls === null && !isSameReport(tlsReportOf(before), tlsReportOf(next))) trustChanged.request()
+      if (description.tls === null && !isSameReport(buildTlsReport(before), buildTlsReport(next)))
+        trustChanged.request()
       return next
     })
 
@@ -157,10 +158,13 @@ export function createRenewal(
     // The handshake gets its own timeout. The timeout of a call is too short for both a handshake and the answer of a
     // busy manager.
     using handshakeWait = linkSignals(signal)
-    await within(Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_MS, handshakeWait)]), signal).finally(() => {
+    await awaitUnlessAborted(
+      Promise.race([link.open?.(), clock.sleep(KNOWN_MANAGER_TIMEOUT_MS, handshakeWait)]),
+      signal,
+    ).finally(() => {
       handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
     })
-    return await certify(link, {
+    return await obtainCredentials(link, {
       reopen: () => linkTo(address(), current()),
       key,
       ...(again ? { fetchInstead } : {}),
@@ -206,7 +210,7 @@ export function createRenewal(
       emit({ type: 'renewed', credentials: next, reason })
       return next
     } catch (error) {
-      if (isEviction(error)) {
+      if (isEvictionError(error)) {
         onEvicted(error)
         throw error
       }
@@ -229,7 +233,7 @@ export function createRenewal(
       return
     }
     const pauseMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
-    await firstOf(signal, [
+    await raceJobs(signal, [
       async (waiting) => {
         await rotation.wake({ signal: waiting })
       },
@@ -249,7 +253,7 @@ export function createRenewal(
       issuerClock,
       onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
         if (nextRenewalAt === null) return
-        isUnreachable = codeOf(lastError) === 'MANAGER_UNREACHABLE'
+        isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
         if (measured !== null && measured !== clockSkew) {
           clockSkew = measured
           emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })

@@ -1,5 +1,5 @@
 import { Code, ConnectError } from '@connectrpc/connect'
-import { within } from '../../abortable.ts'
+import { awaitUnlessAborted } from '../../abortable.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { randomUpTo } from '../../agent/spread.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
@@ -29,10 +29,10 @@ export interface SessionLinksOptions {
  * A session moves to a new connection one to two times this long before the manager's certificate expires, in
  * milliseconds.
  */
-const NOTICE_MS = 300_000
+const MOVE_BEFORE_EXPIRY_MS = 300_000
 
 /** Whether a manager has refused the caller's certificate. A manager returns these codes before it does any work. */
-const isRefusedCaller = (error: unknown): boolean =>
+const isCallerRefusedError = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
 /**
@@ -46,7 +46,9 @@ function withRetryOnNewerLink(link: ManagerLink, newer: () => Promise<ManagerLin
     error: unknown,
     signal: AbortSignal | undefined,
   ): Promise<ManagerLink['dispatcher']> => {
-    const next = isRefusedCaller(error) ? await within(newer(), signal ?? new AbortController().signal) : null
+    const next = isCallerRefusedError(error)
+      ? await awaitUnlessAborted(newer(), signal ?? new AbortController().signal)
+      : null
     if (next === null) throw error
     return next.dispatcher
   }
@@ -141,9 +143,9 @@ export function openSessionLinks(options: SessionLinksOptions): SessionLinks {
   const checkExpiry = (): void => {
     const notAfter = streams.managerNotAfter?.() ?? Infinity
     const leftMs = notAfter - clock.now()
-    if (leftMs > 2 * NOTICE_MS) return
+    if (leftMs > 2 * MOVE_BEFORE_EXPIRY_MS) return
     // A recent connection is kept for half of its lifetime, because the manager may present the same certificate again.
-    noticeMs ??= Math.min(NOTICE_MS + randomUpTo(NOTICE_MS, random), (notAfter - beganAt) / 2)
+    noticeMs ??= Math.min(MOVE_BEFORE_EXPIRY_MS + randomUpTo(MOVE_BEFORE_EXPIRY_MS, random), (notAfter - beganAt) / 2)
     if (leftMs <= noticeMs && noticeMs > CALL_TIMEOUT_MS) onExpiring()
   }
   return {

@@ -1,15 +1,15 @@
 import { equalBytes } from '@leastwise/base'
 import type { NodeCredentials } from '../../agent/events.ts'
-import { firstOf } from '../../agent/first-of.ts'
+import { raceJobs } from '../../agent/first-of.ts'
 import type { ManagerPool } from '../../agent/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
 import type { SessionNotice } from '../../wire/session-message.ts'
-import { codeOf, eventCodeOf } from '../../wire/status.ts'
+import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { createRetryingSaver } from './retrying-saver.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
-/** Options of {@link createNotices}. */
-export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
+/** Options of {@link createNoticeHandler}. */
+export interface NoticeHandlerOptions extends Pick<AgentSessionOptions, 'clock' | 'emit' | 'random' | 'trustBundle'> {
   readonly pool: ManagerPool
   /** Validates a trust bundle and saves it. The bundle is used only after that. */
   readonly trust: (pem: Uint8Array) => Promise<NodeCredentials>
@@ -18,13 +18,13 @@ export interface NoticesOptions extends Pick<AgentSessionOptions, 'clock' | 'emi
 }
 
 /** Handles the messages that a manager sends in a session. */
-export interface Notices {
+export interface NoticeHandler {
   readonly take: (notice: SessionNotice) => Promise<void>
   /** Retries failed saves until the signal aborts. */
   readonly retrySaves: (signal: AbortSignal) => Promise<void>
 }
 
-export function createNotices(options: NoticesOptions): Notices {
+export function createNoticeHandler(options: NoticeHandlerOptions): NoticeHandler {
   const { pool, trustBundle, trust, saveManagers, askForRenewal, emit, clock, random } = options
   const failed =
     (what: 'managers' | 'trust-bundle') =>
@@ -36,7 +36,7 @@ export function createNotices(options: NoticesOptions): Notices {
       try {
         emit({ type: 'trust-bundle', credentials: await trust(pem) })
       } catch (error) {
-        if (codeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error
+        if (errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error
         emit({ type: 'trust-bundle-refused', code: 'TRUST_BUNDLE_UNRELATED' })
       }
     },
@@ -64,7 +64,7 @@ export function createNotices(options: NoticesOptions): Notices {
       if (notice.certificate === 'rotate') askForRenewal()
     },
     retrySaves: async (signal) => {
-      await firstOf(signal, [trustBundles.retryFailed, managerLists.retryFailed])
+      await raceJobs(signal, [trustBundles.retryFailed, managerLists.retryFailed])
     },
   }
 }

@@ -1,11 +1,11 @@
 import { create } from '@bufbuild/protobuf'
-import { type LinkedSignal, linkSignals, onAbort, until } from '../../abortable.ts'
+import { iterateUntilAborted, type LinkedSignal, linkSignals, listenForAbort } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { type PublishLogsMessage, PublishLogsMessageSchema } from '../../gen/docker/swarmkit/v1/log_broker_pb.ts'
 import type { LogSubscription, TaskOutput } from '../../task-output.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
 import { decodeSubscription, encodeOutput } from '../../wire/task-output.ts'
-import { streamOf } from './manager-link.ts'
+import { runStreamingCall } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link publishOutput}. */
@@ -42,12 +42,12 @@ async function* readSubscribedOutput(
   for (const taskId of taskIds) {
     const outputs = worker.taskOutput?.(taskId, { since, follow, signal }) ?? null
     if (outputs === null) yield part([unknownTaskOutput(taskId)])
-    else for await (const batch of until(outputs, signal)) yield part(batch)
+    else for await (const batch of iterateUntilAborted(outputs, signal)) yield part(batch)
   }
   yield part([], true)
 }
 
-async function listen(options: PublishOutputOptions): Promise<void> {
+async function answerSubscriptions(options: PublishOutputOptions): Promise<void> {
   const { streams, signal } = options
   const open = new Map<string, LinkedSignal>()
   const publish = async (subscription: LogSubscription): Promise<void> => {
@@ -63,7 +63,7 @@ async function listen(options: PublishOutputOptions): Promise<void> {
     }
   }
   try {
-    for await (const message of streamOf(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
+    for await (const message of runStreamingCall(signal, (call) => streams.logBroker.listenSubscriptions({}, call))) {
       const subscription = decodeSubscription(message)
       if (subscription.close) open.get(subscription.id)?.abort(subscriptionEndedError())
       // After a failure the manager informs the reader, which asks again.
@@ -82,11 +82,11 @@ export async function publishOutput(options: PublishOutputOptions): Promise<void
   const { clock, random, signal } = options
   for (let backoffMs = 0; ; ) {
     try {
-      await listen(options)
+      await answerSubscriptions(options)
     } catch (error) {
       signal.throwIfAborted()
       if (isUnimplemented(error)) {
-        using abortion = onAbort(signal)
+        using abortion = listenForAbort(signal)
         await abortion.aborted
       }
     }

@@ -1,10 +1,10 @@
-import { linkSignals, onAbort } from '../../abortable.ts'
+import { linkSignals, listenForAbort } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import type { AskForSecrets } from '../../secret-report.ts'
 import { isRefusedReport, isUnimplemented } from '../../wire/answer.ts'
 import { encodeSecretReport } from '../../wire/secret-report.ts'
 import { eventCodeOf } from '../../wire/status.ts'
-import { call } from './manager-link.ts'
+import { runUnaryCall } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link sendSecretReports}. */
@@ -20,13 +20,13 @@ export type SendSecretReportsOptions = Pick<
  */
 export async function sendSecretReports(options: SendSecretReportsOptions): Promise<void> {
   const { calls, clock, random, emit, signal } = options
-  options.worker.onSession?.(createSecretAsker(options))
+  options.worker.onSession?.(createSecretRequester(options))
   const queue = options.worker.secretReports
   for (let backoffMs = 0; queue !== undefined; ) {
     const batch = await queue.take({ signal })
     try {
       const reports = batch.map(encodeSecretReport)
-      await call(signal, async (within) => await calls().secretReports.report({ reports }, within))
+      await runUnaryCall(signal, async (within) => await calls().secretReports.report({ reports }, within))
       backoffMs = 0
     } catch (error) {
       const code = eventCodeOf(error)
@@ -43,18 +43,19 @@ export async function sendSecretReports(options: SendSecretReportsOptions): Prom
       await clock.sleep(backoffMs * randomFraction(random), { signal })
     }
   }
-  using abortion = onAbort(signal)
+  using abortion = listenForAbort(signal)
   await abortion.aborted
 }
 
 /** Returns the function by which a worker asks for secrets in this session, until the signal fires. */
-const createSecretAsker =
+const createSecretRequester =
   ({ calls, sessionId, signal }: SendSecretReportsOptions): AskForSecrets =>
   async ({ readerId, names }, options) => {
     using both = linkSignals(signal, options.signal)
     const request = { sessionId, readerId, names: [...names] }
     try {
-      return (await call(both.signal, async (within) => await calls().secretReports.ask(request, within))).refusals
+      return (await runUnaryCall(both.signal, async (within) => await calls().secretReports.ask(request, within)))
+        .refusals
     } catch (error) {
       if (isUnimplemented(error)) return null
       throw error

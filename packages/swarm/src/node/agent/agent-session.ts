@@ -1,24 +1,24 @@
-import { linkSignals, onAbort, until } from '../../abortable.ts'
+import { iterateUntilAborted, linkSignals, listenForAbort } from '../../abortable.ts'
 import { nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
 import { createClockReadings } from '../../agent/clock-readings.ts'
-import { firstOf } from '../../agent/first-of.ts'
+import { raceJobs } from '../../agent/first-of.ts'
 import { createHeartbeatPauses } from '../../agent/spread.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Clock } from '../../ports.ts'
 import type { TaskStatusUpdate, UnreadableItem } from '../../task.ts'
 import { isRefusedReport } from '../../wire/answer.ts'
-import { joinParts, NO_FAILURE, PARTS_HEADER } from '../../wire/assignment-parts.ts'
+import { ASSIGNMENT_PARTS_HEADER, createPartJoiner, NO_FAILURE } from '../../wire/assignment-parts.ts'
 import { decodeAssignmentSet } from '../../wire/assignments.ts'
 import { encodeDescription } from '../../wire/description.ts'
 import { isId } from '../../wire/fields.ts'
-import { durationMs } from '../../wire/instant.ts'
+import { wireDurationToMs } from '../../wire/instant.ts'
 import { decodeSessionMessage } from '../../wire/session-message.ts'
-import { codeOf, eventCodeOf } from '../../wire/status.ts'
-import { encodeTaskStatus, statusBatches } from '../../wire/task-status.ts'
+import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
+import { encodeTaskStatus, splitStatusesIntoBatches } from '../../wire/task-status.ts'
 import { followEvictions } from './agent-evictions.ts'
 import { publishOutput } from './agent-output.ts'
 import { sendSecretReports } from './agent-secret-reports.ts'
-import { CALL_TIMEOUT_MS, call, streamOf } from './manager-link.ts'
+import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from './manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Shortest pause between heartbeats, whatever the manager asks for, in milliseconds. */
@@ -32,7 +32,7 @@ type RunningSession = AgentSessionOptions & { readonly sessionId: string }
 /**
  * A timer that is this many milliseconds late shows that the process was stalled and could not serve its connections.
  */
-const STALL_MS = 1000
+const STALL_THRESHOLD_MS = 1000
 
 /**
  * Returns a function that checks whether much more than `expectedMs` has passed since this call. In that case the
@@ -40,7 +40,7 @@ const STALL_MS = 1000
  */
 function createStallCheck(clock: Clock, expectedMs: number): () => boolean {
   const startedAt = clock.now()
-  return () => clock.now() - startedAt > expectedMs + STALL_MS
+  return () => clock.now() - startedAt > expectedMs + STALL_THRESHOLD_MS
 }
 
 async function sendHeartbeats({
@@ -56,16 +56,17 @@ async function sendHeartbeats({
   for (let pauseMs = 0; ; ) {
     const request = readings?.begin(pauseMs) === true ? { sessionId, wantsTime: true } : { sessionId }
     const wasStalled = createStallCheck(clock, CALL_TIMEOUT_MS)
-    const answer = await call(signal, async (options) => await calls().dispatcher.heartbeat(request, options)).catch(
-      (error: unknown) => {
-        if (!wasStalled()) throw error
-        return null
-      },
-    )
+    const answer = await runUnaryCall(
+      signal,
+      async (options) => await calls().dispatcher.heartbeat(request, options),
+    ).catch((error: unknown) => {
+      if (!wasStalled()) throw error
+      return null
+    })
     // Try again: the manager keeps a session for several heartbeat periods.
     if (answer === null) continue
     readings?.end(answer.timeMs)
-    const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, durationMs(answer.period, 'manager')))
+    const ms = Math.min(MAX_HEARTBEAT_MS, Math.max(MIN_HEARTBEAT_MS, wireDurationToMs(answer.period, 'manager')))
     pauseMs = pauseAfter(ms)
     await clock.sleep(pauseMs, { signal })
   }
@@ -73,10 +74,13 @@ async function sendHeartbeats({
 
 async function sendStatuses(running: RunningSession, statuses: readonly TaskStatusUpdate[]): Promise<void> {
   const { calls, sessionId, emit, signal } = running
-  for (const batch of statusBatches(statuses))
+  for (const batch of splitStatusesIntoBatches(statuses))
     try {
       const updates = batch.map(encodeTaskStatus)
-      await call(signal, async (options) => await calls().dispatcher.updateTaskStatus({ sessionId, updates }, options))
+      await runUnaryCall(
+        signal,
+        async (options) => await calls().dispatcher.updateTaskStatus({ sessionId, updates }, options),
+      )
     } catch (error) {
       if (!isRefusedReport(error)) throw error
       // Do not retry a refused status. It would be refused again, and would end the session of all tasks each time.
@@ -116,15 +120,18 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
   const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
     using both = linkSignals(stream.signal, options.signal)
     both.signal.throwIfAborted()
-    await call(both.signal, async (sent) => await calls().dispatcher.updateTaskStatus({ sessionId, updates: [] }, sent))
+    await runUnaryCall(
+      both.signal,
+      async (sent) => await calls().dispatcher.updateTaskStatus({ sessionId, updates: [] }, sent),
+    )
   }
   let cursor = ''
-  const whole = joinParts()
-  const headers = { [PARTS_HEADER]: lastFailure }
+  const whole = createPartJoiner()
+  const headers = { [ASSIGNMENT_PARTS_HEADER]: lastFailure }
   const open = (options: { signal: AbortSignal }) =>
     streams.dispatcher.assignments({ sessionId }, { ...options, headers })
   try {
-    for await (const message of streamOf(signal, open)) {
+    for await (const message of runStreamingCall(signal, open)) {
       const next = decodeAssignmentSet(message)
       if (next.appliesTo !== cursor)
         throw new SwarmError('ASSIGNMENT_GAP', 'assignment set does not follow the one before, the stream restarts')
@@ -142,7 +149,7 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
 }
 
 /** These codes mean that the session has ended. Other codes mean that an assignment set could not be applied. */
-const SESSION_OVER: ReadonlySet<string> = new Set([
+const SESSION_ENDED_CODES: ReadonlySet<string> = new Set([
   'MANAGER_REFUSED',
   'MANAGER_UNREACHABLE',
   'MANAGER_UNTRUSTED',
@@ -159,8 +166,8 @@ async function followAssignments(running: RunningSession): Promise<void> {
       await readAssignmentStream(running, lastFailure)
     } catch (error) {
       signal.throwIfAborted()
-      const code = codeOf(error) ?? 'WORKER_FAILED'
-      if (SESSION_OVER.has(code)) throw error
+      const code = errorCodeOf(error) ?? 'WORKER_FAILED'
+      if (SESSION_ENDED_CODES.has(code)) throw error
       lastFailure = code
       backoffMs = nextSessionBackoff(backoffMs)
       const retryInMs = backoffMs * randomFraction(random)
@@ -170,17 +177,18 @@ async function followAssignments(running: RunningSession): Promise<void> {
   }
 }
 
-async function statuses(running: RunningSession): Promise<void> {
+async function reportTaskStatuses(running: RunningSession): Promise<void> {
   const { worker, signal } = running
-  for await (const batch of until(worker.taskStatuses({ signal }), signal)) await sendStatuses(running, batch)
+  for await (const batch of iterateUntilAborted(worker.taskStatuses({ signal }), signal))
+    await sendStatuses(running, batch)
   // The session continues when the application has no more statuses to report.
-  using abortion = onAbort(signal)
+  using abortion = listenForAbort(signal)
   await abortion.aborted
 }
 
 async function followEvictionsIfUsed({ evictions, ...running }: RunningSession): Promise<void> {
   if (evictions !== null) await followEvictions({ ...running, evictions })
-  else await onAbort(running.signal).aborted
+  else await listenForAbort(running.signal).aborted
 }
 
 /**
@@ -220,7 +228,7 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
   const { address, streams, description, lastSessionId, takeOver, emit, onNotice } = options
   const request = { description: encodeDescription(description), sessionId: lastSessionId }
   using scope = linkSignals(options.signal)
-  const messages = streamOf(scope.signal, (callOptions) => streams.dispatcher.session(request, callOptions))
+  const messages = runStreamingCall(scope.signal, (callOptions) => streams.dispatcher.session(request, callOptions))
   try {
     const first = await waitForFirstMessage(messages, options, scope.signal)
     if (first.done === true) throw sessionEndedError()
@@ -241,8 +249,15 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
       throw sessionEndedError()
     }
     const { sessionId } = notice
-    const jobs = [sendHeartbeats, followAssignments, statuses, publishOutput, followEvictionsIfUsed, sendSecretReports]
-    await firstOf(options.signal, [
+    const jobs = [
+      sendHeartbeats,
+      followAssignments,
+      reportTaskStatuses,
+      publishOutput,
+      followEvictionsIfUsed,
+      sendSecretReports,
+    ]
+    await raceJobs(options.signal, [
       listen,
       ...jobs.map((job) => async (signal: AbortSignal) => {
         await job({ ...options, sessionId, signal })

@@ -1,21 +1,27 @@
-import { linkSignals, onAbort, within } from '../../abortable.ts'
-import { GOOD_SESSION_MS, MAX_SESSION_BACKOFF_MS, nextSessionBackoff, randomFraction } from '../../agent/backoff.ts'
+import { awaitUnlessAborted, linkSignals, listenForAbort } from '../../abortable.ts'
+import { MAX_SESSION_BACKOFF_MS, nextSessionBackoff, randomFraction, STABLE_SESSION_MS } from '../../agent/backoff.ts'
 import { createEventQueue } from '../../agent/event-queue.ts'
 import type { AgentEvent } from '../../agent/events.ts'
-import { firstOf } from '../../agent/first-of.ts'
+import { raceJobs } from '../../agent/first-of.ts'
 import { createManagerPool, type ManagerPool } from '../../agent/manager-pool.ts'
-import { createRegistrationPace } from '../../agent/registration-pace.ts'
-import { planMove } from '../../agent/session-move.ts'
-import { createSessionTimeout, KNOWN_MANAGER_MS } from '../../agent/session-timeout.ts'
+import { createRegistrationRateLimit } from '../../agent/registration-pace.ts'
+import { planSessionMove } from '../../agent/session-move.ts'
+import { createSessionTimeout, KNOWN_MANAGER_TIMEOUT_MS } from '../../agent/session-timeout.ts'
 import { randomUpTo } from '../../agent/spread.ts'
-import { runConsecutiveSessions, type Successor } from '../../agent/succession.ts'
-import { tlsReportOf } from '../../agent/tls-report.ts'
-import { codeOf, eventCodeOf } from '../../wire/status.ts'
+import { type PreparedSession, runConsecutiveSessions } from '../../agent/succession.ts'
+import { buildTlsReport } from '../../agent/tls-report.ts'
+import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { offerDeparture } from './agent-departure.ts'
-import { watchStaleness } from './agent-evictions.ts'
-import { type AgentIdentity, type AgentRenewal, createRenewal, holdIdentity, isEviction } from './agent-identity.ts'
+import { watchEvictionListExpiry } from './agent-evictions.ts'
+import {
+  type AgentIdentity,
+  type AgentRenewal,
+  createAgentIdentity,
+  createRenewal,
+  isEvictionError,
+} from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
-import { createNotices, type Notices } from './agent-notices.ts'
+import { createNoticeHandler, type NoticeHandler } from './agent-notices.ts'
 import { runSession } from './agent-session.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
@@ -27,9 +33,9 @@ import type { RunAgentOptions } from './run-agent-options.ts'
  *
  * @returns false when there is no former session, or when it has ended meanwhile.
  */
-async function connectBeside(link: ManagerLink, formerEnd: Promise<void> | null, signal: AbortSignal) {
+async function connectDuringFormerSession(link: ManagerLink, formerEnd: Promise<void> | null, signal: AbortSignal) {
   if (formerEnd === null) return false
-  return await within(
+  return await awaitUnlessAborted(
     Promise.race([formerEnd.then(() => false), Promise.resolve(link.open?.()).then(() => true)]),
     signal,
   )
@@ -40,7 +46,7 @@ interface SessionParts {
   readonly pool: ManagerPool
   readonly identity: AgentIdentity
   readonly renewal: AgentRenewal
-  readonly notices: Notices
+  readonly notices: NoticeHandler
   readonly emit: (event: AgentEvent) => void
 }
 
@@ -50,7 +56,7 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
   const { current, expired, trustChanged, linkTo, learnBridges } = identity
   const { certified, expiryEnded } = renewal
   let address = pool.pick(randomFraction(random))
-  const registrations = createRegistrationPace()
+  const registrations = createRegistrationRateLimit()
   const sessionTimeout = createSessionTimeout()
   let lastSessionId = ''
   const emitFromSession = (event: AgentEvent): void => {
@@ -63,21 +69,21 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
   }
 
   /** Prepares a session with the current certificate and trust bundle. */
-  const session = (): Successor => {
+  const session = (): PreparedSession => {
     const began = current()
-    const move = planMove({ current, trustChanged, certified, registrations, clock, random })
+    const move = planSessionMove({ current, trustChanged, certified, registrations, clock, random })
     return {
       run: async ({ signal, takeOver, formerEnd }) => {
         using links = openSessionLinks({ address, current, linkTo, onExpiring: move.request, clock, random })
-        const isMove = await connectBeside(links.streams, formerEnd, signal)
+        const isMove = await connectDuringFormerSession(links.streams, formerEnd, signal)
         await runSession({
           address,
           nodeId: began.nodeId,
           streams: links.streams,
           calls: links.calls,
-          description: { ...description, tls: description.tls ?? tlsReportOf(began) },
+          description: { ...description, tls: description.tls ?? buildTlsReport(began) },
           lastSessionId,
-          startTimeoutMs: isMove ? KNOWN_MANAGER_MS : sessionTimeout.take(),
+          startTimeoutMs: isMove ? KNOWN_MANAGER_TIMEOUT_MS : sessionTimeout.take(),
           takeOver,
           worker,
           evictions,
@@ -103,18 +109,18 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
       const startedAt = clock.now()
       try {
         await runConsecutiveSessions(signal, session, async (error, waiting) => {
-          if (isEviction(error)) throw error
+          if (isEvictionError(error)) throw error
           await learnBridges(error, address, waiting)
           await clock.sleep(randomUpTo(MAX_SESSION_BACKOFF_MS, random), { signal: waiting })
         })
       } catch (error) {
         signal.throwIfAborted()
-        if (isEviction(error)) throw error
+        if (isEvictionError(error)) throw error
         // Only a long session resets the backoff. A server that ends every session at once must not be retried in a
         // tight loop.
-        const good = clock.now() - startedAt >= GOOD_SESSION_MS
+        const good = clock.now() - startedAt >= STABLE_SESSION_MS
         backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
-        const limitMs = codeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
+        const limitMs = errorCodeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
         // An expired node cannot open a session. It retries rarely, and at once after its recovery.
         const retryInMs = expired()
           ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
@@ -122,11 +128,11 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
         emit({ type: 'disconnected', code: eventCodeOf(error), address, retryInMs })
         // The manager no longer accepts the current certificate. So the next certificate was issued, and can be
         // fetched.
-        if (codeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
+        if (errorCodeOf(error) === 'CALLER_ANONYMOUS' && renewal.wasAsked()) renewal.askForRenewal()
         await learnBridges(error, address, signal)
         pool.observe(address, good ? 'good' : 'bad')
         if (expired())
-          await firstOf(signal, [
+          await raceJobs(signal, [
             async (waiting) => {
               await clock.sleep(retryInMs, { signal: waiting })
             },
@@ -175,7 +181,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   const queue = createEventQueue<AgentEvent>()
   const emit = queue.push
   const pool = createManagerPool(options.managers)
-  const identity = holdIdentity(options)
+  const identity = createAgentIdentity(options)
   const renewal = createRenewal(options, {
     identity,
     address: (): string => sessions.address(),
@@ -184,7 +190,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
       scope.abort(error)
     },
   })
-  const notices = createNotices({
+  const notices = createNoticeHandler({
     pool,
     trustBundle: () => identity.current().trustBundle,
     trust: identity.trust,
@@ -198,17 +204,17 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   offerDeparture(options, { identity, pool, address: sessions.address })
 
   const watchEvictions = async (signal: AbortSignal): Promise<void> => {
-    if (evictions === null) await onAbort(signal).aborted
-    else await watchStaleness({ evictions, clock, emit, signal })
+    if (evictions === null) await listenForAbort(signal).aborted
+    else await watchEvictionListExpiry({ evictions, clock, emit, signal })
   }
 
   const jobs = [sessions.keepSession, renewal.renewForever, watchEvictions, notices.retrySaves]
-  const work = firstOf(scope.signal, jobs).then(
+  const work = raceJobs(scope.signal, jobs).then(
     () => {
       queue.close()
     },
     (error: unknown) => {
-      if (isEviction(error)) {
+      if (isEvictionError(error)) {
         queue.push({ type: 'evicted' })
         queue.close()
       } else queue.close({ error: options.signal.aborted ? options.signal.reason : error })

@@ -1,15 +1,15 @@
 import { createCsr, parseTrustBundle } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemVerifier } from '@leastwise/identity/node'
-import { within } from '../../abortable.ts'
+import { awaitUnlessAborted } from '../../abortable.ts'
 import { acceptCertificate } from '../../agent/acceptance.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { type IssuingManager, obtainCertificate } from '../../agent/obtain.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import { availabilities, issuanceStates, roles } from '../../wire/codebook.ts'
-import { idField } from '../../wire/fields.ts'
-import { codeOf } from '../../wire/status.ts'
-import { call, type ManagerLink } from './manager-link.ts'
+import { availabilityCodec, issuanceStateCodec, roleCodec } from '../../wire/codebook.ts'
+import { validateIdField } from '../../wire/fields.ts'
+import { errorCodeOf } from '../../wire/status.ts'
+import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 
 /** A key that has no certificate yet, and its certificate request. */
 export interface PendingKey {
@@ -31,7 +31,7 @@ export async function createPendingKey(): Promise<PendingKey> {
   return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
 }
 
-/** Options of {@link certify}. */
+/** Options of {@link obtainCredentials}. */
 export interface CertifyOptions {
   readonly key: PendingKey
   /** Sends the request and returns the node id. Default: `NodeCA/IssueNodeCertificate`. */
@@ -68,9 +68,9 @@ export interface CertifyOptions {
  * manager sees an anonymous caller without a token. If it is still accepted, the manager sees a key that was used
  * before.
  */
-const REFUSED_WHEN_GRANTED: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED', 'NODE_KEY_REUSED'])
+const ALREADY_GRANTED_CODES: ReadonlySet<string> = new Set(['JOIN_TOKEN_REJECTED', 'NODE_KEY_REUSED'])
 
-function issuingManager(
+function createIssuingManager(
   link: ManagerLink,
   { key, token = '', expected, availability = 'active', issue, fetchInstead, reopen }: CertifyOptions,
 ): IssuingManager {
@@ -81,27 +81,27 @@ function issuingManager(
       const request = {
         csr: key.csr,
         token,
-        role: roles.encode(expected.role ?? 'worker'),
-        availability: availabilities.encode(availability),
+        role: roleCodec.encode(expected.role ?? 'worker'),
+        availability: availabilityCodec.encode(availability),
       }
-      const asking = call(signal, async (options) => await link.nodeCa.issueNodeCertificate(request, options))
+      const asking = runUnaryCall(signal, async (options) => await link.nodeCa.issueNodeCertificate(request, options))
       const answer = await asking.catch((error: unknown) => {
-        if (fetchInstead === undefined || !REFUSED_WHEN_GRANTED.has(codeOf(error) ?? '')) throw error
+        if (fetchInstead === undefined || !ALREADY_GRANTED_CODES.has(errorCodeOf(error) ?? '')) throw error
         return { nodeId: fetchInstead() }
       })
-      return idField(answer.nodeId, 'manager', 'node id')
+      return validateIdField(answer.nodeId, 'manager', 'node id')
     },
     status: async (nodeId, { signal }) => {
       using fresh = isSilent ? reopen?.() : undefined
       const { nodeCa } = fresh ?? link
-      const asking = call(signal, async (options) => await nodeCa.nodeCertificateStatus({ nodeId }, options))
+      const asking = runUnaryCall(signal, async (options) => await nodeCa.nodeCertificateStatus({ nodeId }, options))
       const answer = await asking.catch((error: unknown) => {
         isSilent = true
         throw error
       })
       const state = answer.status?.state ?? 0
       return {
-        state: state === 0 ? null : issuanceStates.decode(state, 'manager'),
+        state: state === 0 ? null : issuanceStateCodec.decode(state, 'manager'),
         csr: answer.certificate?.csr ?? new Uint8Array(),
         certificate: answer.certificate?.certificate ?? new Uint8Array(),
       }
@@ -110,11 +110,11 @@ function issuingManager(
 }
 
 /** Requests a certificate for a key over an open connection, and validates the result. */
-export async function certify(link: ManagerLink, options: CertifyOptions): Promise<NodeCredentials> {
+export async function obtainCredentials(link: ManagerLink, options: CertifyOptions): Promise<NodeCredentials> {
   const { key, trustBundle, expected, clock, random, signal } = options
   // When thousands of nodes connect at once, the manager may delay the handshake beyond the timeout of a call.
-  if (link.open !== undefined) await within(link.open(), signal)
-  const { nodeId, certificate } = await obtainCertificate(issuingManager(link, options), {
+  if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
+  const { nodeId, certificate } = await obtainCertificate(createIssuingManager(link, options), {
     csr: key.csr,
     clock,
     random,

@@ -4,18 +4,18 @@ import { Code, ConnectError } from '@connectrpc/connect'
 import type { ClientSession } from '@leastwise/base/node/connect'
 
 /** The response headers and trailers of a call that have arrived so far. */
-export interface Received {
+export interface ResponseHeadersAndTrailers {
   header: IncomingHttpHeaders & IncomingHttpStatusHeader
   trailer: IncomingHttpHeaders
 }
 
 /** A call and its callbacks. */
-export interface Exchange {
+export interface ClientCall {
   readonly method: DescMethod
   readonly signal: AbortSignal | undefined
   readonly timeoutMs: number | undefined
   readonly headers: HeadersInit | undefined
-  readonly received: Received
+  readonly received: ResponseHeadersAndTrailers
   readonly onOpen: (stream: ClientHttp2Stream) => void
   /** Called once: with the failure, or with null if the call has finished normally. */
   readonly onOver: (failure: { readonly error: Error } | null) => void
@@ -29,7 +29,7 @@ const CLOSED_CODES = new Set([
   'ERR_STREAM_WRITE_AFTER_END',
 ])
 
-function failureOf(reason: unknown): ConnectError {
+function toCallError(reason: unknown): ConnectError {
   if (reason instanceof ConnectError) return reason
   const { code = '' } = reason as { readonly code?: string }
   const failure = ConnectError.from(reason, CLOSED_CODES.has(code) ? Code.Aborted : Code.Internal)
@@ -37,7 +37,7 @@ function failureOf(reason: unknown): ConnectError {
   return failure
 }
 
-const plainHeaders = (headers: HeadersInit = {}): Record<string, string> =>
+const toHeaderRecord = (headers: HeadersInit = {}): Record<string, string> =>
   Symbol.iterator in headers ? Object.fromEntries(headers as Iterable<[string, string]>) : headers
 
 /**
@@ -45,7 +45,7 @@ const plainHeaders = (headers: HeadersInit = {}): Record<string, string> =>
  *
  * @returns A function that finishes the call. Pass it a reason to fail the call.
  */
-export function beginExchange(session: ClientSession, exchange: Exchange): (reason?: unknown) => void {
+export function beginClientCall(session: ClientSession, exchange: ClientCall): (reason?: unknown) => void {
   const { method, signal, timeoutMs, headers, received, onOpen, onOver } = exchange
   let stream: ClientHttp2Stream | null = null
   let deadline: NodeJS.Timeout | undefined
@@ -66,7 +66,7 @@ export function beginExchange(session: ClientSession, exchange: Exchange): (reas
     end(() => signal?.reason as Error)
   }
   const fail = (reason: unknown): void => {
-    end(() => failureOf(reason))
+    end(() => toCallError(reason))
   }
   const use = (opened: ClientHttp2Stream): void => {
     stream = opened
@@ -94,7 +94,7 @@ export function beginExchange(session: ClientSession, exchange: Exchange): (reas
         end(() => new ConnectError('the operation timed out', Code.DeadlineExceeded))
       }, timeoutMs)
     const asked = {
-      ...plainHeaders(headers),
+      ...toHeaderRecord(headers),
       'content-type': 'application/grpc+proto',
       te: 'trailers',
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${timeoutMs}m` }),

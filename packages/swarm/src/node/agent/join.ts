@@ -5,10 +5,10 @@ import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import { isWrongTime } from '../../wire/answer.ts'
+import { isValidityPeriodError } from '../../wire/answer.ts'
 import { eventCodeOf } from '../../wire/status.ts'
-import { fetchBridges, isUntrustedManager } from '../server/bridges.ts'
-import { certify, createPendingKey, type PendingKey } from './certificate-request.ts'
+import { fetchCrossSignedRoots, isUntrustedManager } from '../server/bridges.ts'
+import { createPendingKey, obtainCredentials, type PendingKey } from './certificate-request.ts'
 import { type LinkOptions, type ManagerLink, openManagerLink } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
@@ -57,7 +57,7 @@ const RETRIED_CODES: ReadonlySet<string> = new Set(['MANAGER_UNREACHABLE', 'REGI
 const formatTime = (at: number): string => new Date(at).toISOString()
 
 /** Describes the validity period of the root, because a failed handshake does not reveal the manager's certificate. */
-const validityOf = ({ roots: [root] }: TrustBundle): string =>
+const describeRootValidity = ({ roots: [root] }: TrustBundle): string =>
   root === undefined
     ? ''
     : `; the root of the cluster is valid from ${formatTime(root.notBefore)} to ${formatTime(root.notAfter)}`
@@ -88,15 +88,15 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
     try {
       return await requestCertificate(address, bundle, [])
     } catch (error) {
-      if (isWrongTime(error))
+      if (isValidityPeriodError(error))
         throw new SwarmError(
           'MANAGER_UNTRUSTED',
-          `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${validityOf(bundle)}`,
+          `the certificate of the manager is not valid at ${formatTime(clock.now())}, the time of this machine; compare the clocks of both${describeRootValidity(bundle)}`,
           { cause: error },
         )
       if (!isUntrustedManager(error)) throw error
       // During a root rotation in a Docker cluster, TLS needs the cross-signed root.
-      const bridges = await fetchBridges({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
+      const bridges = await fetchCrossSignedRoots({ address, trustBundle: bundle.pem, clusterId: null, clock, signal })
       if (bridges.length === 0) throw error
       return await requestCertificate(address, bundle, bridges)
     }
@@ -108,7 +108,7 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
   ): Promise<NodeCredentials> => {
     const open = (): ManagerLink => openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
     using link = open()
-    return await certify(link, {
+    return await obtainCredentials(link, {
       reopen: open,
       key,
       token,

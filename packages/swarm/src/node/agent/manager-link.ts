@@ -108,7 +108,7 @@ export interface ManagerLink extends Disposable {
   readonly secretReports: Client<typeof SecretReports>
 }
 
-const trustOf = (
+const toManagerTrust = (
   clusterId: string | undefined,
   { evictions, authorize }: Exclude<LinkTrust, { readonly kind: 'unverified' }>,
 ): ManagerTrust => ({
@@ -124,7 +124,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
     case 'bundle': {
       const trustBundle = new TextDecoder().decode(trust.trustBundle)
       return {
-        ...anonymousContextOptions(trustBundle, 'swarm-ca', trustOf(trust.clusterId, trust)),
+        ...anonymousContextOptions(trustBundle, 'swarm-ca', toManagerTrust(trust.clusterId, trust)),
         ca: [trustBundle, ...(trust.bridges ?? [])],
       }
     }
@@ -132,7 +132,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
       const { trustBundle, privateKey, certificateChain, clusterId } = trust.credentials
       const identity = { privateKey, certificateChain, trustBundle: new TextDecoder().decode(trustBundle) }
       return {
-        ...clientContextOptions(identity, 'swarm-manager', trustOf(clusterId, trust)),
+        ...clientContextOptions(identity, 'swarm-manager', toManagerTrust(clusterId, trust)),
         ca: [identity.trustBundle, ...(trust.bridges ?? [])],
       }
     }
@@ -140,7 +140,7 @@ function sessionOptions(trust: LinkTrust): SecureClientSessionOptions {
 }
 
 /** Creates a check that closes the connection when the manager's certificate expires or the manager is evicted. */
-function gateFor(trust: LinkTrust): PeerGate | null {
+function createManagerGate(trust: LinkTrust): PeerGate | null {
   if (trust.kind !== 'identity') return null
   const { clusterId, trustBundle } = trust.credentials
   const { roots } = parseTrustBundle(trustBundle)
@@ -155,7 +155,7 @@ function gateFor(trust: LinkTrust): PeerGate | null {
   })
 }
 
-export const clientsOf = (
+export const createServiceClients = (
   transport: Transport,
 ): Omit<ManagerLink, typeof Symbol.dispose | 'managerNotAfter' | 'open'> => ({
   ca: createClient(CA, transport),
@@ -171,7 +171,7 @@ export const clientsOf = (
 })
 
 /** Validates an address, and returns the function that starts TLS to it. */
-function dialerFor(address: string): (options: ConnectionOptions) => TLSSocket {
+function createDialer(address: string): (options: ConnectionOptions) => TLSSocket {
   if (isManagerUrl(address)) {
     const url = checkManagerUrl(address)
     return (options) => connect({ ...options, socket: openTunnel(url, 'nodes') })
@@ -187,9 +187,9 @@ function dialerFor(address: string): (options: ConnectionOptions) => TLSSocket {
  * @throws {@link SwarmError} `ADDRESS_MALFORMED`
  */
 export function openManagerLink(address: string, trust: LinkTrust): ManagerLink {
-  const dial = dialerFor(address)
+  const dial = createDialer(address)
   const options = sessionOptions(trust)
-  const gate = gateFor(trust)
+  const gate = createManagerGate(trust)
   const createConnection = (): TLSSocket => {
     const socket = secureWithin(MAX_HANDSHAKE_MS, dial(options))
     socket.once('secureConnect', () => {
@@ -206,7 +206,9 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
   const sessionManager = new ClientSession(BASE_URL, {}, { ...options, createConnection })
   const transportWithLimit = (readMaxBytes: number): Transport => createCallTransport(sessionManager, readMaxBytes)
   return {
-    ...clientsOf(transportWithLimit(trust.kind === 'unverified' ? MAX_BOOTSTRAP_ANSWER_BYTES : MAX_ANSWER_BYTES)),
+    ...createServiceClients(
+      transportWithLimit(trust.kind === 'unverified' ? MAX_BOOTSTRAP_ANSWER_BYTES : MAX_ANSWER_BYTES),
+    ),
     metadata: createClient(Metadata, transportWithLimit(MAX_METADATA_PART_BYTES)),
     managerNotAfter: () => gate?.peers()[0]?.notAfter ?? null,
     open: async () => {
@@ -223,7 +225,7 @@ export function openManagerLink(address: string, trust: LinkTrust): ManagerLink 
 }
 
 /** Runs one call. A failure is thrown as a coded error, and an abort as the signal's reason. */
-export async function call<T>(
+export async function runUnaryCall<T>(
   signal: AbortSignal,
   run: (options: { signal: AbortSignal; timeoutMs: number }) => Promise<T>,
 ): Promise<T> {
@@ -237,10 +239,10 @@ export async function call<T>(
 }
 
 /**
- * Yields the messages of a stream, and converts errors as {@link call} does. It cancels the stream when the consumer
- * stops reading. Connect's iterables do not cancel it, so the manager would continue to send.
+ * Yields the messages of a stream, and converts errors as {@link runUnaryCall} does. It cancels the stream when the
+ * consumer stops reading. Connect's iterables do not cancel it, so the manager would continue to send.
  */
-export async function* streamOf<T>(
+export async function* runStreamingCall<T>(
   signal: AbortSignal,
   open: (options: { signal: AbortSignal }) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, void> {

@@ -1,7 +1,7 @@
 import { equalBytes } from '@leastwise/base'
 import { parseCertificateChain } from '@leastwise/identity'
 import type { NodeCredentials } from '../../agent/events.ts'
-import { codeOf } from '../../wire/status.ts'
+import { errorCodeOf } from '../../wire/status.ts'
 import { createPendingKey, type PendingKey } from './certificate-request.ts'
 
 /** Options of {@link createNextKey}. */
@@ -37,7 +37,7 @@ export interface NextKey {
  * The error codes that are final for a request: its result is unusable, and the same request would give the same
  * result.
  */
-const FINAL_CODES: ReadonlySet<string> = new Set([
+const FINAL_ERROR_CODES: ReadonlySet<string> = new Set([
   'CERTIFICATE_FAILED',
   'CERTIFICATE_UNACCEPTABLE',
   'TRUST_BUNDLE_UNRELATED',
@@ -69,7 +69,7 @@ export function createNextKey({ kept, save, own }: NextKeyOptions): NextKey {
       held = true
     },
     failed: (error) => {
-      if (!held && FINAL_CODES.has(codeOf(error) ?? '')) drop()
+      if (!held && FINAL_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
     },
     drop,
   }

@@ -1,6 +1,6 @@
 import { SwarmError } from '../../errors.ts'
 import { isUnimplemented } from '../../wire/answer.ts'
-import { type ManagerLink, streamOf } from './manager-link.ts'
+import { type ManagerLink, runStreamingCall } from './manager-link.ts'
 
 /** The timeout for reading one file, in milliseconds. */
 const FILE_TIMEOUT_MS = 60_000
@@ -27,7 +27,9 @@ export async function readMetadata(
   const parts: Uint8Array[] = []
   let length = 0
   try {
-    const answer = streamOf(signal, (options) => metadata.fetch({ name }, { ...options, timeoutMs: FILE_TIMEOUT_MS }))
+    const answer = runStreamingCall(signal, (options) =>
+      metadata.fetch({ name }, { ...options, timeoutMs: FILE_TIMEOUT_MS }),
+    )
     for await (const { part } of answer) {
       if (part.length === 0) continue
       parts.push(part.subarray(0, maxBytes + 1 - length))

@@ -4,16 +4,16 @@ import { randomFraction } from '../../agent/backoff.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import { idField, malformed } from '../../wire/fields.ts'
+import { malformedFieldError, validateIdField } from '../../wire/fields.ts'
 import { MAX_CHALLENGE_BYTES } from '../../wire/limits.ts'
-import { codeOf } from '../../wire/status.ts'
-import { certify, type PendingKey } from './certificate-request.ts'
-import { call, type ManagerLink } from './manager-link.ts'
+import { errorCodeOf } from '../../wire/status.ts'
+import { obtainCredentials, type PendingKey } from './certificate-request.ts'
+import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 
 /** Pause before a node that waits for approval asks again, in milliseconds. */
 export const RECOVERY_POLL_MS = 60_000
 
-/** Options of {@link recover}. */
+/** Options of {@link recoverIdentity}. */
 export interface RecoverOptions {
   /** The expired credentials. */
   readonly credentials: NodeCredentials
@@ -35,24 +35,25 @@ export interface RecoverOptions {
  * @throws {@link SwarmError} `RECOVERY_AWAITS_APPROVAL`, `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_REFUSED`, `NODE_EVICTED`,
  * and the errors of a renewal.
  */
-export async function recover(link: ManagerLink, options: RecoverOptions): Promise<NodeCredentials> {
+export async function recoverIdentity(link: ManagerLink, options: RecoverOptions): Promise<NodeCredentials> {
   const { credentials, key, reopen, clock, random, signal } = options
   const { nodeId, clusterId, trustBundle } = credentials
   const serial = parseCertificateChain(credentials.certificateChain)[0]?.serial ?? ''
   const issue = async (): Promise<string> => {
-    const asked = await call(signal, async (calling) => await link.recovery.challenge({}, calling))
+    const asked = await runUnaryCall(signal, async (calling) => await link.recovery.challenge({}, calling))
     const challenge = asked.challenge.slice()
-    if (challenge.length === 0 || challenge.length > MAX_CHALLENGE_BYTES) throw malformed('manager', 'challenge')
+    if (challenge.length === 0 || challenge.length > MAX_CHALLENGE_BYTES)
+      throw malformedFieldError('manager', 'challenge')
     const signature = await signRecovery(
       { clusterId, nodeId, serial, challenge, csr: parseCsr(key.csr) },
       { signer: openSigner(credentials.privateKey), digest: systemDigest },
     )
     const request = { nodeId, serial, csr: key.csr, challenge, signature }
-    const answer = await call(signal, async (calling) => await link.recovery.recover(request, calling))
-    if (idField(answer.nodeId, 'manager', 'node id') !== nodeId) throw wrongNodeError()
+    const answer = await runUnaryCall(signal, async (calling) => await link.recovery.recover(request, calling))
+    if (validateIdField(answer.nodeId, 'manager', 'node id') !== nodeId) throw wrongNodeError()
     return nodeId
   }
-  return await certify(link, {
+  return await obtainCredentials(link, {
     key,
     issue,
     ...(reopen === undefined ? {} : { reopen }),
@@ -72,15 +73,15 @@ export interface RecoverWhenApprovedOptions extends RecoverOptions {
   readonly onWait: (retryInMs: number) => void
 }
 
-/** Calls {@link recover} repeatedly until an operator has approved the recovery. */
+/** Calls {@link recoverIdentity} repeatedly until an operator has approved the recovery. */
 export async function recoverWhenApproved(options: RecoverWhenApprovedOptions): Promise<NodeCredentials> {
   const { open, onWait, clock, random, signal } = options
   for (;;) {
     try {
       using link = open()
-      return await recover(link, { ...options, reopen: open })
+      return await recoverIdentity(link, { ...options, reopen: open })
     } catch (error) {
-      if (codeOf(error) !== 'RECOVERY_AWAITS_APPROVAL') throw error
+      if (errorCodeOf(error) !== 'RECOVERY_AWAITS_APPROVAL') throw error
     }
     const retryInMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
     onWait(retryInMs)

@@ -3,7 +3,7 @@ import { systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { type ParsedJoinToken, parseJoinToken, verifyTrustBundle } from '@leastwise/tokens'
 import type { Clock } from '../../ports.ts'
 import { TRUST_DIGEST_HEADER } from '../../wire/trust-digest-header.ts'
-import { call, type LinkOptions, openManagerLink } from './manager-link.ts'
+import { type LinkOptions, openManagerLink, runUnaryCall } from './manager-link.ts'
 
 /** Options of {@link fetchTrustBundle}. */
 export interface FetchTrustBundleOptions extends LinkOptions {
@@ -35,7 +35,7 @@ export async function fetchTrustBundle({
   const parsed: ParsedJoinToken = parseJoinToken(token)
   using link = openLink(address, { kind: 'unverified' })
   const headers = { [TRUST_DIGEST_HEADER]: Buffer.from(parsed.trustDigest).toString('hex') }
-  const { certificate } = await call(
+  const { certificate } = await runUnaryCall(
     signal,
     async (options) => await link.ca.getRootCACertificate({}, { ...options, headers }),
   )

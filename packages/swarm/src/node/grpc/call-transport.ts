@@ -19,10 +19,10 @@ import {
 } from '@connectrpc/connect/protocol'
 import { createTransport, validateTrailer } from '@connectrpc/connect/protocol-grpc'
 import type { ClientSession } from '@leastwise/base/node/connect'
-import { beginExchange, type Received } from '../agent/exchange.ts'
-import { headersOf } from './direct-calls.ts'
+import { beginClientCall, type ResponseHeadersAndTrailers } from '../agent/exchange.ts'
+import { toFetchHeaders } from './direct-calls.ts'
 
-const HEAD_BYTES = 5
+const GRPC_PREFIX_BYTES = 5
 
 /** @throws ConnectError if the message cannot be encoded. Only that call fails. */
 function encodeFramed<I extends DescMessage>(input: I, message: MessageInitShape<I>): Uint8Array {
@@ -33,7 +33,7 @@ function encodeFramed<I extends DescMessage>(input: I, message: MessageInitShape
   }
 }
 
-const isOrdinaryHeader = (header: Received['header']): boolean =>
+const isOrdinaryHeader = (header: ResponseHeadersAndTrailers['header']): boolean =>
   header[':status'] === 200 &&
   /^application\/grpc(?:\+proto)?$/.test(header['content-type'] ?? '') &&
   header['grpc-status'] === undefined &&
@@ -45,28 +45,32 @@ const isOrdinaryTrailer = (trailer: IncomingHttpHeaders): boolean =>
 /** Returns the message of a plain successful answer, or null for any other answer. */
 function decodePlainAnswer<O extends DescMessage>(
   output: O,
-  { header, trailer }: Received,
+  { header, trailer }: ResponseHeadersAndTrailers,
   body: Buffer,
 ): MessageShape<O> | null {
-  if (!isOrdinaryHeader(header) || !isOrdinaryTrailer(trailer) || body.length < HEAD_BYTES) return null
-  if (body[0] !== 0 || body.readUInt32BE(1) !== body.length - HEAD_BYTES) return null
+  if (!isOrdinaryHeader(header) || !isOrdinaryTrailer(trailer) || body.length < GRPC_PREFIX_BYTES) return null
+  if (body[0] !== 0 || body.readUInt32BE(1) !== body.length - GRPC_PREFIX_BYTES) return null
   try {
-    return fromBinary(output, body.subarray(HEAD_BYTES))
+    return fromBinary(output, body.subarray(GRPC_PREFIX_BYTES))
   } catch {
     return null
   }
 }
 
 /** Creates a Connect transport that parses an answer which has already arrived. */
-const replayThroughConnect = (received: Received, body: AsyncIterable<Uint8Array>, readMaxBytes: number): Transport =>
+const replayThroughConnect = (
+  received: ResponseHeadersAndTrailers,
+  body: AsyncIterable<Uint8Array>,
+  readMaxBytes: number,
+): Transport =>
   createTransport({
     httpClient: async () =>
       await Promise.resolve({
         status: received.header[':status'] ?? 0,
-        header: headersOf(received.header),
+        header: toFetchHeaders(received.header),
         body,
         get trailer() {
-          return headersOf(received.trailer)
+          return toFetchHeaders(received.trailer)
         },
       }),
     baseUrl: 'https://manager',
@@ -82,7 +86,7 @@ const replayThroughConnect = (received: Received, body: AsyncIterable<Uint8Array
 /**
  * Sends the messages in order while the call is open. After that it does not touch the stream, which may be closing.
  */
-async function send<I extends DescMessage>(
+async function sendMessages<I extends DescMessage>(
   stream: ClientHttp2Stream,
   input: I,
   messages: AsyncIterable<MessageInitShape<I>>,
@@ -106,11 +110,11 @@ async function send<I extends DescMessage>(
 export function createCallTransport(session: ClientSession, readMaxBytes: number): Transport {
   return {
     unary: async (method, signal, timeoutMs, headers, input) => {
-      const received: Received = { header: {}, trailer: {} }
+      const received: ResponseHeadersAndTrailers = { header: {}, trailer: {} }
       const parts: Buffer[] = []
       const requestBytes = encodeFramed(method.input, input)
       await new Promise<void>((resolve, reject) => {
-        const finish = beginExchange(session, {
+        const finish = beginClientCall(session, {
           method,
           signal,
           timeoutMs,
@@ -121,7 +125,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
             stream.on('data', (part: Buffer) => {
               parts.push(part)
               length += part.length
-              if (length <= HEAD_BYTES + readMaxBytes) return
+              if (length <= GRPC_PREFIX_BYTES + readMaxBytes) return
               finish()
               stream.close(constants.NGHTTP2_CANCEL)
             })
@@ -145,15 +149,15 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         method,
         message,
         get header() {
-          return headersOf(received.header)
+          return toFetchHeaders(received.header)
         },
         get trailer() {
-          return headersOf(received.trailer)
+          return toFetchHeaders(received.trailer)
         },
       }
     },
     stream: async (method, signal, timeoutMs, headers, input) => {
-      const received: Received = { header: {}, trailer: {} }
+      const received: ResponseHeadersAndTrailers = { header: {}, trailer: {} }
       const limits = { readMaxBytes, writeMaxBytes: Number.MAX_SAFE_INTEGER }
       const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
       const state: { stream: ClientHttp2Stream | null; isOver: boolean; failure: { readonly error: Error } | null } = {
@@ -168,7 +172,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         })
       }
       const requests = input[Symbol.asyncIterator]()
-      const finish = beginExchange(session, {
+      const finish = beginClientCall(session, {
         method,
         signal,
         timeoutMs,
@@ -181,7 +185,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
               wake()
             })
           const isOver = (): boolean => state.isOver
-          send(stream, method.input, { [Symbol.asyncIterator]: () => requests }, isOver).catch(finish)
+          sendMessages(stream, method.input, { [Symbol.asyncIterator]: () => requests }, isOver).catch(finish)
         },
         onOver: (failure) => {
           state.isOver = true
@@ -215,7 +219,7 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
             transformParseEnvelope(serialization.getO(true)),
           )
           if (!isOrdinaryTrailer(received.trailer))
-            validateTrailer(headersOf(received.trailer), headersOf(received.header))
+            validateTrailer(toFetchHeaders(received.trailer), toFetchHeaders(received.header))
         } finally {
           finish()
           // The manager may answer before the whole request was sent.
@@ -228,10 +232,10 @@ export function createCallTransport(session: ClientSession, readMaxBytes: number
         method,
         message: messages(),
         get header() {
-          return headersOf(received.header)
+          return toFetchHeaders(received.header)
         },
         get trailer() {
-          return headersOf(received.trailer)
+          return toFetchHeaders(received.trailer)
         },
       })
     },

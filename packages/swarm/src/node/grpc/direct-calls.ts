@@ -14,14 +14,14 @@ import {
   parseTimeout,
   setTrailerStatus,
 } from '@connectrpc/connect/protocol-grpc'
-import { callerKey, gateOf, returnsKey } from '../../access.ts'
+import { accessCheckOf, callerKey, serverCallsReturnKey } from '../../access.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { RequestMessage } from './request-body.ts'
 import { type AnswerCutoff, PIECE_BYTES, writeChunk } from './write-answer.ts'
 
 /** One gRPC request that the fast path may handle. */
-export interface DirectCall {
+export interface FastPathCall {
   readonly stream: CallStream
   readonly headers: IncomingHttpHeaders
   readonly url: string
@@ -36,39 +36,39 @@ export interface DirectCall {
  *
  * The answers are the same as Connect's, byte for byte. Unusual requests are left to Connect.
  */
-export interface DirectMethod {
+export interface FastPathMethod {
   /** Whether the fast path can handle the request, as far as its headers show. */
-  readonly accepts: (call: DirectCall) => boolean
+  readonly accepts: (call: FastPathCall) => boolean
   /**
    * True for a server stream. Such a call lasts as long as the caller stays connected, and no longer needs its request
    * message.
    */
   readonly isStreaming: boolean
   /** Answers the call. Returns null if the request message is incomplete or invalid. */
-  readonly answer: (message: RequestMessage, call: DirectCall) => Promise<void> | null
+  readonly answer: (message: RequestMessage, call: FastPathCall) => Promise<void> | null
 }
 
-const HEAD_BYTES = 5
+const GRPC_PREFIX_BYTES = 5
 
 /** The abort reason of all calls. It is shared, because a new stack trace would cost more than the call. */
-const OVER = new DOMException('This operation was aborted', 'AbortError')
+const CALL_ABORTED_ERROR = new DOMException('This operation was aborted', 'AbortError')
 
 /** Converts Node's headers, without the pseudo-headers of HTTP/2. */
-export function headersOf(headers: IncomingHttpHeaders): Headers {
+export function toFetchHeaders(headers: IncomingHttpHeaders): Headers {
   const plain = new Headers()
   for (const [name, value] of Object.entries(headers))
     if (!name.startsWith(':')) for (const each of [value ?? []].flat()) plain.append(name, each)
   return plain
 }
 
-const isWhole = ({ bytes, refusal }: RequestMessage): boolean =>
+const isCompleteMessage = ({ bytes, refusal }: RequestMessage): boolean =>
   refusal === null &&
-  bytes.length >= HEAD_BYTES &&
+  bytes.length >= GRPC_PREFIX_BYTES &&
   bytes[0] === 0 &&
-  new DataView(bytes.buffer, bytes.byteOffset).getUint32(1) === bytes.length - HEAD_BYTES
+  new DataView(bytes.buffer, bytes.byteOffset).getUint32(1) === bytes.length - GRPC_PREFIX_BYTES
 
-const HEADER = { ':status': 200, 'content-type': contentTypeProto }
-const TRAILER = { 'grpc-status': grpcStatusOk }
+const OK_RESPONSE_HEADERS = { ':status': 200, 'content-type': contentTypeProto }
+const OK_RESPONSE_TRAILERS = { 'grpc-status': grpcStatusOk }
 
 /** The response headers and trailers that a handler has set. */
 interface ResponseMetadata {
@@ -76,32 +76,32 @@ interface ResponseMetadata {
   trailer: Headers | null
 }
 
-const headerOf = ({ header }: ResponseMetadata): OutgoingHttpHeaders =>
-  header === null ? HEADER : { ':status': 200, ...Object.fromEntries(header) }
-const trailerOf = ({ trailer }: ResponseMetadata): OutgoingHttpHeaders =>
-  trailer === null ? TRAILER : Object.fromEntries(trailer)
+const toResponseHeaders = ({ header }: ResponseMetadata): OutgoingHttpHeaders =>
+  header === null ? OK_RESPONSE_HEADERS : { ':status': 200, ...Object.fromEntries(header) }
+const toResponseTrailers = ({ trailer }: ResponseMetadata): OutgoingHttpHeaders =>
+  trailer === null ? OK_RESPONSE_TRAILERS : Object.fromEntries(trailer)
 
-function fail(metadata: ResponseMetadata, thrown: unknown): void {
-  metadata.trailer ??= new Headers(TRAILER)
+function setErrorTrailer(metadata: ResponseMetadata, thrown: unknown): void {
+  metadata.trailer ??= new Headers(OK_RESPONSE_TRAILERS)
   setTrailerStatus(metadata.trailer, toConnectError(thrown))
 }
 
 /** The context that a handler receives. The signal and the headers are created on first use. */
-class DirectContext implements HandlerContext {
+class FastPathContext implements HandlerContext {
   readonly requestMethod = 'POST'
   readonly protocolName = 'grpc'
   readonly method: DescMethod
-  readonly #call: DirectCall
+  readonly #call: FastPathCall
   readonly #metadata: ResponseMetadata
   readonly #endsAt: number | undefined
   #requestHeader: Headers | null = null
   #signal: AbortSignal | null = null
 
-  constructor(method: DescMethod, call: DirectCall, metadata: ResponseMetadata) {
+  constructor(method: DescMethod, call: FastPathCall, metadata: ResponseMetadata) {
     this.method = method
     this.#call = call
     this.#metadata = metadata
-    const leftMs = timeoutOf(call)
+    const leftMs = readGrpcTimeout(call)
     this.#endsAt = leftMs === undefined ? undefined : Date.now() + leftMs
   }
   get service(): DescMethod['parent'] {
@@ -114,13 +114,13 @@ class DirectContext implements HandlerContext {
     return this.#call.values
   }
   get requestHeader(): Headers {
-    return (this.#requestHeader ??= headersOf(this.#call.headers))
+    return (this.#requestHeader ??= toFetchHeaders(this.#call.headers))
   }
   get responseHeader(): Headers {
     return (this.#metadata.header ??= new Headers({ 'content-type': contentTypeProto }))
   }
   get responseTrailer(): Headers {
-    return (this.#metadata.trailer ??= new Headers(TRAILER))
+    return (this.#metadata.trailer ??= new Headers(OK_RESPONSE_TRAILERS))
   }
   timeoutMs(): number | undefined {
     return this.#endsAt === undefined ? undefined : this.#endsAt - Date.now()
@@ -137,7 +137,7 @@ class DirectContext implements HandlerContext {
           }, leftMs)
     this.#call.stream.whenOver(() => {
       clearTimeout(late)
-      controller.abort(OVER)
+      controller.abort(CALL_ABORTED_ERROR)
     })
     this.#signal = controller.signal
     return controller.signal
@@ -150,20 +150,20 @@ const timeoutError = (): ConnectError => new ConnectError('the operation timed o
  * Stops the iterator when the call ends, even while it waits for a message. This package's iterators stop at once. A
  * generator stops through the signal of its call.
  */
-function returnWith(stream: CallStream, messages: AsyncIterator<unknown>): void {
+function stopIteratorWhenCallEnds(stream: CallStream, messages: AsyncIterator<unknown>): void {
   stream.whenOver(() => {
     messages.return?.().catch(() => undefined)
   })
 }
 
-function returnAfter(
+function stopIteratorAfterTimeout(
   leftMs: number,
   stream: CallStream,
   messages: AsyncIterator<unknown>,
   metadata: ResponseMetadata,
 ): void {
   const late = setTimeout(() => {
-    fail(metadata, timeoutError())
+    setErrorTrailer(metadata, timeoutError())
     messages.return?.().catch(() => undefined)
   }, leftMs)
   stream.whenOver(() => {
@@ -172,31 +172,32 @@ function returnAfter(
 }
 
 /** Returns the caller's timeout for the whole answer, in milliseconds. */
-function timeoutOf({ headers }: DirectCall): number | undefined {
+function readGrpcTimeout({ headers }: FastPathCall): number | undefined {
   const timeout = headers['grpc-timeout']
-  return timeout === undefined ? undefined : parseTimeout(singleValue(timeout), Infinity).timeoutMs
+  return timeout === undefined ? undefined : parseTimeout(singleHeaderValue(timeout), Infinity).timeoutMs
 }
 
 /** Returns the value of a header, or null if the header is missing or repeated. */
-const singleValue = (value: string | string[] | undefined): string | null => (typeof value === 'string' ? value : null)
+const singleHeaderValue = (value: string | string[] | undefined): string | null =>
+  typeof value === 'string' ? value : null
 
 /**
  * @param maxCallMs - The longest timeout that a caller may ask for.
  * @returns null if the method has a streamed request, or if the access check is not its only interceptor.
  */
-export function createDirectMethod(
+export function createFastPathMethod(
   spec: MethodImplSpec,
   options: Partial<UniversalHandlerOptions>,
   maxCallMs: number,
-): DirectMethod | null {
+): FastPathMethod | null {
   const limits = validateUniversalHandlerOptions(options)
   const [interceptor, ...others] = limits.interceptors
-  const gate = interceptor === undefined || others.length > 0 ? undefined : gateOf(interceptor)
+  const gate = interceptor === undefined || others.length > 0 ? undefined : accessCheckOf(interceptor)
   if (gate === undefined || (spec.kind !== 'unary' && spec.kind !== 'server_streaming')) return null
   const { method } = spec
   const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
   const [input, output] = [serialization.getI(true), serialization.getO(true)]
-  const checkCaller = ({ values }: DirectCall): void => {
+  const checkCaller = ({ values }: FastPathCall): void => {
     gate(method.parent.typeName, method.name, values.get(callerKey))
   }
   /** Caches the encoding of frozen messages. A handler that returns the same message again saves most of the work. */
@@ -209,21 +210,21 @@ export function createDirectMethod(
     return piece
   }
 
-  const answerUnary = async (request: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
+  const answerUnary = async (request: MessageShape<DescMessage>, call: FastPathCall): Promise<void> => {
     if (spec.kind !== 'unary') return
     const metadata: ResponseMetadata = { header: null, trailer: null }
     let piece: Uint8Array | undefined
     try {
       checkCaller(call)
-      piece = encodeMessage(await spec.impl(request, new DirectContext(method, call, metadata)))
+      piece = encodeMessage(await spec.impl(request, new FastPathContext(method, call, metadata)))
     } catch (thrown) {
-      fail(metadata, thrown)
+      setErrorTrailer(metadata, thrown)
     }
     const { stream, cut } = call
     if (stream.isOver) return
-    stream.respond(headerOf(metadata))
-    if (piece === undefined || piece.length <= PIECE_BYTES) stream.end(() => trailerOf(metadata), piece)
-    else if (await writeChunk(stream, piece, cut)) stream.end(() => trailerOf(metadata))
+    stream.respond(toResponseHeaders(metadata))
+    if (piece === undefined || piece.length <= PIECE_BYTES) stream.end(() => toResponseTrailers(metadata), piece)
+    else if (await writeChunk(stream, piece, cut)) stream.end(() => toResponseTrailers(metadata))
   }
 
   /** Writes a streamed answer. It holds no reference to the request, so that the request can be freed. */
@@ -238,19 +239,19 @@ export function createDirectMethod(
       for (;;) {
         const next = await messages.next()
         if (next.done === true || stream.isOver) break
-        if (!hasBegun) stream.respond(headerOf(metadata))
+        if (!hasBegun) stream.respond(toResponseHeaders(metadata))
         hasBegun = true
         if (!(await writeChunk(stream, encodeMessage(next.value), cut))) break
       }
     } catch (thrown) {
-      fail(metadata, thrown)
+      setErrorTrailer(metadata, thrown)
     }
     if (stream.isOver) return
-    if (!hasBegun) stream.respond(headerOf(metadata))
-    stream.end(() => trailerOf(metadata))
+    if (!hasBegun) stream.respond(toResponseHeaders(metadata))
+    stream.end(() => toResponseTrailers(metadata))
   }
 
-  const answerStream = (request: MessageShape<DescMessage>, call: DirectCall): Promise<void> => {
+  const answerStream = (request: MessageShape<DescMessage>, call: FastPathCall): Promise<void> => {
     if (spec.kind !== 'server_streaming') return Promise.resolve()
     const { stream, cut } = call
     const metadata: ResponseMetadata = { header: null, trailer: null }
@@ -258,17 +259,17 @@ export function createDirectMethod(
     try {
       // Check access again: a caller that delays its request message may have lost its rights since the headers.
       checkCaller(call)
-      call.values.set(returnsKey, true)
-      messages = spec.impl(request, new DirectContext(method, call, metadata))[Symbol.asyncIterator]()
+      call.values.set(serverCallsReturnKey, true)
+      messages = spec.impl(request, new FastPathContext(method, call, metadata))[Symbol.asyncIterator]()
     } catch (thrown) {
-      fail(metadata, thrown)
-      stream.respond(headerOf(metadata))
-      stream.end(() => trailerOf(metadata))
+      setErrorTrailer(metadata, thrown)
+      stream.respond(toResponseHeaders(metadata))
+      stream.end(() => toResponseTrailers(metadata))
       return Promise.resolve()
     }
-    returnWith(stream, messages)
-    const leftMs = timeoutOf(call)
-    if (leftMs !== undefined) returnAfter(leftMs, stream, messages, metadata)
+    stopIteratorWhenCallEnds(stream, messages)
+    const leftMs = readGrpcTimeout(call)
+    if (leftMs !== undefined) stopIteratorAfterTimeout(leftMs, stream, messages, metadata)
     return writeStream(stream, messages, metadata, cut)
   }
 
@@ -276,10 +277,10 @@ export function createDirectMethod(
     isStreaming: spec.kind === 'server_streaming',
     accepts: (call) => {
       const { headers } = call
-      if (parseContentType(singleValue(headers['content-type']))?.binary !== true) return false
+      if (parseContentType(singleHeaderValue(headers['content-type']))?.binary !== true) return false
       if ((headers['grpc-encoding'] ?? 'identity') !== 'identity') return false
       if (headers['grpc-timeout'] !== undefined) {
-        const timeout = singleValue(headers['grpc-timeout'])
+        const timeout = singleHeaderValue(headers['grpc-timeout'])
         if (timeout === null || parseTimeout(timeout, maxCallMs).error !== undefined) return false
       }
       if (spec.kind === 'unary') return true
@@ -292,10 +293,10 @@ export function createDirectMethod(
       }
     },
     answer: (message, call) => {
-      if (!isWhole(message)) return null
+      if (!isCompleteMessage(message)) return null
       let request: MessageShape<DescMessage>
       try {
-        request = input.parse(message.bytes.subarray(HEAD_BYTES))
+        request = input.parse(message.bytes.subarray(GRPC_PREFIX_BYTES))
       } catch {
         return null
       }

@@ -1,12 +1,12 @@
 import { Code, ConnectError } from '@connectrpc/connect'
 import { SwarmError } from '../../errors.ts'
-import { malformed } from '../../wire/fields.ts'
+import { malformedFieldError } from '../../wire/fields.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { PeerShare } from '../server/peer-share.ts'
+import type { PeerQuota } from '../server/peer-share.ts'
 
 /** The prefix of a gRPC message: the compression flag and the length. */
-const HEAD_BYTES = 5
+const GRPC_PREFIX_BYTES = 5
 
 const tooLargeError = (): Error =>
   toConnectError(
@@ -25,11 +25,11 @@ export interface RequestMessage {
 }
 
 /** The bytes that a call has reserved from its peer's quota. They are released when the call ends. */
-export class Reservation {
-  readonly #share: PeerShare
+export class MemoryReservation {
+  readonly #share: PeerQuota
   #bytes = 0
 
-  constructor(share: PeerShare) {
+  constructor(share: PeerQuota) {
     this.#share = share
   }
   readonly end = (): void => {
@@ -50,14 +50,14 @@ export class Reservation {
   }
 }
 
-const lengthIn = (head: Uint8Array): number => new DataView(head.buffer, head.byteOffset).getUint32(1)
+const readMessageLength = (head: Uint8Array): number => new DataView(head.buffer, head.byteOffset).getUint32(1)
 
 /**
  * Assembles a message in one buffer of the message's size. If frames of one byte each were kept separately, they would
  * need hundreds of times more memory, and quadratic time.
  */
-class Message {
-  bytes: Uint8Array = new Uint8Array(HEAD_BYTES)
+class MessageAssembler {
+  bytes: Uint8Array = new Uint8Array(GRPC_PREFIX_BYTES)
   size = 0
   /** True if the message timed out before it was complete. */
   isLate = false
@@ -68,15 +68,15 @@ class Message {
   #hasLength = false
 
   /** Copies the needed part of a chunk and returns its length. Returns null if the message exceeds the peer's quota. */
-  take(chunk: Uint8Array, reservation: Reservation): number | null {
+  take(chunk: Uint8Array, reservation: MemoryReservation): number | null {
     let taken = 0
     if (!this.#hasLength) {
       taken = this.#copy(chunk)
-      if (this.size < HEAD_BYTES) return taken
-      const length = lengthIn(this.bytes)
+      if (this.size < GRPC_PREFIX_BYTES) return taken
+      const length = readMessageLength(this.bytes)
       if (!reservation.hold(length)) return null
       const head = this.bytes
-      this.bytes = new Uint8Array(HEAD_BYTES + length)
+      this.bytes = new Uint8Array(GRPC_PREFIX_BYTES + length)
       this.bytes.set(head)
       this.#hasLength = true
     }
@@ -92,14 +92,14 @@ class Message {
 }
 
 /** Reads the only message of a request. It does not wait if the message has fully arrived, which is the usual case. */
-export async function readRequestMessage(call: CallStream, reservation: Reservation): Promise<RequestMessage> {
-  const message = new Message()
+export async function readRequestMessage(call: CallStream, reservation: MemoryReservation): Promise<RequestMessage> {
+  const message = new MessageAssembler()
   /** Consumes the chunks that have arrived. Returns the error that stops the reading, or null. */
   const take = (): Error | null => {
     for (let chunk = call.take(); chunk !== null; chunk = call.take()) {
       const taken = message.take(chunk, reservation)
       if (taken === null) return tooLargeError()
-      if (taken < chunk.length) return toConnectError(malformed('caller', 'second message'))
+      if (taken < chunk.length) return toConnectError(malformedFieldError('caller', 'second message'))
     }
     return null
   }
@@ -135,9 +135,9 @@ export async function* requestBody(read: () => Promise<RequestMessage>): AsyncGe
  */
 export async function* requestMessages(
   call: CallStream,
-  reservation: Reservation,
+  reservation: MemoryReservation,
 ): AsyncGenerator<Uint8Array, void, void> {
-  let message = new Message()
+  let message = new MessageAssembler()
   let late: NodeJS.Timeout | undefined
   try {
     for (;;) {
@@ -164,8 +164,8 @@ export async function* requestMessages(
         clearTimeout(late)
         late = undefined
         yield message.bytes
-        reservation.release(message.bytes.length - HEAD_BYTES)
-        message = new Message()
+        reservation.release(message.bytes.length - GRPC_PREFIX_BYTES)
+        message = new MessageAssembler()
       }
     }
   } finally {

@@ -2,7 +2,7 @@ import type { OutgoingHttpHeaders } from 'node:http2'
 import type { CallStream } from '../http2/call-stream.ts'
 
 /** The parts of an answer, in the order in which they are sent. */
-export interface Answer {
+export interface GrpcAnswer {
   /** Called when the first chunk of the body is ready. */
   readonly header: () => OutgoingHttpHeaders
   readonly body: AsyncIterable<Uint8Array> | null
@@ -56,7 +56,7 @@ export async function writeChunk(call: CallStream, chunk: Uint8Array, cut: Answe
 
 export async function writeAnswer(
   call: CallStream,
-  { header, body, trailer }: Answer,
+  { header, body, trailer }: GrpcAnswer,
   cut: AnswerCutoff,
 ): Promise<void> {
   let hasBegun = false

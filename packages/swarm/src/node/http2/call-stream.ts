@@ -32,7 +32,7 @@ export interface CallStream {
 export type OnCall = (call: CallStream, headers: IncomingHttpHeaders) => void
 
 /** Wraps a stream of `node:http2`. */
-export function callOf(stream: ServerHttp2Stream): CallStream {
+export function toCallStream(stream: ServerHttp2Stream): CallStream {
   let trailersOf = (): OutgoingHttpHeaders => ({})
   const change = (): void => {
     call.onChange?.()

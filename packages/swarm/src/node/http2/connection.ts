@@ -2,20 +2,20 @@ import type { Duplex } from 'node:stream'
 import type { OnCall } from './call-stream.ts'
 import { FrameReader } from './frame-reader.ts'
 import {
+  buildFrame,
+  buildSettingsFrame,
+  ERROR_CODE,
   FLAG,
-  FRAME,
-  frameOf,
-  MAX_NUMBER,
-  REASON,
-  type Reason,
+  FRAME_TYPE,
+  type Http2ErrorCode,
+  MAX_UINT31,
   removePadding,
-  SETTING,
-  settingsFrame,
+  SETTING_ID,
 } from './frames.ts'
-import { HeaderFrames, type HeaderList } from './header-frames.ts'
+import { type HeaderBlock, HeaderBlockAssembler } from './header-frames.ts'
 import { createHeaderReader, type HeaderReader, MalformedHeaders } from './hpack.ts'
-import { Sender } from './sender.ts'
-import { ServedStream, type StreamCarrier, WINDOW_BYTES } from './stream.ts'
+import { FrameSender } from './sender.ts'
+import { INITIAL_WINDOW_BYTES, ServedStream, type StreamConnection } from './stream.ts'
 
 /** The limits and callbacks of one connection. */
 export interface ServedConnectionOptions {
@@ -39,11 +39,11 @@ export interface ServedConnectionOptions {
  */
 // Limit (Connections to a manager): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
 const MAX_UNSENT_REPLIES = 1024
-const UNREAD = new Error('the peer asks for more replies than it reads')
-/** The burst limit for calls that end before their answer. `BROKEN_CALLS_PER_MS` is the sustained rate. */
+const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it reads')
+/** The burst limit for calls that end before their answer. `ABORTED_CALLS_PER_MS` is the sustained rate. */
 // Limit (Connections to a manager): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
-const MAX_BROKEN_CALLS = 1000
-const BROKEN_CALLS_PER_MS = 0.033
+const MAX_ABORTED_CALLS = 1000
+const ABORTED_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */
 const CLOSE_GRACE_MS = 1000
 
@@ -51,12 +51,12 @@ const CLOSE_GRACE_MS = 1000
  * The server side of HTTP/2: the part of RFC 9113 that gRPC needs. `node:http2` uses several times the memory and
  * processor time for a mostly idle connection, and a manager has thousands of those.
  */
-export class ServedConnection implements StreamCarrier {
+export class ServedConnection implements StreamConnection {
   readonly #socket: Duplex
   readonly #options: ServedConnectionOptions
-  readonly #lists: HeaderFrames
+  readonly #lists: HeaderBlockAssembler
   readonly #headers: HeaderReader
-  readonly #sender: Sender
+  readonly #sender: FrameSender
   readonly #streams = new Map<number, ServedStream>()
   #state: 'open' | 'leaving' | 'over' = 'open'
   #hasSettings = false
@@ -64,9 +64,9 @@ export class ServedConnection implements StreamCarrier {
   /**
    * The flow-control windows: to receive on a new stream, to send on a new stream, and to receive on the connection.
    */
-  #room = WINDOW_BYTES
-  #streamWindow = WINDOW_BYTES
-  #admitted = WINDOW_BYTES
+  #room = INITIAL_WINDOW_BYTES
+  #streamWindow = INITIAL_WINDOW_BYTES
+  #admitted = INITIAL_WINDOW_BYTES
   #broken = 0
   #brokenAt = 0
   #unsentReplies = 0
@@ -74,9 +74,9 @@ export class ServedConnection implements StreamCarrier {
   constructor(socket: Duplex, options: ServedConnectionOptions) {
     this.#socket = socket
     this.#options = options
-    this.#lists = new HeaderFrames(4 * options.maxHeaderBytes)
+    this.#lists = new HeaderBlockAssembler(4 * options.maxHeaderBytes)
     this.#headers = createHeaderReader({ maxBytes: options.maxHeaderBytes })
-    this.#sender = new Sender(
+    this.#sender = new FrameSender(
       socket,
       (stream) => {
         this.#removeStream(stream)
@@ -100,10 +100,10 @@ export class ServedConnection implements StreamCarrier {
       this.#end()
     })
     socket.write(
-      settingsFrame([
-        [SETTING.maxStreams, options.maxStreams],
-        [SETTING.maxHeaderBytes, options.maxHeaderBytes],
-        [SETTING.initialWindow, options.roomBytes],
+      buildSettingsFrame([
+        [SETTING_ID.maxStreams, options.maxStreams],
+        [SETTING_ID.maxHeaderBytes, options.maxHeaderBytes],
+        [SETTING_ID.initialWindow, options.roomBytes],
       ]),
     )
   }
@@ -111,7 +111,7 @@ export class ServedConnection implements StreamCarrier {
   /** Accepts no more calls, and closes the connection when the open calls have ended. */
   close(): void {
     if (this.#state !== 'open') return
-    this.#socket.write(frameOf(FRAME.goAway, 0, 0, this.#lastId, REASON.none))
+    this.#socket.write(buildFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, ERROR_CODE.none))
     this.#closeWhenIdle()
   }
 
@@ -148,9 +148,9 @@ export class ServedConnection implements StreamCarrier {
     this.#options.onEnd()
   }
 
-  #fail(reason: Reason): void {
+  #fail(reason: Http2ErrorCode): void {
     if (this.#state === 'over') return
-    this.#socket.write(frameOf(FRAME.goAway, 0, 0, this.#lastId, reason))
+    this.#socket.write(buildFrame(FRAME_TYPE.goAway, 0, 0, this.#lastId, reason))
     this.#closeSocket()
   }
 
@@ -159,7 +159,7 @@ export class ServedConnection implements StreamCarrier {
     this.#unsentReplies += 1
     if (this.#unsentReplies > MAX_UNSENT_REPLIES) {
       // An error is passed, because Node would otherwise create a new error for each pending write.
-      this.#socket.destroy(UNREAD)
+      this.#socket.destroy(UNREAD_REPLIES_ERROR)
       this.#end()
     } else
       this.#socket.write(frame, () => {
@@ -181,12 +181,12 @@ export class ServedConnection implements StreamCarrier {
   }
 
   admit(stream: ServedStream, bytes: number): void {
-    this.#reply(frameOf(FRAME.windowUpdate, 0, stream.id, bytes))
+    this.#reply(buildFrame(FRAME_TYPE.windowUpdate, 0, stream.id, bytes))
   }
 
   reset(stream: ServedStream, reason: number): void {
     if (this.#state === 'over') return
-    this.#reply(frameOf(FRAME.reset, 0, stream.id, reason))
+    this.#reply(buildFrame(FRAME_TYPE.reset, 0, stream.id, reason))
     this.#removeStream(stream)
   }
 
@@ -206,75 +206,75 @@ export class ServedConnection implements StreamCarrier {
 
   #onFrame(type: number, flags: number, id: number, content: Buffer): void {
     const isExpected =
-      this.#lists.expects(type, id) && (this.#hasSettings || (type === FRAME.settings && (flags & FLAG.ack) === 0))
-    const reason = isExpected ? this.#handleFrame(type, flags, id, content) : REASON.protocol
+      this.#lists.expects(type, id) && (this.#hasSettings || (type === FRAME_TYPE.settings && (flags & FLAG.ack) === 0))
+    const reason = isExpected ? this.#handleFrame(type, flags, id, content) : ERROR_CODE.protocol
     if (reason !== null) this.#fail(reason)
   }
 
   /** Handles one frame. Returns the error code with which the connection must end, or null. */
-  #handleFrame(type: number, flags: number, id: number, content: Buffer): Reason | null {
+  #handleFrame(type: number, flags: number, id: number, content: Buffer): Http2ErrorCode | null {
     switch (type) {
-      case FRAME.data:
+      case FRAME_TYPE.data:
         return this.#onData(flags, id, content)
-      case FRAME.headers:
+      case FRAME_TYPE.headers:
         return this.#onHeaders(this.#lists.begin(flags, id, content))
-      case FRAME.continuation:
+      case FRAME_TYPE.continuation:
         return this.#onHeaders(this.#lists.append(flags, content))
-      case FRAME.windowUpdate:
+      case FRAME_TYPE.windowUpdate:
         return this.#onWindowUpdate(id, content)
-      case FRAME.reset:
+      case FRAME_TYPE.reset:
         return this.#onReset(id, content)
-      case FRAME.priority:
-        if (id === 0) return REASON.protocol
-        return content.length === 5 ? null : REASON.frameSize
-      case FRAME.settings:
-        if (id !== 0) return REASON.protocol
+      case FRAME_TYPE.priority:
+        if (id === 0) return ERROR_CODE.protocol
+        return content.length === 5 ? null : ERROR_CODE.frameSize
+      case FRAME_TYPE.settings:
+        if (id !== 0) return ERROR_CODE.protocol
         return this.#onSettings((flags & FLAG.ack) !== 0, content)
-      case FRAME.ping:
-        if (id !== 0) return REASON.protocol
-        if (content.length !== 8) return REASON.frameSize
+      case FRAME_TYPE.ping:
+        if (id !== 0) return ERROR_CODE.protocol
+        if (content.length !== 8) return ERROR_CODE.frameSize
         if ((flags & FLAG.ack) === 0)
-          this.#reply(frameOf(FRAME.ping, FLAG.ack, 0, content.readUInt32BE(0), content.readUInt32BE(4)))
+          this.#reply(buildFrame(FRAME_TYPE.ping, FLAG.ack, 0, content.readUInt32BE(0), content.readUInt32BE(4)))
         return null
-      case FRAME.goAway:
-        if (id !== 0) return REASON.protocol
-        if (content.length < 8) return REASON.frameSize
+      case FRAME_TYPE.goAway:
+        if (id !== 0) return ERROR_CODE.protocol
+        if (content.length < 8) return ERROR_CODE.frameSize
         this.close()
         return null
-      case FRAME.push:
-        return REASON.protocol
+      case FRAME_TYPE.push:
+        return ERROR_CODE.protocol
       default:
         return null
     }
   }
 
-  #onData(flags: number, id: number, content: Buffer): Reason | null {
+  #onData(flags: number, id: number, content: Buffer): Http2ErrorCode | null {
     const part = removePadding(flags, content)
-    if (id === 0 || id > this.#lastId || part === null) return REASON.protocol
+    if (id === 0 || id > this.#lastId || part === null) return ERROR_CODE.protocol
     this.#admitted -= content.length
-    if (this.#admitted < 0) return REASON.flowControl
-    if (this.#admitted < WINDOW_BYTES >> 1) {
-      this.#reply(frameOf(FRAME.windowUpdate, 0, 0, WINDOW_BYTES - this.#admitted))
-      this.#admitted = WINDOW_BYTES
+    if (this.#admitted < 0) return ERROR_CODE.flowControl
+    if (this.#admitted < INITIAL_WINDOW_BYTES >> 1) {
+      this.#reply(buildFrame(FRAME_TYPE.windowUpdate, 0, 0, INITIAL_WINDOW_BYTES - this.#admitted))
+      this.#admitted = INITIAL_WINDOW_BYTES
     }
     const stream = this.#streams.get(id)
     // The stream was answered or reset while this frame was in flight.
     if (stream === undefined) return null
-    if (stream.hasEnded) return this.#resetBroken(stream, REASON.streamClosed)
-    if (!stream.receive(part, content.length - part.length)) return this.#resetBroken(stream, REASON.flowControl)
+    if (stream.hasEnded) return this.#resetBroken(stream, ERROR_CODE.streamClosed)
+    if (!stream.receive(part, content.length - part.length)) return this.#resetBroken(stream, ERROR_CODE.flowControl)
     if (part.length > 0) this.#options.onProgress()
     return this.#onRequestPart(stream, (flags & FLAG.endStream) !== 0)
   }
 
-  #onRequestPart(stream: ServedStream, isLast: boolean): Reason | null {
+  #onRequestPart(stream: ServedStream, isLast: boolean): Http2ErrorCode | null {
     // Without a `content-length`, `missing` is NaN, so both comparisons are false.
-    if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#resetBroken(stream, REASON.protocol)
+    if (stream.missing < 0 || (isLast && stream.missing > 0)) return this.#resetBroken(stream, ERROR_CODE.protocol)
     if (isLast) stream.hasEnded = true
     stream.onChange?.()
     return null
   }
 
-  #onHeaders(list: HeaderList | Reason | null): Reason | null {
+  #onHeaders(list: HeaderBlock | Http2ErrorCode | null): Http2ErrorCode | null {
     if (list === null || typeof list === 'number') return list
     const { id, endsStream, block } = list
     const open = this.#streams.get(id)
@@ -282,11 +282,11 @@ export class ServedConnection implements StreamCarrier {
     try {
       headers = this.#headers.read(block, open !== undefined)
     } catch (error) {
-      if (!(error instanceof MalformedHeaders)) return REASON.compression
+      if (!(error instanceof MalformedHeaders)) return ERROR_CODE.compression
     }
     if (open !== undefined) {
-      if (open.hasEnded) return this.#resetBroken(open, REASON.streamClosed)
-      if (headers === undefined || !endsStream) return this.#resetBroken(open, REASON.protocol)
+      if (open.hasEnded) return this.#resetBroken(open, ERROR_CODE.streamClosed)
+      if (headers === undefined || !endsStream) return this.#resetBroken(open, ERROR_CODE.protocol)
       return this.#onRequestPart(open, true)
     }
     // These are trailers of a stream that was answered or reset meanwhile, or they arrive after GOAWAY.
@@ -296,59 +296,59 @@ export class ServedConnection implements StreamCarrier {
     const stream = new ServedStream(id, this.#room, this.#streamWindow, this)
     this.#streams.set(id, stream)
     stream.hasEnded = endsStream
-    if (headers === undefined) return this.#resetBroken(stream, REASON.protocol)
-    if (headers === null) return this.#resetBroken(stream, REASON.calm)
-    if (this.#streams.size > this.#options.maxStreams) return this.#resetBroken(stream, REASON.refused)
+    if (headers === undefined) return this.#resetBroken(stream, ERROR_CODE.protocol)
+    if (headers === null) return this.#resetBroken(stream, ERROR_CODE.calm)
+    if (this.#streams.size > this.#options.maxStreams) return this.#resetBroken(stream, ERROR_CODE.refused)
     stream.missing = Number(headers['content-length'])
-    if (endsStream && stream.missing > 0) return this.#resetBroken(stream, REASON.protocol)
+    if (endsStream && stream.missing > 0) return this.#resetBroken(stream, ERROR_CODE.protocol)
     this.#options.onCall(stream, headers)
     return null
   }
 
-  #onSettings(isAck: boolean, content: Buffer): Reason | null {
+  #onSettings(isAck: boolean, content: Buffer): Http2ErrorCode | null {
     if (isAck) {
       this.#room = this.#options.roomBytes
       for (const stream of this.#streams.values()) stream.shrinkWindow(this.#room)
-      return content.length === 0 ? null : REASON.frameSize
+      return content.length === 0 ? null : ERROR_CODE.frameSize
     }
-    if (content.length % 6 !== 0) return REASON.frameSize
+    if (content.length % 6 !== 0) return ERROR_CODE.frameSize
     this.#hasSettings = true
     const before = this.#streamWindow
     for (let at = 0; at < content.length; at += 6) {
-      if (content.readUInt16BE(at) === SETTING.initialWindow) this.#streamWindow = content.readUInt32BE(at + 2)
-      if (this.#streamWindow > MAX_NUMBER) return REASON.flowControl
+      if (content.readUInt16BE(at) === SETTING_ID.initialWindow) this.#streamWindow = content.readUInt32BE(at + 2)
+      if (this.#streamWindow > MAX_UINT31) return ERROR_CODE.flowControl
     }
     // The peer uses a larger flow-control window only after this acknowledgement.
-    this.#reply(frameOf(FRAME.settings, FLAG.ack, 0))
+    this.#reply(buildFrame(FRAME_TYPE.settings, FLAG.ack, 0))
     const more = this.#streamWindow - before
     if (more === 0) return null
     for (const stream of this.#streams.values()) stream.window += more
-    for (const { window } of this.#streams.values()) if (window > MAX_NUMBER) return REASON.flowControl
+    for (const { window } of this.#streams.values()) if (window > MAX_UINT31) return ERROR_CODE.flowControl
     if (more > 0) this.#sender.sendWaiting()
     return null
   }
 
-  #onWindowUpdate(id: number, content: Buffer): Reason | null {
-    if (content.length !== 4) return REASON.frameSize
-    const bytes = content.readUInt32BE(0) & MAX_NUMBER
-    if (id > this.#lastId || (id === 0 && bytes === 0)) return REASON.protocol
-    if (id === 0) return this.#sender.widen(bytes) ? null : REASON.flowControl
+  #onWindowUpdate(id: number, content: Buffer): Http2ErrorCode | null {
+    if (content.length !== 4) return ERROR_CODE.frameSize
+    const bytes = content.readUInt32BE(0) & MAX_UINT31
+    if (id > this.#lastId || (id === 0 && bytes === 0)) return ERROR_CODE.protocol
+    if (id === 0) return this.#sender.widen(bytes) ? null : ERROR_CODE.flowControl
     const stream = this.#streams.get(id)
     if (stream === undefined) return null
-    if (bytes === 0) return this.#resetBroken(stream, REASON.protocol)
-    return this.#sender.widen(bytes, stream) ? null : this.#resetBroken(stream, REASON.flowControl)
+    if (bytes === 0) return this.#resetBroken(stream, ERROR_CODE.protocol)
+    return this.#sender.widen(bytes, stream) ? null : this.#resetBroken(stream, ERROR_CODE.flowControl)
   }
 
-  #onReset(id: number, content: Buffer): Reason | null {
-    if (content.length !== 4) return REASON.frameSize
-    if (id === 0 || id > this.#lastId) return REASON.protocol
+  #onReset(id: number, content: Buffer): Http2ErrorCode | null {
+    if (content.length !== 4) return ERROR_CODE.frameSize
+    if (id === 0 || id > this.#lastId) return ERROR_CODE.protocol
     const stream = this.#streams.get(id)
     if (stream !== undefined) this.#removeStream(stream)
     return this.#countBroken()
   }
 
   /** Resets a call because of its caller's error. */
-  #resetBroken(stream: ServedStream, reason: Reason): Reason | null {
+  #resetBroken(stream: ServedStream, reason: Http2ErrorCode): Http2ErrorCode | null {
     this.reset(stream, reason)
     return this.#countBroken()
   }
@@ -357,12 +357,12 @@ export class ServedConnection implements StreamCarrier {
    * Limits the rate of calls that are reset early. They cost the server more than the caller, and a caller could start
    * any number of them without reaching the limit of open calls.
    */
-  #countBroken(): Reason | null {
+  #countBroken(): Http2ErrorCode | null {
     const now = this.#options.now()
     // The clock may have been set back.
     const passedMs = Math.max(0, now - this.#brokenAt)
-    this.#broken = Math.max(0, this.#broken - passedMs * BROKEN_CALLS_PER_MS) + 1
+    this.#broken = Math.max(0, this.#broken - passedMs * ABORTED_CALLS_PER_MS) + 1
     this.#brokenAt = now
-    return this.#broken > MAX_BROKEN_CALLS ? REASON.calm : null
+    return this.#broken > MAX_ABORTED_CALLS ? ERROR_CODE.calm : null
   }
 }

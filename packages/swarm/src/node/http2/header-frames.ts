@@ -1,16 +1,16 @@
-import { FLAG, FRAME, REASON, type Reason, removePadding } from './frames.ts'
+import { ERROR_CODE, FLAG, FRAME_TYPE, type Http2ErrorCode, removePadding } from './frames.ts'
 
 /** The largest number of frames in a header block. Empty frames count, too. */
-const MAX_PARTS = 16
+const MAX_FRAMES_PER_HEADER_BLOCK = 16
 
 /** The header block of one call, or its trailers. */
-export interface HeaderList {
+export interface HeaderBlock {
   readonly id: number
   readonly endsStream: boolean
   readonly block: Buffer
 }
 
-interface PartialBlock {
+interface PartialHeaderBlock {
   readonly id: number
   readonly endsStream: boolean
   readonly parts: Buffer[]
@@ -18,9 +18,9 @@ interface PartialBlock {
 }
 
 /** Assembles header blocks that arrive in several frames. */
-export class HeaderFrames {
+export class HeaderBlockAssembler {
   readonly #maxBytes: number
-  #partial: PartialBlock | null = null
+  #partial: PartialHeaderBlock | null = null
 
   /** @param maxBytes - The largest size of an encoded block. */
   constructor(maxBytes: number) {
@@ -29,17 +29,19 @@ export class HeaderFrames {
 
   /** Whether this frame is allowed now. No other frame may come between the parts of a block. */
   expects(type: number, id: number): boolean {
-    return this.#partial === null ? type !== FRAME.continuation : type === FRAME.continuation && id === this.#partial.id
+    return this.#partial === null
+      ? type !== FRAME_TYPE.continuation
+      : type === FRAME_TYPE.continuation && id === this.#partial.id
   }
 
   /**
    * Handles a HEADERS frame. Returns the block, null if parts are missing, or the error code that ends the connection.
    */
-  begin(flags: number, id: number, content: Buffer): HeaderList | Reason | null {
+  begin(flags: number, id: number, content: Buffer): HeaderBlock | Http2ErrorCode | null {
     const whole = removePadding(flags, content)
-    if (whole === null || id % 2 === 0) return REASON.protocol
+    if (whole === null || id % 2 === 0) return ERROR_CODE.protocol
     const hasPriority = (flags & FLAG.priority) !== 0
-    if (hasPriority && whole.length < 5) return REASON.frameSize
+    if (hasPriority && whole.length < 5) return ERROR_CODE.frameSize
     const block = hasPriority ? whole.subarray(5) : whole
     const endsStream = (flags & FLAG.endStream) !== 0
     if ((flags & FLAG.endHeaders) !== 0) return { id, endsStream, block }
@@ -48,11 +50,12 @@ export class HeaderFrames {
   }
 
   /** Handles a CONTINUATION frame, with the same results as {@link begin}. */
-  append(flags: number, content: Buffer): HeaderList | Reason | null {
+  append(flags: number, content: Buffer): HeaderBlock | Http2ErrorCode | null {
     const partial = this.#partial
-    if (partial === null) return REASON.protocol
+    if (partial === null) return ERROR_CODE.protocol
     partial.size += content.length
-    if (partial.size > this.#maxBytes || partial.parts.push(Buffer.from(content)) > MAX_PARTS) return REASON.calm
+    if (partial.size > this.#maxBytes || partial.parts.push(Buffer.from(content)) > MAX_FRAMES_PER_HEADER_BLOCK)
+      return ERROR_CODE.calm
     if ((flags & FLAG.endHeaders) === 0) return null
     this.#partial = null
     return { id: partial.id, endsStream: partial.endsStream, block: Buffer.concat(partial.parts) }

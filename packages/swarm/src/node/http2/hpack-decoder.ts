@@ -1,4 +1,11 @@
-import { createField, type Field, type FieldName, STATIC_FIELDS, sharedField, validateName } from './hpack-field.ts'
+import {
+  createField,
+  type FieldName,
+  getCachedField,
+  type HeaderField,
+  STATIC_FIELDS,
+  validateName,
+} from './hpack-field.ts'
 import { readHuffman } from './huffman.ts'
 
 /**
@@ -8,10 +15,10 @@ import { readHuffman } from './huffman.ts'
 export class HpackError extends Error {}
 
 /** The largest number of bytes of an integer after its first byte. A header block never needs a larger integer. */
-const MAX_MORE_BYTES = 4
+const MAX_INTEGER_CONTINUATION_BYTES = 4
 
 /** Reads the integers and strings of a header block (RFC 7541 section 5). */
-class Block {
+class HeaderBlockReader {
   readonly #bytes: Uint8Array
   #at = 0
 
@@ -33,7 +40,7 @@ class Block {
     let number = this.next & mask
     this.#at++
     if (number < mask) return number
-    for (let more = 0; more < MAX_MORE_BYTES; more++) {
+    for (let more = 0; more < MAX_INTEGER_CONTINUATION_BYTES; more++) {
       const byte = this.#bytes[this.#at++] ?? 0x80
       number += (byte & 0x7f) << (7 * more)
       if (byte < 0x80) return number
@@ -56,14 +63,14 @@ class Block {
 }
 
 /** Returns the size of a header field, as HPACK counts it for tables and header lists. */
-const sizeOf = ({ name, value }: Field): number => name.length + value.length + 32
+const headerFieldSize = ({ name, value }: HeaderField): number => name.length + value.length + 32
 
 /** Reads the header blocks of one connection, in their order (RFC 7541). */
 export class HpackDecoder {
   readonly #maxTableBytes: number
   #limit: number
   /** The dynamic table. The newest field is last. */
-  readonly #table: Field[] = []
+  readonly #table: HeaderField[] = []
   #bytes = 0
 
   constructor(maxTableBytes: number) {
@@ -76,24 +83,24 @@ export class HpackDecoder {
    *
    * @throws HpackError
    */
-  read(bytes: Uint8Array, maxBytes: number): readonly Field[] | null {
-    const block = new Block(bytes)
+  read(bytes: Uint8Array, maxBytes: number): readonly HeaderField[] | null {
+    const block = new HeaderBlockReader(bytes)
     while (block.next >> 5 === 1) this.#resize(block.number(0x1f))
-    const fields: Field[] = []
+    const fields: HeaderField[] = []
     let size = 0
     while (!block.isOver) {
       const field = this.#field(block)
-      size += sizeOf(field)
+      size += headerFieldSize(field)
       if (size <= maxBytes) fields.push(field)
     }
     return size <= maxBytes ? fields : null
   }
 
-  #field(block: Block): Field {
+  #field(block: HeaderBlockReader): HeaderField {
     const { next } = block
     if (next >= 0x80) return this.#lookUp(block.number(0x7f))
     if (next >= 0x40) {
-      const field = sharedField(this.#name(block, 0x3f), block.text())
+      const field = getCachedField(this.#name(block, 0x3f), block.text())
       this.#add(field)
       return field
     }
@@ -101,12 +108,12 @@ export class HpackDecoder {
     return createField(this.#name(block, 0x0f), block.text(), next >= 0x10)
   }
 
-  #name(block: Block, mask: number): FieldName {
+  #name(block: HeaderBlockReader, mask: number): FieldName {
     const index = block.number(mask)
     return index === 0 ? validateName(block.text()) : this.#lookUp(index)
   }
 
-  #lookUp(index: number): Field {
+  #lookUp(index: number): HeaderField {
     const field = STATIC_FIELDS[index] ?? this.#table[this.#table.length - 1 + STATIC_FIELDS.length - index]
     if (index === 0 || field === undefined) throw new HpackError('the table has no such field')
     return field
@@ -118,8 +125,8 @@ export class HpackDecoder {
     this.#shrink(limit)
   }
 
-  #add(field: Field): void {
-    const size = sizeOf(field)
+  #add(field: HeaderField): void {
+    const size = headerFieldSize(field)
     this.#shrink(this.#limit - size)
     // A field that is larger than the table only empties the table.
     if (size > this.#limit) return
@@ -131,7 +138,7 @@ export class HpackDecoder {
     while (this.#bytes > bytes) {
       const oldest = this.#table.shift()
       if (oldest === undefined) return
-      this.#bytes -= sizeOf(oldest)
+      this.#bytes -= headerFieldSize(oldest)
     }
   }
 }

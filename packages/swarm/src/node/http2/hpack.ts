@@ -1,6 +1,6 @@
 import { type IncomingHttpHeaders, type OutgoingHttpHeaders, sensitiveHeaders } from 'node:http2'
 import { HpackDecoder } from './hpack-decoder.ts'
-import { type Field, PART, STATIC_FIELDS } from './hpack-field.ts'
+import { HEADER_KIND, type HeaderField, STATIC_FIELDS } from './hpack-field.ts'
 
 export { HpackError } from './hpack-decoder.ts'
 
@@ -10,7 +10,7 @@ export class MalformedHeaders extends Error {}
 /**
  * The error is created once, because creating a stack trace takes much longer than handling the frame that causes it.
  */
-const MALFORMED = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
+const MALFORMED_HEADERS_ERROR = new MalformedHeaders('a field of the request is invalid, misplaced or missing')
 
 /** Reads header blocks of one connection, in their order. */
 export interface HeaderReader {
@@ -36,7 +36,7 @@ export interface HeaderReaderOptions {
 /**
  * If one of these headers is repeated, only its first value is used. The values of other repeated headers are joined.
  */
-const SINGLE = new Set([
+const SINGLE_VALUE_HEADERS = new Set([
   ...['access-control-allow-credentials', 'access-control-max-age', 'access-control-request-method', 'age'],
   ...['authorization', 'content-encoding', 'content-language', 'content-length', 'content-location', 'content-md5'],
   ...['content-range', 'content-type', 'date', 'dnt', 'etag', 'expires', 'from', 'host', 'if-match'],
@@ -44,9 +44,9 @@ const SINGLE = new Set([
   ...['max-forwards', 'proxy-authorization', 'range', 'referer', 'retry-after', 'tk', 'upgrade-insecure-requests'],
   ...['user-agent', 'x-content-type-options'],
 ])
-const REQUIRED = PART.method | PART.scheme | PART.path
+const REQUIRED_PSEUDO_HEADERS = HEADER_KIND.method | HEADER_KIND.scheme | HEADER_KIND.path
 
-class Reader implements HeaderReader {
+class HpackHeaderReader implements HeaderReader {
   readonly #decoder: HpackDecoder
   readonly #maxBytes: number
 
@@ -58,7 +58,7 @@ class Reader implements HeaderReader {
   read(block: Uint8Array, isTrailer = false): IncomingHttpHeaders | null {
     const fields = this.#decoder.read(block, this.#maxBytes)
     if (fields === null) return null
-    checkParts(fields, isTrailer)
+    checkHeaderKinds(fields, isTrailer)
     // This object shares its V8 shape with others, so it takes less than half the memory of one from
     // Object.create(null).
     const headers = Object.setPrototypeOf({}, null) as Record<string | symbol, string | string[]>
@@ -66,25 +66,26 @@ class Reader implements HeaderReader {
       const before = headers[name]
       if (before === undefined) headers[name] = name === 'set-cookie' ? [value] : value
       else if (typeof before !== 'string') before.push(value)
-      else if (!SINGLE.has(name)) headers[name] = `${before}${name === 'cookie' ? '; ' : ', '}${value}`
+      else if (!SINGLE_VALUE_HEADERS.has(name)) headers[name] = `${before}${name === 'cookie' ? '; ' : ', '}${value}`
     }
     headers[sensitiveHeaders] = fields.filter(({ isSensitive }) => isSensitive).map(({ name }) => name)
     return headers
   }
 }
 
-function checkParts(fields: readonly Field[], isTrailer: boolean): void {
+function checkHeaderKinds(fields: readonly HeaderField[], isTrailer: boolean): void {
   let seen = 0
   let isAfterPseudo = isTrailer
   for (const { part } of fields) {
-    if (part === PART.wrong || (part !== PART.plain && (isAfterPseudo || (seen & part) !== 0))) throw MALFORMED
-    if (part === PART.plain) isAfterPseudo = true
+    if (part === HEADER_KIND.wrong || (part !== HEADER_KIND.plain && (isAfterPseudo || (seen & part) !== 0)))
+      throw MALFORMED_HEADERS_ERROR
+    if (part === HEADER_KIND.plain) isAfterPseudo = true
     seen |= part
   }
-  if (!isTrailer && (seen & REQUIRED) !== REQUIRED) throw MALFORMED
+  if (!isTrailer && (seen & REQUIRED_PSEUDO_HEADERS) !== REQUIRED_PSEUDO_HEADERS) throw MALFORMED_HEADERS_ERROR
 }
 
-export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader => new Reader(options)
+export const createHeaderReader = (options: HeaderReaderOptions): HeaderReader => new HpackHeaderReader(options)
 
 /** The first index of each name in the static table. */
 const STATIC_INDEXES = new Map(STATIC_FIELDS.map(({ name }, number) => [name, number] as const).reverse())
@@ -109,11 +110,11 @@ function encodeField(name: string, value: string): string {
 }
 
 /** Sets the size of the peer's dynamic table to 0, whatever size its settings allow (RFC 7541 section 4.2). */
-const NO_TABLE = '\x20'
+const DISABLE_DYNAMIC_TABLE = '\x20'
 
 /** Encodes a header block that needs no dynamic table. Pseudo-headers come first, as HTTP/2 requires. */
 export function encodeHeaderBlock(headers: OutgoingHttpHeaders): Uint8Array {
-  let [pseudo, plain] = [NO_TABLE, '']
+  let [pseudo, plain] = [DISABLE_DYNAMIC_TABLE, '']
   for (const name in headers) {
     const value = headers[name]
     if (value === undefined) continue

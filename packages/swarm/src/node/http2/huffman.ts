@@ -1,5 +1,5 @@
 /** The code length in bits for each byte, and for the end of a string (RFC 7541 Appendix B). */
-const BITS = [
+const HUFFMAN_CODE_LENGTHS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
   28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12, 10,
   13, 6, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 8, 7, 8, 13, 19, 13, 14, 6, 15, 5, 6, 5, 6,
@@ -10,45 +10,45 @@ const BITS = [
   27, 20, 24, 20, 21, 22, 21, 21, 23, 22, 22, 25, 25, 24, 24, 26, 23, 26, 27, 26, 26, 27, 27, 27, 27, 27, 28, 27, 27,
   27, 27, 27, 26, 30,
 ]
-const END = 256
-const MIN_BITS = 5
+const END_OF_STRING_SYMBOL = 256
+const MIN_CODE_BITS = 5
 
-const leaves = BITS.map((bits, byte) => ({ bits, byte })).sort((a, b) => a.bits - b.bits)
+const remainingLeaves = HUFFMAN_CODE_LENGTHS.map((bits, byte) => ({ bits, byte })).sort((a, b) => a.bits - b.bits)
 
 /**
  * The decoding tree, as pairs of children for the bits 0 and 1. A child is the index of a pair, or the complement of a
  * byte.
  */
-const TREE = new Int16Array(2 * END)
-let size = 0
+const DECODING_TREE = new Int16Array(2 * END_OF_STRING_SYMBOL)
+let treeSize = 0
 
 /** Builds a subtree. The code is canonical: from left to right, leaves are ordered by depth, and then by byte. */
-function grow(depth: number): number {
-  const [leaf] = leaves
+function buildSubtree(depth: number): number {
+  const [leaf] = remainingLeaves
   if (leaf?.bits === depth) {
-    leaves.shift()
+    remainingLeaves.shift()
     return ~leaf.byte
   }
-  const place = size
-  size += 2
-  TREE[place] = grow(depth + 1)
-  TREE[place + 1] = grow(depth + 1)
+  const place = treeSize
+  treeSize += 2
+  DECODING_TREE[place] = buildSubtree(depth + 1)
+  DECODING_TREE[place + 1] = buildSubtree(depth + 1)
   return place
 }
-grow(0)
+buildSubtree(0)
 
 /** Decodes a string in the Huffman code of HPACK, with one character for each byte. Returns null if it is invalid. */
 export function readHuffman(coded: Uint8Array): string | null {
-  const text = Buffer.allocUnsafe(Math.floor((coded.length * 8) / MIN_BITS))
+  const text = Buffer.allocUnsafe(Math.floor((coded.length * 8) / MIN_CODE_BITS))
   let length = 0
   let place = 0
   let depth = 0
   for (const byte of coded)
     for (let at = 7; at >= 0; at--) {
-      place = TREE[place + ((byte >> at) & 1)] ?? 0
+      place = DECODING_TREE[place + ((byte >> at) & 1)] ?? 0
       depth++
       if (place >= 0) continue
-      if (~place === END) return null
+      if (~place === END_OF_STRING_SYMBOL) return null
       text[length++] = ~place
       place = 0
       depth = 0

@@ -1,18 +1,18 @@
 import type { Duplex } from 'node:stream'
-import { addHeaders, encodeFrames, FRAME, type Frame, MAX_FRAME_BYTES, MAX_NUMBER } from './frames.ts'
+import { addHeaderFrames, encodeFrames, FRAME_TYPE, type Frame, MAX_FRAME_BYTES, MAX_UINT31 } from './frames.ts'
 import { encodeHeaderBlock } from './hpack.ts'
-import { type ServedStream, WINDOW_BYTES } from './stream.ts'
+import { INITIAL_WINDOW_BYTES, type ServedStream } from './stream.ts'
 
-const NO_REASON = new Uint8Array(4)
+const NO_ERROR_PAYLOAD = new Uint8Array(4)
 
 /** Sends the answers of one connection, as far as flow control allows. */
-export class Sender {
+export class FrameSender {
   readonly #socket: Duplex
   /** Called for a stream whose answer has been sent completely. */
   readonly #onSent: (stream: ServedStream) => void
   readonly #onProgress: () => void
   /** The send window of the connection. */
-  #window = WINDOW_BYTES
+  #window = INITIAL_WINDOW_BYTES
   /** The streams that have more to send. The one that has waited longest is first. */
   #waiting: Set<ServedStream> | null = null
 
@@ -26,7 +26,7 @@ export class Sender {
   widen(bytes: number, stream?: ServedStream): boolean {
     if (stream === undefined) this.#window += bytes
     else stream.window += bytes
-    if ((stream?.window ?? this.#window) > MAX_NUMBER) return false
+    if ((stream?.window ?? this.#window) > MAX_UINT31) return false
     if (stream === undefined) this.sendWaiting()
     else if (this.#waiting?.has(stream) === true) this.send(stream)
     return true
@@ -51,13 +51,14 @@ export class Sender {
       return
     }
     const frames: Frame[] = []
-    if (stream.head !== null) addHeaders(frames, encodeHeaderBlock(stream.head), false)
+    if (stream.head !== null) addHeaderFrames(frames, encodeHeaderBlock(stream.head), false)
     stream.head = null
     this.#takePiece(stream, frames)
     const trailers = stream.piece === null ? stream.trailers : null
-    if (trailers !== null) addHeaders(frames, encodeHeaderBlock(trailers()), true)
+    if (trailers !== null) addHeaderFrames(frames, encodeHeaderBlock(trailers()), true)
     // A caller that is still sending its request is told to stop.
-    if (trailers !== null && !stream.hasEnded) frames.push({ type: FRAME.reset, flags: 0, content: NO_REASON })
+    if (trailers !== null && !stream.hasEnded)
+      frames.push({ type: FRAME_TYPE.reset, flags: 0, content: NO_ERROR_PAYLOAD })
     if (frames.length > 0) {
       this.#socket.write(encodeFrames(stream.id, frames))
       this.#onProgress()
@@ -78,7 +79,7 @@ export class Sender {
       // A window can be negative, because a peer may shrink it below what it has already received.
       const size = Math.max(0, Math.min(piece.length, MAX_FRAME_BYTES, stream.window, this.#window))
       if (size === 0 && piece.length > 0) return
-      frames.push({ type: FRAME.data, flags: 0, content: size === piece.length ? piece : piece.subarray(0, size) })
+      frames.push({ type: FRAME_TYPE.data, flags: 0, content: size === piece.length ? piece : piece.subarray(0, size) })
       stream.window -= size
       this.#window -= size
       stream.piece = size === piece.length ? null : piece.subarray(size)

@@ -2,10 +2,10 @@ import type { OutgoingHttpHeaders } from 'node:http2'
 import type { CallStream } from './call-stream.ts'
 
 /** The initial flow-control window: the bytes that one side may send before a WINDOW_UPDATE. */
-export const WINDOW_BYTES = 65_535
+export const INITIAL_WINDOW_BYTES = 65_535
 
 /** The methods that a stream calls on its connection. */
-export interface StreamCarrier {
+export interface StreamConnection {
   /** Sends the stream's pending data, as far as flow control allows. */
   send(stream: ServedStream): void
   /** Allows the peer to send this many more bytes. */
@@ -16,7 +16,7 @@ export interface StreamCarrier {
 /** One call on a {@link ServedConnection}. */
 export class ServedStream implements CallStream {
   readonly id: number
-  readonly #carrier: StreamCarrier
+  readonly #carrier: StreamConnection
   onChange: (() => void) | null = null
   #listeners: readonly (() => void)[] | null = null
   isOver = false
@@ -43,7 +43,7 @@ export class ServedStream implements CallStream {
   piece: Uint8Array | null = null
   trailers: (() => OutgoingHttpHeaders) | null = null
 
-  constructor(id: number, room: number, window: number, carrier: StreamCarrier) {
+  constructor(id: number, room: number, window: number, carrier: StreamConnection) {
     this.id = id
     this.#room = room
     this.#admitted = room
@@ -79,7 +79,7 @@ export class ServedStream implements CallStream {
     if (this.#arrived === null) this.#arrived = new Uint8Array(part)
     else {
       if (size > this.#arrived.length) {
-        const larger = new Uint8Array(Math.min(Math.max(size, 2 * this.#arrived.length), WINDOW_BYTES))
+        const larger = new Uint8Array(Math.min(Math.max(size, 2 * this.#arrived.length), INITIAL_WINDOW_BYTES))
         larger.set(this.#arrived.subarray(0, this.#size))
         this.#arrived = larger
       }

@@ -7,29 +7,29 @@ import {
 } from '@connectrpc/connect'
 import { createMethodUrl, type UniversalHandler } from '@connectrpc/connect/protocol'
 import type { PeerIdentity } from '@leastwise/identity'
-import { callerKey, cutKey, reachedKey } from '../../access.ts'
-import { createDirectMethod, type DirectCall, type DirectMethod, headersOf } from '../grpc/direct-calls.ts'
+import { callerKey, localAddressKey, resetCallKey } from '../../access.ts'
+import { createFastPathMethod, type FastPathCall, type FastPathMethod, toFetchHeaders } from '../grpc/direct-calls.ts'
 import {
+  MemoryReservation,
   type RequestMessage,
-  Reservation,
   readRequestMessage,
   requestBody,
   requestMessages,
 } from '../grpc/request-body.ts'
 import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { PeerShare } from './peer-share.ts'
+import type { PeerQuota } from './peer-share.ts'
 
 /** The sender of a request, as authenticated by its connection, and its resource quota. */
-export interface Caller {
+export interface AuthenticatedCaller {
   readonly peer: PeerIdentity | null
-  readonly share: PeerShare
+  readonly share: PeerQuota
   /** The local address on which the connection arrived, as `host:port`. */
   readonly reached: string
 }
 
 /** Answers one HTTP/2 request. A faulty request affects no other request. */
-export type CallHandler = (stream: CallStream, headers: IncomingHttpHeaders, caller: Caller) => void
+export type CallHandler = (stream: CallStream, headers: IncomingHttpHeaders, caller: AuthenticatedCaller) => void
 
 /** Options of {@link createCallHandler}. */
 export interface CallHandlerOptions {
@@ -40,7 +40,7 @@ export interface CallHandlerOptions {
 /** The handlers for the calls to one path. */
 interface MethodRoute {
   readonly handler: UniversalHandler
-  readonly directly: DirectMethod | null
+  readonly directly: FastPathMethod | null
   readonly url: string
 }
 
@@ -68,13 +68,13 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     acceptCompression: [],
     maxTimeoutMs: maxCallMs,
   })
-  const direct = new Map<string, DirectMethod>()
+  const direct = new Map<string, FastPathMethod>()
   const recording: ConnectRouter = {
     ...router,
     service: (service, implementation, options = {}) => {
       router.service(service, implementation, options)
       for (const spec of Object.values(createServiceImplSpec(service, implementation).methods)) {
-        const method = createDirectMethod(spec, options, maxCallMs)
+        const method = createFastPathMethod(spec, options, maxCallMs)
         if (method !== null) direct.set(createMethodUrl('/', spec.method), method)
       }
       return recording
@@ -91,8 +91,8 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
 
   const answerWithConnect = async (
     handler: UniversalHandler,
-    call: DirectCall,
-    reservation: Reservation,
+    call: FastPathCall,
+    reservation: MemoryReservation,
     read: () => Promise<RequestMessage>,
   ): Promise<void> => {
     const { stream, headers, url, values, cut } = call
@@ -105,7 +105,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       httpVersion: '2.0',
       method: headers[':method'] ?? '',
       url,
-      header: headersOf(headers),
+      header: toFetchHeaders(headers),
       signal: over.signal,
       contextValues: values,
       body: hasOneRequest ? requestBody(read) : requestMessages(stream, reservation),
@@ -122,11 +122,11 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
     { handler, directly, url }: MethodRoute,
     stream: CallStream,
     headers: IncomingHttpHeaders,
-    { peer, share, reached }: Caller,
+    { peer, share, reached }: AuthenticatedCaller,
   ): Promise<void> => {
     const cut = new AnswerCutoff(stream)
-    const reservation = new Reservation(share)
-    const values = createContextValues().set(callerKey, peer).set(reachedKey, reached).set(cutKey, cut.now)
+    const reservation = new MemoryReservation(share)
+    const values = createContextValues().set(callerKey, peer).set(localAddressKey, reached).set(resetCallKey, cut.now)
     const call = { stream, headers, url, values, cut }
     if (directly === null || headers[':method'] !== 'POST' || !directly.accepts(call)) {
       stream.whenOver(reservation.end)

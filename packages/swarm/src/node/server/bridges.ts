@@ -4,7 +4,7 @@ import { linkSignals } from '../../abortable.ts'
 import { isManagerUrl, parseManagerAddress } from '../../agent/address.ts'
 import type { NodeCredentials } from '../../agent/events.ts'
 import type { Clock } from '../../ports.ts'
-import { codeOf } from '../../wire/status.ts'
+import { errorCodeOf } from '../../wire/status.ts'
 
 /** The timeout for fetching a manager's chain, in milliseconds. It equals the timeout of a unary call. */
 const FETCH_TIMEOUT_MS = 5000
@@ -13,15 +13,18 @@ const FETCH_TIMEOUT_MS = 5000
  * Returns the cross-signed root from the node's own chain as PEM, if it has Docker's form. TLS needs it in addition to
  * the trust bundle, to verify chains while a Docker cluster rotates its root.
  */
-export function ownBridges({ certificateChain, trustBundle }: NodeCredentials, now: number): readonly string[] {
+export function findOwnCrossSignedRoots(
+  { certificateChain, trustBundle }: NodeCredentials,
+  now: number,
+): readonly string[] {
   const { roots } = parseTrustBundle(trustBundle)
   return selfIssuedBridges(parseCertificateChain(certificateChain), { roots, now, verifier: systemVerifier }).map(
     ({ pem }) => pem,
   )
 }
 
-/** Options of {@link fetchBridges}. */
-export interface FetchBridgesOptions {
+/** Options of {@link fetchCrossSignedRoots}. */
+export interface FetchCrossSignedRootsOptions {
   readonly address: string
   readonly trustBundle: Uint8Array
   /** The expected cluster; `null` for a node that is joining. */
@@ -36,13 +39,13 @@ export interface FetchBridgesOptions {
  *
  * @throws the reason of `signal`.
  */
-export async function fetchBridges({
+export async function fetchCrossSignedRoots({
   address,
   trustBundle,
   clusterId,
   clock,
   signal,
-}: FetchBridgesOptions): Promise<readonly string[]> {
+}: FetchCrossSignedRootsOptions): Promise<readonly string[]> {
   // Only Docker's managers present such roots, and those managers have no URL.
   if (isManagerUrl(address)) return []
   using scope = linkSignals(signal)
@@ -71,4 +74,4 @@ export async function fetchBridges({
 }
 
 /** Whether an error says that TLS does not trust the manager. */
-export const isUntrustedManager = (error: unknown): boolean => codeOf(error) === 'MANAGER_UNTRUSTED'
+export const isUntrustedManager = (error: unknown): boolean => errorCodeOf(error) === 'MANAGER_UNTRUSTED'

@@ -7,11 +7,11 @@ import { SwarmError } from '../../errors.ts'
 import type { CallStream } from '../http2/call-stream.ts'
 import type { ServerLimits } from '../limits.ts'
 import { createLogRateLimit } from '../log-rate-limit.ts'
-import { tunnelOf } from '../tunnel/accepted-tunnel.ts'
+import { findTunnelOfSocket } from '../tunnel/accepted-tunnel.ts'
 import { createCallHandler } from './adapter.ts'
 import { createCallQueues } from './call-queues.ts'
-import { type ConnectionSlots, createConnectionSlots, networkOf } from './connection-slots.ts'
-import { createPeerShares, type PeerShare } from './peer-share.ts'
+import { addressGroupOf, type ConnectionSlots, createConnectionSlots } from './connection-slots.ts'
+import { createPeerQuotas, type PeerQuota } from './peer-share.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /**
@@ -28,14 +28,14 @@ const REPORT_PAUSE_MS = 60_000
 export interface ConnectedPeer extends ServedSession {
   /** The id of an authorized node. Null for an anonymous caller, and for a node that was removed. */
   readonly member: string | null
-  readonly share: PeerShare
+  readonly share: PeerQuota
   readonly reached: string
   /** The name of the queue in which this peer's calls wait. */
   readonly queueName: string
 }
 
 /** A connection of either HTTP/2 implementation. */
-export interface Connection {
+export interface Http2Connection {
   readonly close: () => void
   readonly destroy: () => void
 }
@@ -46,21 +46,21 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
    * Identifies the peer. Returns null, and closes the connection, if the peer is refused. Otherwise call `enter` next.
    */
   readonly identify: (socket: TLSSocket) => ConnectedPeer | null
-  readonly enter: (connection: Connection, connected: ConnectedPeer) => void
-  readonly leave: (connection: Connection, connected: ConnectedPeer) => void
+  readonly enter: (connection: Http2Connection, connected: ConnectedPeer) => void
+  readonly leave: (connection: Http2Connection, connected: ConnectedPeer) => void
   /** Queues a call, and answers it when it is next. */
   readonly receive: (
-    connection: Connection,
+    connection: Http2Connection,
     connected: ConnectedPeer,
     call: CallStream,
     headers: IncomingHttpHeaders,
   ) => void
   readonly recheck: () => readonly PeerIdentity[]
   readonly sessions: () => readonly ServedSession[]
-  readonly connections: () => Iterable<Connection>
+  readonly connections: () => Iterable<Http2Connection>
 }
 
-const permits = (authorize: Authorizer, peer: PeerIdentity): boolean => {
+const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
   try {
     authorize(peer)
     return true
@@ -71,8 +71,8 @@ const permits = (authorize: Authorizer, peer: PeerIdentity): boolean => {
 
 export function createConnectedPeers(options: SwarmServerOptions, limits: ServerLimits): ConnectedPeers {
   const { routes, identify, authorize, onRefused } = options
-  const served = new Map<Connection, ConnectedPeer>()
-  const shares = createPeerShares(limits.maxStreamsPerConnection)
+  const served = new Map<Http2Connection, ConnectedPeer>()
+  const shares = createPeerQuotas(limits.maxStreamsPerConnection)
   const shouldReport = createLogRateLimit(REPORT_PAUSE_MS, systemClock.now)
   const slots = createConnectionSlots(
     { ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE },
@@ -102,16 +102,16 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
         return null
       }
       // A removed node still has a certificate, but gets only the quota of an anonymous caller.
-      const member = peer !== null && permits(authorize, peer) ? peer.nodeId : null
+      const member = peer !== null && isAuthorized(authorize, peer) ? peer.nodeId : null
       if (member !== null) slots.assign(socket, member)
       return {
         peer,
         address,
         member,
         share: shares.enter(member),
-        queueName: member ?? networkOf(address),
+        queueName: member ?? addressGroupOf(address),
         reached:
-          tunnelOf(socket)?.url ??
+          findTunnelOfSocket(socket)?.url ??
           formatManagerAddress({
             host: (socket.localAddress ?? '').replace(/^::ffff:(?=[\d.]+$)/, ''),
             port: socket.localPort ?? 0,
@@ -145,7 +145,7 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
     recheck: () => {
       const cut: PeerIdentity[] = []
       for (const [connection, { peer }] of served) {
-        if (peer === null || permits(authorize, peer)) continue
+        if (peer === null || isAuthorized(authorize, peer)) continue
         cut.push(peer)
         // The connection is removed at once, so that none of its queued calls is handled.
         served.delete(connection)

@@ -1,7 +1,7 @@
 import { isIPv6, type Socket } from 'node:net'
 
 /** Limits on the number of connections. */
-export interface PlaceLimits {
+export interface ConnectionCountLimits {
   readonly maxConnections: number
   /** The limit for one address. It counts only connections whose peer is not authenticated yet. */
   readonly maxConnectionsPerAddress: number
@@ -14,7 +14,7 @@ export interface ConnectionSlots {
   /** Admits a connection whose peer is not known yet. Returns false if the limits leave no room for it. */
   readonly take: (socket: Socket) => boolean
   /** Records that the peer of this connection is authenticated. The connection now counts against that peer's limit. */
-  readonly assign: (end: ConnectionEnd, peer: string) => void
+  readonly assign: (end: ConnectionEndpoints, peer: string) => void
   readonly sockets: () => Iterable<Socket>
 }
 
@@ -25,21 +25,21 @@ export interface ConnectionSlots {
 export type OnLimitReached = (address: string, peer: string | null) => void
 
 /** Identifies a connection by both its ends. A TLS socket has the same values as its TCP socket. */
-export type ConnectionEnd = Pick<Socket, 'localPort' | 'remoteAddress' | 'remotePort'>
+export type ConnectionEndpoints = Pick<Socket, 'localPort' | 'remoteAddress' | 'remotePort'>
 
 /** The limit on connections of unknown peers, from all addresses. A higher limit for one address overrides it. */
 // Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
 export const MAX_UNKNOWN_PEERS = 2048
 
 /** Returns the /64 network of an IPv6 address, because one host controls all of it. Other addresses are unchanged. */
-export function networkOf(address: string): string {
+export function addressGroupOf(address: string): string {
   if (!isIPv6(address) || address.startsWith('::ffff:')) return address
   const [before = [], after = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''))
   const zeros = Array.from({ length: 8 - before.length - after.length }, () => '0')
   return [...before, ...zeros, ...after].slice(0, 4).join(':')
 }
 
-interface Slot {
+interface ConnectionSlot {
   readonly socket: Socket
   readonly end: string
   readonly address: string
@@ -49,14 +49,14 @@ interface Slot {
 }
 
 /** A string that is the same for a TCP connection and for the TLS socket on it. */
-export const endOf = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: ConnectionEnd): string =>
+export const connectionKey = ({ localPort = 0, remoteAddress = '', remotePort = 0 }: ConnectionEndpoints): string =>
   `${localPort} ${remoteAddress} ${remotePort}`
 
 /** The connections of each address or peer, the oldest first. */
-type Shares = Map<string, Set<Slot>>
+type SlotGroups = Map<string, Set<ConnectionSlot>>
 
-function enter(shares: Shares, name: string, slot: Slot): Set<Slot> {
-  const share = shares.get(name) ?? new Set<Slot>()
+function addSlotToGroup(shares: SlotGroups, name: string, slot: ConnectionSlot): Set<ConnectionSlot> {
+  const share = shares.get(name) ?? new Set<ConnectionSlot>()
   shares.set(name, share.add(slot))
   slot.leave = () => {
     share.delete(slot)
@@ -77,20 +77,20 @@ function enter(shares: Shares, name: string, slot: Slot): Set<Slot> {
  * closed.
  */
 export function createConnectionSlots(
-  limits: PlaceLimits,
+  limits: ConnectionCountLimits,
   onLimitReached: OnLimitReached = () => undefined,
 ): ConnectionSlots {
   const maxUnknownPeers = Math.max(MAX_UNKNOWN_PEERS, limits.maxConnectionsPerAddress)
-  const slots = new Map<string, Slot>()
-  const unknownPeers: Shares = new Map()
-  const known: Shares = new Map()
+  const slots = new Map<string, ConnectionSlot>()
+  const unknownPeers: SlotGroups = new Map()
+  const known: SlotGroups = new Map()
 
-  const forget = (slot: Slot): void => {
+  const forget = (slot: ConnectionSlot): void => {
     slot.leave()
     if (slots.get(slot.end) === slot) slots.delete(slot.end)
   }
   /** Closes the connection at index `older` of a group, counted from the oldest. Returns false if there is none. */
-  const closeAt = (share: Iterable<Slot>, older: number): boolean => {
+  const closeAt = (share: Iterable<ConnectionSlot>, older: number): boolean => {
     let left = older
     for (const slot of share) {
       left -= 1
@@ -106,8 +106,8 @@ export function createConnectionSlots(
   return {
     take: (socket) => {
       const address = socket.remoteAddress ?? ''
-      const network = networkOf(address)
-      const own = unknownPeers.get(network) ?? new Set<Slot>()
+      const network = addressGroupOf(address)
+      const own = unknownPeers.get(network) ?? new Set<ConnectionSlot>()
       let unknown = 0
       let most = own
       for (const share of unknownPeers.values()) {
@@ -120,20 +120,20 @@ export function createConnectionSlots(
         onLimitReached(address, null)
         return false
       }
-      const slot: Slot = { socket, end: endOf(socket), address, peer: null, leave: () => undefined }
+      const slot: ConnectionSlot = { socket, end: connectionKey(socket), address, peer: null, leave: () => undefined }
       slots.set(slot.end, slot)
-      enter(unknownPeers, network, slot)
+      addSlotToGroup(unknownPeers, network, slot)
       socket.once('close', () => {
         forget(slot)
       })
       return true
     },
     assign: (far, peer) => {
-      const slot = slots.get(endOf(far))
+      const slot = slots.get(connectionKey(far))
       if (slot === undefined) return
       slot.leave()
       slot.peer = peer
-      const own = enter(known, peer, slot)
+      const own = addSlotToGroup(known, peer, slot)
       if (own.size > limits.maxConnectionsPerPeer) closeAt(own, 0)
     },
     sockets: () => [...slots.values()].map(({ socket }) => socket),

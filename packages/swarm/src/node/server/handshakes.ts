@@ -1,24 +1,24 @@
 import type { Socket } from 'node:net'
 import type { Server } from 'node:tls'
-import { endOf } from './connection-slots.ts'
+import { connectionKey } from './connection-slots.ts'
 
 /**
  * The size limit for the first message of a TLS client. That message usually has a few hundred bytes, and may have a
  * few thousand.
  */
-const MAX_GREETING_BYTES = 16_384
+const MAX_CLIENT_HELLO_BYTES = 16_384
 
 /** After this many new connections in a row, a handshake starts even though more are arriving. */
-const MAX_ARRIVALS = 64
+const MAX_ARRIVALS_BEFORE_HANDSHAKE = 64
 
 /**
  * Closes each connection whose handshake is not complete `timeoutMs` after its arrival. The `handshakeTimeout` of Node
  * is not enough: it starts only when the handshake leaves the queue, and a server of `node:tls` only reports it.
  */
-export function limitHandshakes(server: Server, timeoutMs: number): void {
+export function limitHandshakeTime(server: Server, timeoutMs: number): void {
   const stops = new Map<string, () => void>()
   server.on('connection', (socket: Socket) => {
-    const end = endOf(socket)
+    const end = connectionKey(socket)
     // Connections on a Unix socket have no ports that tell them apart. Node's own timeout closes those connections.
     stops.get(end)?.()
     if (socket.destroyed) return
@@ -31,12 +31,12 @@ export function limitHandshakes(server: Server, timeoutMs: number): void {
     stops.set(end, stop)
     socket.on('close', stop)
   })
-  server.on('secureConnection', (socket) => stops.get(endOf(socket))?.())
+  server.on('secureConnection', (socket) => stops.get(connectionKey(socket))?.())
   server.on('tlsClientError', (_error, socket) => socket.destroy())
 }
 
-/** Options of {@link createHandshakes}. */
-export interface HandshakesOptions {
+/** Options of {@link createHandshakeQueue}. */
+export interface HandshakeQueueOptions {
   /** The time in which a connection must send its first bytes, in milliseconds. */
   readonly greetingMs: number
   /** Calls `next` after all pending input has been handled. Default: the next turn of the event loop. */
@@ -44,7 +44,7 @@ export interface HandshakesOptions {
 }
 
 /** Queues the handshake of a connection, and calls `begin` when that handshake is next. */
-export type Handshakes = (socket: Socket, begin: () => void) => void
+export type HandshakeQueue = (socket: Socket, begin: () => void) => void
 
 /**
  * Starts one handshake in each turn of the event loop, after the input of all other connections. When thousands of
@@ -57,7 +57,7 @@ export type Handshakes = (socket: Socket, begin: () => void) => void
  * The operating system delivers one connection in each turn, the oldest first. No handshake starts while connections
  * are arriving. Otherwise the connections in the system's backlog would all time out before they are accepted.
  */
-export function createHandshakes({ greetingMs, whenIdle = setImmediate }: HandshakesOptions): Handshakes {
+export function createHandshakeQueue({ greetingMs, whenIdle = setImmediate }: HandshakeQueueOptions): HandshakeQueue {
   /** The functions that start the queued handshakes. The newest is last. */
   const waiting: (() => void)[] = []
   let isScheduled = false
@@ -66,7 +66,7 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
   let seen = 0
 
   const next = (): void => {
-    if (arrivals > seen && arrivals < MAX_ARRIVALS) {
+    if (arrivals > seen && arrivals < MAX_ARRIVALS_BEFORE_HANDSHAKE) {
       seen = arrivals
       whenIdle(next)
       return
@@ -104,7 +104,7 @@ export function createHandshakes({ greetingMs, whenIdle = setImmediate }: Handsh
     const onData = (chunk: Buffer): void => {
       greeting.push(chunk)
       size += chunk.length
-      if (size > MAX_GREETING_BYTES) {
+      if (size > MAX_CLIENT_HELLO_BYTES) {
         end()
         return
       }

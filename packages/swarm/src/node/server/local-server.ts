@@ -8,8 +8,8 @@ import {
 } from '@connectrpc/connect/protocol'
 import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity'
-import { callerKey, reachedKey } from '../../access.ts'
-import { clientsOf, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
+import { callerKey, localAddressKey } from '../../access.ts'
+import { createServiceClients, type LinkTrust, type ManagerLink } from '../agent/manager-link.ts'
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
@@ -27,7 +27,7 @@ interface LocalSession extends ServedSession {
 }
 
 /** Creates a fake TLS socket with only the members that peer verification uses. */
-function connectionOf(trust: LinkTrust, end: () => void): TLSSocket {
+function createFakeTlsSocket(trust: LinkTrust, end: () => void): TLSSocket {
   const chain = trust.kind === 'identity' ? parseCertificateChain(trust.credentials.certificateChain) : []
   const shown = chain.reduceRight<object>(
     (issuer, { der }) => ({ raw: Buffer.from(der), ...('raw' in issuer ? { issuerCertificate: issuer } : {}) }),
@@ -37,7 +37,7 @@ function connectionOf(trust: LinkTrust, end: () => void): TLSSocket {
   return Object.assign(new EventEmitter(), connection) as unknown as TLSSocket
 }
 
-const unreachable = (): ConnectError => new ConnectError('the connection has ended', Code.Unavailable)
+const connectionEndedError = (): ConnectError => new ConnectError('the connection has ended', Code.Unavailable)
 
 /**
  * Serves the node protocol in this process, without a network.
@@ -62,8 +62,8 @@ export function createLocalSwarmServer(
     }
   }
   const openSession = (trust: LinkTrust, end: () => void): LocalSession => {
-    if (isClosed) throw unreachable()
-    const connection = connectionOf(trust, end)
+    if (isClosed) throw connectionEndedError()
+    const connection = createFakeTlsSocket(trust, end)
     try {
       const session = {
         address,
@@ -78,7 +78,7 @@ export function createLocalSwarmServer(
       return session
     } catch (error) {
       onRefused?.({ address, error })
-      throw unreachable()
+      throw connectionEndedError()
     }
   }
 
@@ -87,13 +87,13 @@ export function createLocalSwarmServer(
       const over = new AbortController()
       let session: LocalSession | null = null
       const end = (): void => {
-        over.abort(unreachable())
+        over.abort(connectionEndedError())
       }
       const withSession = (handler: UniversalHandler): UniversalHandler =>
         Object.assign(async (request: UniversalServerRequest) => {
           over.signal.throwIfAborted()
           session ??= openSession(trust, end)
-          const contextValues = createContextValues().set(callerKey, session.peer).set(reachedKey, address)
+          const contextValues = createContextValues().set(callerKey, session.peer).set(localAddressKey, address)
           return await handler({ ...request, contextValues })
         }, handler)
       const send = createUniversalHandlerClient(router.handlers.map(withSession))
@@ -113,7 +113,7 @@ export function createLocalSwarmServer(
         writeMaxBytes: Number.MAX_SAFE_INTEGER,
       })
       return {
-        ...clientsOf(transport),
+        ...createServiceClients(transport),
         [Symbol.dispose]: () => {
           session?.end()
           end()

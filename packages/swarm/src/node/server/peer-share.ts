@@ -1,7 +1,7 @@
 import { MAX_REQUEST_BYTES } from '../../wire/limits.ts'
 
 /** The resources that one peer may use at one time. */
-interface ShareLimits {
+interface QuotaLimits {
   readonly calls: number
   /** The total size of all requests that are being read or processed. */
   readonly bytes: number
@@ -13,7 +13,7 @@ interface ShareLimits {
  * The quota of a connection without a certificate. A joining node sends one request at a time, and the largest is a
  * certificate request.
  */
-const UNKNOWN_PEER_SHARE: ShareLimits = {
+const UNKNOWN_PEER_QUOTA: QuotaLimits = {
   // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
   // Limit (Connections to a manager): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
@@ -23,7 +23,7 @@ const UNKNOWN_PEER_SHARE: ShareLimits = {
 }
 
 /** Returns the quota of a node, over all its connections. It fits two requests of the largest size. */
-const nodeShareLimits = (calls: number): ShareLimits => ({
+const nodeQuotaLimits = (calls: number): QuotaLimits => ({
   calls,
   // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
   bytes: 2 * MAX_REQUEST_BYTES,
@@ -32,7 +32,7 @@ const nodeShareLimits = (calls: number): ShareLimits => ({
 })
 
 /** Tracks how much of its quota of calls and memory a peer uses. */
-export interface PeerShare {
+export interface PeerQuota {
   readonly requestMs: number
   /** Counts a new call. Returns false if the limit of open calls is reached. If it returns true, call `end` later. */
   begin(): boolean
@@ -42,12 +42,12 @@ export interface PeerShare {
   release(bytes: number): void
 }
 
-class Share implements PeerShare {
-  readonly #limits: ShareLimits
+class QuotaCounter implements PeerQuota {
+  readonly #limits: QuotaLimits
   #open = 0
   #held = 0
 
-  constructor(limits: ShareLimits) {
+  constructor(limits: QuotaLimits) {
     this.#limits = limits
   }
   get requestMs(): number {
@@ -72,24 +72,24 @@ class Share implements PeerShare {
 }
 
 /** The quotas of all connected peers. */
-export interface PeerShares {
+export interface PeerQuotas {
   /**
    * Returns the quota for a new connection. All connections of a node use one quota. Each anonymous connection has its
    * own.
    */
-  readonly enter: (nodeId: string | null) => PeerShare
+  readonly enter: (nodeId: string | null) => PeerQuota
   /** Call this once for each call of `enter`. */
   readonly leave: (nodeId: string | null) => void
 }
 
 /** @param calls - The largest number of open calls of a node. */
-export function createPeerShares(calls: number): PeerShares {
-  const limits = nodeShareLimits(calls)
-  const nodes = new Map<string, { readonly share: PeerShare; connections: number }>()
+export function createPeerQuotas(calls: number): PeerQuotas {
+  const limits = nodeQuotaLimits(calls)
+  const nodes = new Map<string, { readonly share: PeerQuota; connections: number }>()
   return {
     enter: (nodeId) => {
-      if (nodeId === null) return new Share(UNKNOWN_PEER_SHARE)
-      const node = nodes.get(nodeId) ?? { share: new Share(limits), connections: 0 }
+      if (nodeId === null) return new QuotaCounter(UNKNOWN_PEER_QUOTA)
+      const node = nodes.get(nodeId) ?? { share: new QuotaCounter(limits), connections: 0 }
       node.connections += 1
       nodes.set(nodeId, node)
       return node.share

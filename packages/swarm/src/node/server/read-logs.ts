@@ -1,7 +1,7 @@
 import type { LogBroker } from '../../manager/log-broker.ts'
-import { present } from '../../wire/fields.ts'
+import { requireField } from '../../wire/fields.ts'
 import { decodeOutput, encodeRange } from '../../wire/task-output.ts'
-import { type ManagerLink, streamOf } from '../agent/manager-link.ts'
+import { type ManagerLink, runStreamingCall } from '../agent/manager-link.ts'
 
 /**
  * Lets a manager read a task's output through the manager to which the task's node is connected. The connection is
@@ -15,6 +15,6 @@ export async function* readLogsThrough(
 ): ReturnType<LogBroker['read']> {
   using open = link
   const request = { ...task, options: encodeRange({ follow, since }) }
-  for await (const { message } of streamOf(signal, (options) => open.logs.read(request, options)))
-    yield decodeOutput(task.nodeId, present(message, 'manager', 'output'))
+  for await (const { message } of runStreamingCall(signal, (options) => open.logs.read(request, options)))
+    yield decodeOutput(task.nodeId, requireField(message, 'manager', 'output'))
 }

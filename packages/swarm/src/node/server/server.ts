@@ -9,13 +9,13 @@ import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import type { PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
-import { callOf } from '../http2/call-stream.ts'
+import { toCallStream } from '../http2/call-stream.ts'
 import { ServedConnection } from '../http2/connection.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { acceptWithoutAlpn } from './alpn.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
-import { createHandshakes, limitHandshakes } from './handshakes.ts'
+import { createHandshakeQueue, limitHandshakeTime } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** Serves the node protocol on the application's own server. */
@@ -82,7 +82,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
   const limits: ServerLimits = { ...DEFAULT_SERVER_LIMITS, ...options.limits }
   const servers = new Set<Server>()
   const peers = createConnectedPeers(options, limits)
-  const queueHandshake = createHandshakes({ greetingMs: limits.handshakeTimeoutMs })
+  const queueHandshake = createHandshakeQueue({ greetingMs: limits.handshakeTimeoutMs })
 
   const serveSession = (session: ServerHttp2Session, connected: ConnectedPeer): void => {
     const { member } = connected
@@ -101,7 +101,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       // A reset also closes the stream, and is handled there.
       stream.on('error', () => undefined)
-      peers.receive(session, connected, callOf(stream), headers)
+      peers.receive(session, connected, toCallStream(stream), headers)
     })
   }
 
@@ -197,7 +197,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
             begin.call(server, socket)
           })
       })
-      limitHandshakes(server, limits.handshakeTimeoutMs)
+      limitHandshakeTime(server, limits.handshakeTimeoutMs)
       if (isHttp2(server)) serveHttp2(server)
       else serveTls(server)
     },

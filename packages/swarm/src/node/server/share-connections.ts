@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { createConnectionSlots, type PlaceLimits } from './connection-slots.ts'
+import { type ConnectionCountLimits, createConnectionSlots } from './connection-slots.ts'
 
 /** Options of {@link shareConnections}. */
-export interface ConnectionSharing extends PlaceLimits {
+export interface ConnectionSharing extends ConnectionCountLimits {
   /** Returns the name of a connection's peer. Throws if the peer is not accepted here. */
   readonly nameOf: (socket: TLSSocket) => string
 }

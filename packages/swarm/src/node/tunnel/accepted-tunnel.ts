@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { Tunnel } from './tunnel.ts'
 
-let accepted = 0
+let acceptedTunnelCount = 0
 
 /** A tunnel on the manager's side. It imitates the properties of a TCP socket that the connection limits use. */
 export class AcceptedTunnel extends Tunnel {
@@ -11,7 +11,7 @@ export class AcceptedTunnel extends Tunnel {
   /** The address of the TCP peer, which is usually the proxy. Forwarded headers can be forged, and are not read. */
   readonly remoteAddress: string
   /** A serial number that identifies the connection in place of a port, because a Unix socket has no ports. */
-  readonly remotePort: number = ++accepted
+  readonly remotePort: number = ++acceptedTunnelCount
   readonly localAddress: string
   readonly localPort = 0
 
@@ -39,15 +39,15 @@ export class AcceptedTunnel extends Tunnel {
 }
 
 /** Returns the tunnel that a server's TLS socket runs in, or null. Node has no public member for this. */
-export function tunnelOf(socket: TLSSocket): AcceptedTunnel | null {
+export function findTunnelOfSocket(socket: TLSSocket): AcceptedTunnel | null {
   const handle = Reflect.get(socket, '_handle') as Readonly<Record<string, { readonly stream?: unknown }>> | null
   const stream = handle?.['_parentWrap']?.stream
   return stream instanceof AcceptedTunnel ? stream : null
 }
 
 /** Gives a TLS socket the addresses of its tunnel. Node reads them only from a TCP socket. */
-export function adoptAddresses(socket: TLSSocket): void {
-  const tunnel = tunnelOf(socket)
+export function copyTunnelAddresses(socket: TLSSocket): void {
+  const tunnel = findTunnelOfSocket(socket)
   if (tunnel === null) return
   for (const name of ['localAddress', 'localPort', 'remoteAddress', 'remotePort'] as const)
     Object.defineProperty(socket, name, { value: tunnel[name], configurable: true })

@@ -3,7 +3,7 @@ import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 
 /** A path of an HTTP server whose requests are handled here, before the server's own listeners see them. */
-export interface Claim {
+export interface PathClaim {
   /** The claimed path. Two claims on one server cannot have the same path. */
   readonly path: string
   readonly matches: (request: IncomingMessage) => boolean
@@ -14,7 +14,7 @@ export interface Claim {
 /** Node 22.21 and 24.9 added this callback. It decides whether a request is an upgrade. */
 type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
-const claimsByServer = new WeakMap<Server, Map<string, Claim>>()
+const claimsByServer = new WeakMap<Server, Map<string, PathClaim>>()
 
 /** An empty listener. Node emits `upgrade` only if the event has a listener. */
 const enableUpgrades = (): void => undefined
@@ -38,9 +38,9 @@ function declineUpgrade(server: Server, request: IncomingMessage, socket: Duplex
  * Intercepts the server's events for the claimed paths. An ordinary listener is not enough: all listeners get each
  * event, and WebSocket libraries answer or close upgrades for paths that they do not know.
  */
-function intercept(server: HttpServer): Map<string, Claim> {
-  const claims = new Map<string, Claim>()
-  const claimOf = (request: IncomingMessage): Claim | undefined =>
+function interceptServerEvents(server: HttpServer): Map<string, PathClaim> {
+  const claims = new Map<string, PathClaim>()
+  const claimOf = (request: IncomingMessage): PathClaim | undefined =>
     [...claims.values()].find(({ matches }) => matches(request))
   const emit = server.emit.bind(server) as (event: string | symbol, ...values: unknown[]) => boolean
   const shouldUpgrade = server.shouldUpgradeCallback?.bind(server)
@@ -75,8 +75,8 @@ function intercept(server: HttpServer): Map<string, Claim> {
 }
 
 /** Adds a claim to a server. Returns the function that removes it, or null if another claim has the path. */
-export function claimPath(server: Server, claim: Claim): (() => void) | null {
-  const claims = claimsByServer.get(server) ?? intercept(server)
+export function claimPath(server: Server, claim: PathClaim): (() => void) | null {
+  const claims = claimsByServer.get(server) ?? interceptServerEvents(server)
   if (claims.has(claim.path)) return null
   if (claims.size === 0) server.on('upgrade', enableUpgrades)
   claims.set(claim.path, claim)

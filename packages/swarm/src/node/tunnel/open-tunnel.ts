@@ -4,7 +4,7 @@ import { checkManagerUrl } from '../../agent/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'
 import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
-import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } from './upgrade-errors.ts'
+import { connectionFailedError, notAManagerError, proxyRefusedError, upgradeRefusedError } from './upgrade-errors.ts'
 
 // Table (errors of a tunnel):
 // - `UPGRADE_MISSING` | A proxy dropped the `Upgrade` header.
@@ -13,7 +13,7 @@ import { connectionFailure, connectRefusal, foreignWebSocket, upgradeRefusal } f
 // - `MANAGER_UNREACHABLE` | No connection, or a status such as 502. Nodes try again. Operators get
 //   `MANAGER_NOT_RUNNING`.
 
-async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
+async function connectWebSocket(tunnel: Tunnel, url: string, subprotocol: string): Promise<void> {
   const opening = new AbortController()
   const abort = (): void => {
     opening.abort()
@@ -29,7 +29,7 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
     followRedirects: false,
     finishRequest: (request) => {
       request.once('proxyConnect', ({ statusCode }: { readonly statusCode: number }) => {
-        if (statusCode !== 200) tunnel.destroy(connectRefusal(url, proxy?.host ?? '', statusCode))
+        if (statusCode !== 200) tunnel.destroy(proxyRefusedError(url, proxy?.host ?? '', statusCode))
       })
       request.end()
     },
@@ -38,14 +38,14 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
     socket.terminate()
   })
   const fail = (error: Error): void => {
-    tunnel.destroy(hasUpgraded ? foreignWebSocket(url) : connectionFailure(url, proxy?.host ?? null, error))
+    tunnel.destroy(hasUpgraded ? notAManagerError(url) : connectionFailedError(url, proxy?.host ?? null, error))
   }
   socket.on('error', fail)
-  socket.once('unexpected-response', (_request, response) => tunnel.destroy(upgradeRefusal(url, response)))
+  socket.once('unexpected-response', (_request, response) => tunnel.destroy(upgradeRefusedError(url, response)))
   socket.once('upgrade', ({ headers }) => {
     hasUpgraded = true
     // Many WebSocket servers accept any subprotocol, so a manager also names it in a header of its own.
-    if (headers['leastwise-tunnel'] !== subprotocol) tunnel.destroy(foreignWebSocket(url))
+    if (headers['leastwise-tunnel'] !== subprotocol) tunnel.destroy(notAManagerError(url))
   })
   socket.once('open', () => {
     if (tunnel.destroyed) return
@@ -66,8 +66,8 @@ async function connect(tunnel: Tunnel, url: string, subprotocol: string): Promis
 export function openTunnel(url: string, service: 'nodes' | 'operators'): Duplex {
   const target = checkManagerUrl(url)
   const tunnel = new Tunnel()
-  connect(tunnel, target, subprotocolOf(service)).catch((error: unknown) => {
-    tunnel.destroy(error instanceof TunnelError ? error : connectionFailure(target, null, error))
+  connectWebSocket(tunnel, target, subprotocolOf(service)).catch((error: unknown) => {
+    tunnel.destroy(error instanceof TunnelError ? error : connectionFailedError(target, null, error))
   })
   return tunnel
 }

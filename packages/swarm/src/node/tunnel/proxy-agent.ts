@@ -24,19 +24,19 @@ function targetOptions(url: string): object {
   }
 }
 
-const unusableProxy = (): TunnelError =>
+const unusableProxyError = (): TunnelError =>
   new TunnelError(
     'UPGRADE_REFUSED',
     'the proxy in HTTPS_PROXY, HTTP_PROXY or ALL_PROXY is not an HTTP proxy; write it as http://USER:PASSWORD@HOST:PORT with special characters percent-encoded, or add the manager to NO_PROXY',
   )
 
-function authorizationOf({ username, password }: URL): Record<string, string> {
+function proxyAuthorizationHeader({ username, password }: URL): Record<string, string> {
   if (username === '' && password === '') return {}
   try {
     const credentials = decodeURIComponent(`${username}:${password}`)
     return { 'Proxy-Authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }
   } catch {
-    throw unusableProxy()
+    throw unusableProxyError()
   }
 }
 
@@ -59,12 +59,12 @@ export async function forwardProxyFor(url: string, signal: AbortSignal): Promise
     !/^https?:$/.test(proxy.protocol) ||
     `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@')
   )
-    throw unusableProxy()
+    throw unusableProxyError()
   const { HttpsProxyAgent } = await import('https-proxy-agent')
   // The agent's debug output prints its URL, so the credentials are passed as a header.
   return {
     host: proxy.host,
-    agent: new HttpsProxyAgent(proxy.origin, { headers: authorizationOf(proxy), signal }),
+    agent: new HttpsProxyAgent(proxy.origin, { headers: proxyAuthorizationHeader(proxy), signal }),
     targetOptions: targetOptions(url),
   }
 }

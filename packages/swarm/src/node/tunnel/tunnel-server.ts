@@ -5,8 +5,8 @@ import type { Server as TlsServer } from 'node:tls'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection } from '@leastwise/identity/node'
 import { checkManagerUrl } from '../../agent/address.ts'
 import { CODE_TRAILER } from '../../wire/status.ts'
-import { AcceptedTunnel, adoptAddresses } from './accepted-tunnel.ts'
-import { type Claim, claimPath } from './claim-path.ts'
+import { AcceptedTunnel, copyTunnelAddresses } from './accepted-tunnel.ts'
+import { claimPath, type PathClaim } from './claim-path.ts'
 import { subprotocolOf, WEBSOCKET_OPTIONS } from './tunnel.ts'
 
 /** Accepts the streams of {@link openTunnel} at one URL, and passes them to TLS servers that need not listen. */
@@ -26,14 +26,15 @@ export interface TunnelServer {
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
 
-const UPGRADE_MISSING = 'This path takes only WebSockets. A proxy must pass the headers Upgrade and Connection on.\n'
+const UPGRADE_MISSING_MESSAGE =
+  'This path takes only WebSockets. A proxy must pass the headers Upgrade and Connection on.\n'
 
-function refuse(socket: Duplex, status: number, headers = ''): void {
+function refuseUpgrade(socket: Duplex, status: number, headers = ''): void {
   const head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nconnection: close\r\ncontent-length: 0\r\n`
   socket.on('error', () => undefined).end(`${head}${headers}\r\n`, () => socket.destroy())
 }
 
-const subprotocolIn = ({ headers }: IncomingMessage): string => headers['sec-websocket-protocol'] ?? ''
+const readSubprotocol = ({ headers }: IncomingMessage): string => headers['sec-websocket-protocol'] ?? ''
 
 /**
  * Creates the manager's side of {@link openTunnel}. It refuses a connection that arrives on a public address of this
@@ -49,33 +50,33 @@ export async function createTunnelServer(options: {
   const path = new URL(url).pathname.replace(/\/$/, '')
   const { WebSocketServer } = await import('ws')
   const sockets = new WebSocketServer({ ...WEBSOCKET_OPTIONS, noServer: true, clientTracking: false })
-  sockets.on('headers', (headers, request) => headers.push(`leastwise-tunnel: ${subprotocolIn(request)}`))
+  sockets.on('headers', (headers, request) => headers.push(`leastwise-tunnel: ${readSubprotocol(request)}`))
   const services = new Map<string, TlsServer>()
   const attached = new Map<Server, () => void>()
   const tunnels = new Set<AcceptedTunnel>()
 
-  const claim: Claim = {
+  const claim: PathClaim = {
     path,
     matches: (request) => {
       const [asked] = (request.url ?? '').split('?', 1)
       // The root path is shared with the application's home page.
       return (
-        (asked === path || asked === `${path}/`) && (path !== '' || subprotocolIn(request).startsWith('leastwise.'))
+        (asked === path || asked === `${path}/`) && (path !== '' || readSubprotocol(request).startsWith('leastwise.'))
       )
     },
     onRequest: (response) => {
       // HTTP/2 forbids this header, and Node throws for it.
       const upgrade = response.req.httpVersionMajor === 1 ? { upgrade: 'websocket' } : {}
       response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', ...upgrade })
-      response.end(UPGRADE_MISSING)
+      response.end(UPGRADE_MISSING_MESSAGE)
     },
     onUpgrade: (request, socket, head) => {
-      const subprotocol = subprotocolIn(request)
+      const subprotocol = readSubprotocol(request)
       const server = services.get(subprotocol)
       const tunnel = new AcceptedTunnel(url, request.socket)
       if (options[dangerouslyExposeManagerToTheInternet] !== true && isExposedConnection(tunnel.localAddress))
-        refuse(socket, 403, `${CODE_TRAILER}: ADDRESS_EXPOSED\r\n`)
-      else if (server === undefined) refuse(socket, subprotocol.startsWith('leastwise.') ? 503 : 400)
+        refuseUpgrade(socket, 403, `${CODE_TRAILER}: ADDRESS_EXPOSED\r\n`)
+      else if (server === undefined) refuseUpgrade(socket, subprotocol.startsWith('leastwise.') ? 503 : 400)
       else
         sockets.handleUpgrade(request, socket, head, (opened) => {
           tunnels.add(tunnel.once('close', () => tunnels.delete(tunnel)))
@@ -87,7 +88,7 @@ export async function createTunnelServer(options: {
 
   return {
     serve: (service, server) => {
-      services.set(subprotocolOf(service), server.prependListener('secureConnection', adoptAddresses))
+      services.set(subprotocolOf(service), server.prependListener('secureConnection', copyTunnelAddresses))
       // An HTTPS server enforces its request timeouts only after this event.
       if (!server.listening) server.emit('listening')
     },

@@ -10,10 +10,10 @@ export const subprotocolOf = (service: TunnelService): string => `leastwise.${se
 // Limit (Connections to a manager): one WebSocket message | $ | the connection is closed
 const MAX_MESSAGE_BYTES = 65_536
 
-type Setting = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'
+type WebSocketOptionName = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'
 
 /** The settings of `ws` on both sides. TLS records do not compress, and each buffered piece costs memory. */
-export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, Setting> = {
+export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, WebSocketOptionName> = {
   perMessageDeflate: false,
   maxPayload: MAX_MESSAGE_BYTES,
   maxFragments: 256,
@@ -24,7 +24,7 @@ export const WEBSOCKET_OPTIONS: Pick<ClientOptions & ServerOptions, Setting> = {
 /**
  * The interval between two pings. Proxies close idle connections, some after 30 seconds. Each side sends its own pings.
  */
-const PING_MS = 20_000
+const PING_INTERVAL_MS = 20_000
 
 /**
  * A peer counts as disconnected after this many ping periods without a frame. TCP keep-alive cannot detect that,
@@ -84,7 +84,7 @@ export class Tunnel extends Duplex {
       this.#silentPeriods = socket.isPaused ? 0 : this.#silentPeriods + 1
       if (this.#silentPeriods > MAX_SILENT_PERIODS) this.destroy(connectionError('ETIMEDOUT', 'the peer is silent'))
       else if (socket.bufferedAmount === 0) socket.ping()
-    }, PING_MS).unref()
+    }, PING_INTERVAL_MS).unref()
     this.#waiting?.(socket)
     this.#waiting = null
   }

@@ -1,39 +1,39 @@
 import { type IncomingMessage, STATUS_CODES } from 'node:http'
 import { TunnelError } from '../../errors.ts'
-import { CODE_TRAILER, codeOf } from '../../wire/status.ts'
+import { CODE_TRAILER, errorCodeOf } from '../../wire/status.ts'
 
 // These errors never quote the server's answer, because its sender is not authenticated.
 
-const UPGRADE_REQUIRED = 426
-const PROXY_AUTHENTICATION_REQUIRED = 407
+const HTTP_UPGRADE_REQUIRED = 426
+const HTTP_PROXY_AUTHENTICATION_REQUIRED = 407
 
 /** Whether a status says that a later attempt may succeed. */
-const isTemporary = (status: number): boolean => status >= 500 || status === 408 || status === 429
+const isTemporaryStatus = (status: number): boolean => status >= 500 || status === 408 || status === 429
 
 const describeStatus = (status: number): string => `HTTP ${status} ${STATUS_CODES[status] ?? ''}`.trim()
 
 /** The error for a forward proxy that did not open a connection to the URL. */
-export function connectRefusal(url: string, proxy: string, status: number): TunnelError {
+export function proxyRefusedError(url: string, proxy: string, status: number): TunnelError {
   const remedy =
-    status === PROXY_AUTHENTICATION_REQUIRED
+    status === HTTP_PROXY_AUTHENTICATION_REQUIRED
       ? 'give the right user and password in the URL of the proxy'
       : 'check that the proxy allows and reaches this host and port, or add the host to NO_PROXY'
   return new TunnelError(
-    isTemporary(status) ? 'MANAGER_UNREACHABLE' : 'UPGRADE_REFUSED',
+    isTemporaryStatus(status) ? 'MANAGER_UNREACHABLE' : 'UPGRADE_REFUSED',
     `the proxy ${proxy} answered CONNECT for ${new URL(url).host} with ${describeStatus(status)}; ${remedy}`,
   )
 }
 
-function remedyFor(status: number): string {
-  if (isTemporary(status)) return 'check that the application runs, and that its proxy reaches it'
+function remedyForStatus(status: number): string {
+  if (isTemporaryStatus(status)) return 'check that the application runs, and that its proxy reaches it'
   if (status >= 300 && status < 400) return 'redirects are not followed, so give the final URL'
   if (status === 401 || status === 403) return 'let this path pass the login or firewall in front of the manager'
   return "check that the path is that of the manager's url, that the application calls manager.http.attach, and that its proxy passes WebSockets on"
 }
 
 /** The error for an HTTP answer in place of a WebSocket. */
-export function upgradeRefusal(url: string, { statusCode: status = 0, headers }: IncomingMessage): TunnelError {
-  if (status === UPGRADE_REQUIRED)
+export function upgradeRefusedError(url: string, { statusCode: status = 0, headers }: IncomingMessage): TunnelError {
+  if (status === HTTP_UPGRADE_REQUIRED)
     return new TunnelError(
       'UPGRADE_MISSING',
       `the request reached ${url} without its Upgrade header; let the proxy pass WebSockets on, in nginx with proxy_http_version 1.1, proxy_set_header Upgrade $http_upgrade and proxy_set_header Connection upgrade`,
@@ -44,24 +44,24 @@ export function upgradeRefusal(url: string, { statusCode: status = 0, headers }:
       `the manager at ${url} refuses connections to a public address of its machine; let a proxy reach it on a private address, or open it with [dangerouslyExposeManagerToTheInternet]: true`,
     )
   return new TunnelError(
-    isTemporary(status) ? 'MANAGER_UNREACHABLE' : 'UPGRADE_REFUSED',
-    `${url} answered with ${describeStatus(status)} instead of a WebSocket; ${remedyFor(status)}`,
+    isTemporaryStatus(status) ? 'MANAGER_UNREACHABLE' : 'UPGRADE_REFUSED',
+    `${url} answered with ${describeStatus(status)} instead of a WebSocket; ${remedyForStatus(status)}`,
   )
 }
 
-const UNTRUSTED = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
-const OTHER_PROTOCOL = /^(?:HPE_|ERR_SSL_|EPROTO$)/
+const UNTRUSTED_CERTIFICATE_CODE_PATTERN = /CERT|^UNABLE_TO_|^INVALID_(?:CA|PURPOSE)$/
+const OTHER_PROTOCOL_CODE_PATTERN = /^(?:HPE_|ERR_SSL_|EPROTO$)/
 
 /** The error for a connection that failed before the WebSocket was open. */
-export function connectionFailure(url: string, proxy: string | null, error: unknown): TunnelError {
-  const code = codeOf(error) ?? 'closed without an answer'
+export function connectionFailedError(url: string, proxy: string | null, error: unknown): TunnelError {
+  const code = errorCodeOf(error) ?? 'closed without an answer'
   const route = proxy === null ? url : `${url} through the proxy ${proxy}`
-  if (UNTRUSTED.test(code))
+  if (UNTRUSTED_CERTIFICATE_CODE_PATTERN.test(code))
     return new TunnelError(
       'UPGRADE_REFUSED',
       `this machine does not trust the HTTPS certificate of ${route} (${code}); check the host name and the clock, or name its CA in NODE_EXTRA_CA_CERTS`,
     )
-  if (OTHER_PROTOCOL.test(code))
+  if (OTHER_PROTOCOL_CODE_PATTERN.test(code))
     return new TunnelError(
       'UPGRADE_REFUSED',
       `${route} speaks another protocol (${code}); check the scheme and the port`,
@@ -70,7 +70,7 @@ export function connectionFailure(url: string, proxy: string | null, error: unkn
 }
 
 /** The error for a WebSocket that is not a manager's. */
-export const foreignWebSocket = (url: string): TunnelError =>
+export const notAManagerError = (url: string): TunnelError =>
   new TunnelError(
     'UPGRADE_REFUSED',
     `the WebSocket at ${url} is not that of a manager; check the path, and that the proxy passes the Sec-WebSocket headers on`,

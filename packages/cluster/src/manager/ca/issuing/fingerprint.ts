@@ -2,4 +2,5 @@ import type { Certificate } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
 
 /** The SHA-256 digest by which the log identifies a certificate, in lower-case hexadecimal. */
-export const fingerprintOf = ({ der }: Certificate): string => Buffer.from(systemDigest.sha256(der)).toString('hex')
+export const certificateFingerprint = ({ der }: Certificate): string =>
+  Buffer.from(systemDigest.sha256(der)).toString('hex')

@@ -10,8 +10,8 @@ import {
 } from '@leastwise/identity'
 import { openSigner } from '@leastwise/identity/node'
 import { ClusterError } from '../../../errors.ts'
-import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
-import { system } from '../root/root-at-hand.ts'
+import { decodePlainData, encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
+import { systemCrypto } from '../root/root-at-hand.ts'
 
 /** A key that is used only for issuing (PKCS #8 DER), with its pending certificate request. */
 export interface RequestedKey {
@@ -25,7 +25,7 @@ export interface CertifiedKey {
 }
 
 /** The keys and certificate of a manager's own intermediate CA. They are stored encrypted in the key file. */
-export interface KeptIssuer {
+export interface StoredIssuer {
   readonly current: CertifiedKey | null
   readonly pending: RequestedKey | null
   /** Serial number of the intermediate that must be replaced and revoked because its key was exposed, or null. */
@@ -33,23 +33,23 @@ export interface KeptIssuer {
 }
 
 /** The name under which the key file stores the encrypted issuer data. */
-export const ISSUER = 'issuer'
+export const ISSUER_ENTRY_NAME = 'issuer'
 
-export const NO_ISSUER: KeptIssuer = { current: null, pending: null, exposed: null }
+export const NO_ISSUER: StoredIssuer = { current: null, pending: null, exposed: null }
 
-export const encodeIssuer = ({ current, pending, exposed }: KeptIssuer): Uint8Array =>
-  encodePlain({
+export const encodeIssuer = ({ current, pending, exposed }: StoredIssuer): Uint8Array =>
+  encodePlainData({
     current: current === null ? null : { ...current },
     pending: pending === null ? null : { ...pending },
     exposed,
   })
 
 /** @throws ClusterError `JOURNAL_UNREADABLE` */
-export function decodeIssuer(bytes: Uint8Array | null): KeptIssuer {
+export function decodeIssuer(bytes: Uint8Array | null): StoredIssuer {
   if (bytes === null) return NO_ISSUER
-  const kept = Object(decodePlain(bytes)) as Readonly<Record<keyof KeptIssuer, unknown>>
-  const current = fieldsIn(kept.current, { privateKey: 'bytes', certificate: 'string' })
-  const pending = fieldsIn(kept.pending, { privateKey: 'bytes', csr: 'string' })
+  const kept = Object(decodePlainData(bytes)) as Readonly<Record<keyof StoredIssuer, unknown>>
+  const current = readTypedFields(kept.current, { privateKey: 'bytes', certificate: 'string' })
+  const pending = readTypedFields(kept.pending, { privateKey: 'bytes', csr: 'string' })
   if ((current === null && kept.current !== null) || (pending === null && kept.pending !== null))
     throw new ClusterError(
       'JOURNAL_UNREADABLE',
@@ -69,16 +69,16 @@ export async function openIntermediate(
 ): Promise<Authority> {
   const parts = { certificate: parseCertificate(pem), signer: openSigner(privateKey) }
   // The root itself must have signed the intermediate, regardless of the chain that is sent with a leaf certificate.
-  await openAuthority({ ...parts, intermediates: [parts.certificate, root] }, system)
-  return await openAuthority({ ...parts, intermediates: [parts.certificate, ...intermediates] }, system)
+  await openAuthority({ ...parts, intermediates: [parts.certificate, root] }, systemCrypto)
+  return await openAuthority({ ...parts, intermediates: [parts.certificate, ...intermediates] }, systemCrypto)
 }
 
 /**
  * Returns an authority that signs with the intermediate. It shortens lifetimes so that no certificate expires after the
  * intermediate.
  */
-export function issueFrom(authority: Authority): SigningAuthority {
-  const local = localAuthority(authority, system)
+export function toSigningAuthority(authority: Authority): SigningAuthority {
+  const local = localAuthority(authority, systemCrypto)
   return {
     intermediates: local.intermediates,
     issue: async (csr, grant, options) => {
@@ -88,9 +88,9 @@ export function issueFrom(authority: Authority): SigningAuthority {
   }
 }
 
-const same = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+const areBytesEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a !== null && b !== null && Buffer.compare(a, b) === 0
 
 /** Whether `lower` names `upper` as its issuer. The signature is verified later, when the intermediate is opened. */
-export const isNamedAfter = (lower: Certificate, upper: Certificate): boolean =>
-  same(lower.issuer.der, upper.subject.der) && same(lower.authorityKeyId, upper.subjectKeyId)
+export const namesAsIssuer = (lower: Certificate, upper: Certificate): boolean =>
+  areBytesEqual(lower.issuer.der, upper.subject.der) && areBytesEqual(lower.authorityKeyId, upper.subjectKeyId)

@@ -1,10 +1,10 @@
 import { type Certificate, parseCertificateChain } from '@leastwise/identity'
-import { decodePlain, encodePlain } from '../../../storage/plain-data.ts'
+import { decodePlainData, encodePlainData } from '../../../storage/plain-data.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
+import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import type { IssuerRecord, Signed } from '../../state/parts/issuer-list.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { IssuerRecord, SignedStatement } from '../../state/parts/issuer-list.ts'
 
 /**
  * The label in a signed request for an intermediate. Without a signature, any writer of the log could write a request
@@ -12,13 +12,13 @@ import type { IssuerRecord, Signed } from '../../state/parts/issuer-list.ts'
  * is signed with the manager's node key, which only a root has certified.
  */
 
-const LABEL = 'leastwise-orchestrator intermediate request v1'
+const ISSUER_REQUEST_LABEL = 'leastwise-orchestrator intermediate request v1'
 
 /**
  * How long a request is valid. An old request must not be answered, since an attacker may have obtained its key. The
  * clocks of managers must differ by less than this time.
  */
-export const REQUEST_LIFE_MS = 3_600_000
+export const REQUEST_LIFETIME_MS = 3_600_000
 
 export interface IssuerRequest {
   readonly clusterId: string
@@ -29,15 +29,17 @@ export interface IssuerRequest {
   readonly at: number
 }
 
-export const proveRequest = ({ clusterId, nodeId, csr, at }: IssuerRequest, identity: ManagerIdentity): Signed =>
-  signed(encodePlain([LABEL, clusterId, nodeId, csr, at]), identity)
+export const signIssuerRequest = (
+  { clusterId, nodeId, csr, at }: IssuerRequest,
+  identity: ManagerIdentity,
+): SignedStatement => signStatement(encodePlainData([ISSUER_REQUEST_LABEL, clusterId, nodeId, csr, at]), identity)
 
-function read(statement: Uint8Array): IssuerRequest | null {
+function decodeIssuerRequest(statement: Uint8Array): IssuerRequest | null {
   try {
-    const fields = decodePlain(statement)
+    const fields = decodePlainData(statement)
     if (!Array.isArray(fields) || fields.length !== 5) return null
     const [label, clusterId, nodeId, csr, at] = fields as readonly unknown[]
-    return label === LABEL &&
+    return label === ISSUER_REQUEST_LABEL &&
       typeof clusterId === 'string' &&
       typeof nodeId === 'string' &&
       typeof csr === 'string' &&
@@ -53,17 +55,17 @@ function read(statement: Uint8Array): IssuerRequest | null {
  * Returns the certificate of the manager that made the pending request. Returns null unless a current manager made the
  * request recently.
  */
-export async function provenManager(
+export async function verifyRequestingManager(
   { managerId, pending }: IssuerRecord,
   state: ClusterState,
   now: number,
 ): Promise<Certificate | null> {
-  const request = pending === null ? null : read(pending.proof.statement)
+  const request = pending === null ? null : decodeIssuerRequest(pending.proof.statement)
   if (pending === null || request === null) return null
-  const { clusterId } = foundedCluster(state)
+  const { clusterId } = requireFoundedAuthority(state)
   if (request.clusterId !== clusterId || request.nodeId !== managerId || request.csr !== pending.csr) return null
-  if (Math.abs(now - request.at) > REQUEST_LIFE_MS) return null
-  const peer = await managerNowBehind(pending.proof, state, now)
+  if (Math.abs(now - request.at) > REQUEST_LIFETIME_MS) return null
+  const peer = await verifyCurrentManager(pending.proof, state, now)
   if (peer?.nodeId !== managerId) return null
   return parseCertificateChain(pending.proof.chain)[0] ?? null
 }

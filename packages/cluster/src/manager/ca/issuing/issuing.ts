@@ -11,18 +11,18 @@ import {
   type SigningAuthority,
 } from '@leastwise/identity'
 import { systemClock } from '@leastwise/identity/node'
-import { TEMPORARY_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
-import { codeOf } from '../../../errors.ts'
-import type { Issuing, OwnIssuer } from '../../ports/issuing.ts'
+import { TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../../../contract/temporary-nodes.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import type { CertificateIssuing, OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { mayGiveIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
-import { revokedIssuers } from '../../state/revoked-issuers.ts'
-import { rootAtHand, system } from '../root/root-at-hand.ts'
-import { fingerprintOf } from './fingerprint.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { allowsSpiffeIdsOf, spiffeIdOfNode } from '../../state/parts/trust-domain.ts'
+import { createRevokedIssuerCheck } from '../../state/revoked-issuers.ts'
+import { openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
+import { certificateFingerprint } from './fingerprint.ts'
 import { createRetryQueue, type Refusal } from './retry-queue.ts'
-import { unsignedIn } from './unsigned.ts'
+import { listUnsignedNodeIds } from './unsigned.ts'
 
 // Table (signers of certificates):
 // - a worker | a manager, from its intermediate
@@ -53,9 +53,9 @@ const openIssuer = async (parts: IssuingParts, outside: RootSigner | null): Prom
     ? // The external CA's certificates are verified against the root itself. The cross-signed root follows them in the
       // chain, for nodes that were offline when the rotation began and trust only the previous root.
       { ...outside.ca(parts.certificate), intermediates: parts.intermediates }
-    : localAuthority(await rootAtHand(parts, outside), system)
+    : localAuthority(await openLocalIssuer(parts, outside), systemCrypto)
 
-export function createIssuing(options: IssuingOptions): Issuing {
+export function createIssuing(options: IssuingOptions): CertificateIssuing {
   const { store, now, outside, own = null, signal, onPutOff = () => undefined, sleep = systemClock.sleep } = options
   let signing: { readonly issuerId: string; readonly open: Promise<SigningAuthority> } | null = null
   let issueLatencyMs = 0
@@ -69,9 +69,9 @@ export function createIssuing(options: IssuingOptions): Issuing {
     const state = store.state()
     const node = nodeOf(state.membership, nodeId)
     if (node === null || (node.status !== 'pending' && node.status !== 'renew')) return
-    const { clusterId, lifetimeMs } = foundedCluster(state)
+    const { clusterId, lifetimeMs } = requireFoundedAuthority(state)
     const began = performance.now()
-    const issuer = issuingPartsOf(foundedCluster(state), now())
+    const issuer = issuingPartsOf(requireFoundedAuthority(state), now())
     const { csr, role, roleEpoch, zone } = node
     // Only the root signs the certificates of managers.
     const authority = own !== null && role === 'worker' ? await own.authority(issuer) : await openOnce(issuer)
@@ -80,7 +80,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
     // expired cross-signed root is of no use, so it is ignored.
     const above = [issuer.certificate, ...authority.intermediates.filter(({ notAfter }) => notAfter > at)]
     const endsAt = Math.min(...above.map(({ notAfter }) => notAfter))
-    const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_LIFETIME_MS
+    const longestMs = node.removeAfterMs === undefined ? Infinity : TEMPORARY_CERTIFICATE_LIFETIME_MS
     const grantedMs = Math.max(MIN_LIFETIME_MS, Math.min(lifetimeMs, longestMs, endsAt - at))
     const grant = {
       nodeId: node.nodeId,
@@ -92,7 +92,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
     const { spiffe } = state
     // An intermediate that was issued before the cluster had a trust domain cannot issue SPIFFE IDs. The next
     // intermediate can, and has been requested already.
-    const named = spiffe !== null && authority.intermediates.every((issuer) => mayGiveIdsOf(spiffe, issuer))
+    const named = spiffe !== null && authority.intermediates.every((issuer) => allowsSpiffeIdsOf(spiffe, issuer))
     const certificate = await authority.issue(
       request?.pem === csr ? request : parseCsr(csr),
       named ? { ...grant, spiffeId: spiffeIdOfNode(spiffe, node.nodeId) } : grant,
@@ -103,12 +103,12 @@ export function createIssuing(options: IssuingOptions): Issuing {
       const current = nodeOf(latest.membership, nodeId)
       if (current?.csr !== csr || current.roleEpoch !== roleEpoch || current.certificate !== null) return []
       // A certificate of the previous root must not be given to a node after a new root has begun to issue.
-      if (issuingPartsOf(foundedCluster(latest), now()).issuerId !== issuer.issuerId) return []
+      if (issuingPartsOf(requireFoundedAuthority(latest), now()).issuerId !== issuer.issuerId) return []
       // A certificate must not be given to a node if its intermediate was revoked in the meantime.
-      if (authority.intermediates.some(revokedIssuers(() => latest, now))) return []
+      if (authority.intermediates.some(createRevokedIssuerCheck(() => latest, now))) return []
       const { serial, notAfter } = certificate
       const pem = formatCertificateChain([certificate, ...authority.intermediates])
-      const fingerprint = fingerprintOf(certificate)
+      const fingerprint = certificateFingerprint(certificate)
       const record = {
         nodeId: node.nodeId,
         csr,
@@ -131,7 +131,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
     try {
       await issueNow(nodeId, request)
     } catch (error) {
-      if (codeOf(error) !== 'ROOT_KEY_OUTSIDE') throw error
+      if (errorCodeOf(error) !== 'ROOT_KEY_OUTSIDE') throw error
     }
   }
   const waiting = createRetryQueue({ issueNow: issueOrLeave, sleep, onPutOff })
@@ -144,7 +144,7 @@ export function createIssuing(options: IssuingOptions): Issuing {
         if (waiting.add(nodeId, error)?.retryable !== true) throw error
       }
     },
-    load: () => ({ issueLatencyMs, queueDepth: unsignedIn(store).length }),
+    load: () => ({ issueLatencyMs, queueDepth: listUnsignedNodeIds(store).length }),
     issueAll: waiting.all,
     putOff: waiting.state,
     run: waiting.run,

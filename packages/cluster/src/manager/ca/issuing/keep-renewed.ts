@@ -1,7 +1,7 @@
 import { type Clock, renewals, type Trigger } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
-import { codeOf } from '../../../errors.ts'
-import { validityOf } from '../../keys/identity-views.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { certificateValidity } from '../../keys/identity-views.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 
 interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'keys' | 'nodeId'>, Pick<Trigger, 'wake'> {
@@ -9,7 +9,7 @@ interface RenewalParts extends Pick<ManagerParts, 'announce' | 'identity' | 'key
 }
 
 /** Renews this manager's own certificate before it expires, and whenever `wake` resolves. */
-export async function keepRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
+export async function keepOwnCertificateRenewed(parts: RenewalParts, signal: AbortSignal): Promise<void> {
   // The schedule starts again whenever another replica has renewed the certificate.
   for (;;) {
     const replaced = parts.identity.replacedElsewhere?.()
@@ -27,14 +27,14 @@ async function renewOnSchedule(
   { nodeId, keys, identity, announce, clock, wake }: RenewalParts,
   signal: AbortSignal,
 ): Promise<void> {
-  const schedule = renewals(validityOf(keys.identity()), {
-    renew: async () => validityOf(await identity.renew()),
+  const schedule = renewals(certificateValidity(keys.identity()), {
+    renew: async () => certificateValidity(await identity.renew()),
     clock,
     jitter: () => new DataView(systemRandom.bytes(4).buffer).getUint32(0) / 2 ** 32,
     signal,
     onState: ({ nextRenewalAt, lastError }) => {
       if (lastError !== null)
-        announce({ event: 'renewal-failed', code: codeOf(lastError) ?? 'INTERNAL', nextRenewalAt })
+        announce({ event: 'renewal-failed', code: errorCodeOf(lastError) ?? 'INTERNAL', nextRenewalAt })
     },
     wake,
   })

@@ -1,10 +1,10 @@
 import { createSerialQueue } from '@leastwise/base'
 import { nodeOf, parseCertificateChain } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { fingerprintOf } from './fingerprint.ts'
+import { certificateFingerprint } from './fingerprint.ts'
 
 export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' | 'store'> {
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveIdentity' | 'shared'>
@@ -22,7 +22,7 @@ export interface OwnIdentityOptions extends Pick<ManagerParts, 'nodeId' | 'now' 
  * The limit on renewal attempts. An attacker with the former key can also renew until the former certificate is
  * revoked, and may be faster than this manager.
  */
-const MAX_TRIES = 3
+const MAX_RENEWAL_ATTEMPTS = 3
 
 export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: OwnIdentityOptions): OwnIdentity {
   const inTurn = createSerialQueue()
@@ -42,7 +42,7 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
     const [leaf] = parseCertificateChain(keys.identity().certificateChain ?? '')
     if (leaf === undefined) return false
     const { serial, notAfter } = leaf
-    const certificate = { serial, notAfter, fingerprint: fingerprintOf(leaf) }
+    const certificate = { serial, notAfter, fingerprint: certificateFingerprint(leaf) }
     const { membership } = await store.commit((state) => {
       const self = nodeOf(state.membership, nodeId)?.nodeId
       if (self === undefined) return []
@@ -61,12 +61,12 @@ export function createOwnIdentity({ nodeId, store, keys, next, adopt, now }: Own
   const endFormer = async (): Promise<string | null> => {
     try {
       for (let tries = 1; !(await endOthers(true)); tries += 1) {
-        if (tries === MAX_TRIES) return 'CSR_SUPERSEDED'
+        if (tries === MAX_RENEWAL_ATTEMPTS) return 'CSR_SUPERSEDED'
         await replace()
       }
       return null
     } catch (error) {
-      return codeOf(error) ?? 'INTERNAL'
+      return errorCodeOf(error) ?? 'INTERNAL'
     }
   }
   return {

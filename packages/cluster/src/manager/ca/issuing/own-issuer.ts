@@ -12,24 +12,24 @@ import {
   viewOf,
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemClock } from '@leastwise/identity/node'
-import { ClusterError, codeOf } from '../../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { OwnIssuer } from '../../ports/issuing.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { mayGiveIdsOf } from '../../state/parts/trust-domain.ts'
-import { requestRenewalsBelow, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { allowsSpiffeIdsOf } from '../../state/parts/trust-domain.ts'
+import { requestRenewalsOfIssuedNodes, withdrawIntermediates } from '../../state/withdraw-intermediates.ts'
 import {
   type CertifiedKey,
   decodeIssuer,
   encodeIssuer,
-  ISSUER,
-  isNamedAfter,
-  issueFrom,
-  type KeptIssuer,
+  ISSUER_ENTRY_NAME,
+  namesAsIssuer,
   openIntermediate,
+  type StoredIssuer,
+  toSigningAuthority,
 } from './issuer-key.ts'
-import { proveRequest, REQUEST_LIFE_MS } from './issuer-request.ts'
+import { REQUEST_LIFETIME_MS, signIssuerRequest } from './issuer-request.ts'
 
 export interface OwnIssuerOptions
   extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'>,
@@ -37,30 +37,30 @@ export interface OwnIssuerOptions
   readonly keys: Pick<ManagerKeys, 'identity' | 'saveSealed' | 'sealed'>
 }
 
-const STEP_MS = 250
+const POLL_INTERVAL_MS = 250
 /** The pause after a failed write to the log or the key file. */
-const PAUSE_MS = 2_000
+const RETRY_PAUSE_MS = 2_000
 /** A pending request is repeated after this time. That is long before it expires, because clocks may differ. */
-const ASK_AGAIN_MS = REQUEST_LIFE_MS / 2
+const REPEAT_REQUEST_MS = REQUEST_LIFETIME_MS / 2
 
-const missing = (): ClusterError =>
+const intermediateMissingError = (): ClusterError =>
   new ClusterError(
     'INTERMEDIATE_MISSING',
     'this manager has no intermediate to issue from yet; a manager that has the key of the root signs one for it',
   )
 
 /** Returns the renewal time: half of the lifetime. The other half gives a manager with the root key time to answer. */
-const renewAt = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
+const renewalTimeOf = ({ notBefore, notAfter }: Certificate): number => (notBefore + notAfter) / 2
 
 export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const { nodeId, store, keys, now, sleep = systemClock.sleep, announce } = options
-  let kept: KeptIssuer = decodeIssuer(keys.sealed(ISSUER))
+  let kept: StoredIssuer = decodeIssuer(keys.sealed(ISSUER_ENTRY_NAME))
   let opened: { readonly of: CertifiedKey; readonly issuerId: string; readonly by: Promise<SigningAuthority> } | null =
     null
   const inTurn = createSerialQueue()
 
-  const keep = async (next: KeptIssuer): Promise<void> => {
-    await keys.saveSealed(ISSUER, encodeIssuer(next))
+  const keep = async (next: StoredIssuer): Promise<void> => {
+    await keys.saveSealed(ISSUER_ENTRY_NAME, encodeIssuer(next))
     kept = next
   }
   const isRevoked = listedIssuers({ readView: () => viewOf(store.state().evictions), now })
@@ -72,7 +72,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const { current } = kept
     const certificate = current === null ? null : parseCertificate(current.certificate)
     return certificate !== null &&
-      isNamedAfter(certificate, root) &&
+      namesAsIssuer(certificate, root) &&
       certificate.notAfter - now() > MIN_LIFETIME_MS &&
       !isRevoked(certificate)
       ? current
@@ -107,7 +107,7 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     const isAsking = kept.pending !== null && asked?.csr === kept.pending.csr
     // The signature of a request is no longer accepted after this manager's certificate has changed.
     const isProven = (asked?.proof.chain ?? '') === keys.identity().certificateChain
-    if (isAsking && isProven && now() - asked.at < ASK_AGAIN_MS) return
+    if (isAsking && isProven && now() - asked.at < REPEAT_REQUEST_MS) return
     // The key is saved before the request is sent, since the answer is useless without the key.
     if (kept.pending === null) {
       const key = createNodeKey()
@@ -118,15 +118,15 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     await store.commit((state) => {
       // This manager was demoted meanwhile. Its request would never be answered or removed.
       if (nodeOf(state.membership, nodeId)?.role !== 'manager') return []
-      const { clusterId } = foundedCluster(state)
-      const proof = proveRequest({ clusterId, nodeId, csr, at }, keys.identity())
+      const { clusterId } = requireFoundedAuthority(state)
+      const proof = signIssuerRequest({ clusterId, nodeId, csr, at }, keys.identity())
       return [{ part: 'issuers', command: { type: 'request', managerId: nodeId, csr, proof, now: at } }]
     })
   }
 
   const isDue = (certificate: Certificate): boolean => {
     const { spiffe } = store.state()
-    return now() >= renewAt(certificate) || (spiffe !== null && !mayGiveIdsOf(spiffe, certificate))
+    return now() >= renewalTimeOf(certificate) || (spiffe !== null && !allowsSpiffeIdsOf(spiffe, certificate))
   }
   const inUse = (): string | null => (kept.current === null ? null : parseCertificate(kept.current.certificate).serial)
   /**
@@ -136,12 +136,12 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   const endExposed = async (): Promise<void> => {
     const serial = inUse()
     if (kept.exposed === null || serial === null || serial === kept.exposed) return
-    await requestRenewalsBelow(store, nodeId, now(), serial)
+    await requestRenewalsOfIssuedNodes(store, nodeId, now(), serial)
     await store.commit((state) => withdrawIntermediates(state, nodeId, now(), serial))
     await keep({ ...kept, exposed: null })
   }
   const step = async (): Promise<void> => {
-    const parts = issuingPartsOf(foundedCluster(store.state()), now())
+    const parts = issuingPartsOf(requireFoundedAuthority(store.state()), now())
     await take(parts)
     await endExposed()
     const current = usable(parts)
@@ -151,9 +151,13 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
   return {
     authority: async (parts) => {
       const current = usable(parts)
-      if (current === null) throw missing()
+      if (current === null) throw intermediateMissingError()
       if (opened?.of !== current || opened.issuerId !== parts.issuerId)
-        opened = { of: current, issuerId: parts.issuerId, by: openIntermediate(current, parts).then(issueFrom) }
+        opened = {
+          of: current,
+          issuerId: parts.issuerId,
+          by: openIntermediate(current, parts).then(toSigningAuthority),
+        }
       return await opened.by
     },
     expose: async () => {
@@ -164,12 +168,12 @@ export function createOwnIssuer(options: OwnIssuerOptions): OwnIssuer {
     },
     run: async (signal) => {
       while (!signal.aborted) {
-        let pauseMs = STEP_MS
+        let pauseMs = POLL_INTERVAL_MS
         try {
           await inTurn(step)
         } catch (error) {
-          pauseMs = PAUSE_MS
-          announce({ event: 'intermediate-delayed', code: codeOf(error) ?? 'INTERNAL' })
+          pauseMs = RETRY_PAUSE_MS
+          announce({ event: 'intermediate-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
         }
         await sleep(pauseMs, { signal }).catch(() => undefined)
       }

@@ -4,19 +4,19 @@ import { keyFingerprint } from '../../../system/key-fingerprint.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 
 /** The name of the key file entry that marks the manager's key as pinned. */
-const PINNED = 'pinned-key'
+const PINNED_KEY_ENTRY_NAME = 'pinned-key'
 
 /** Returns the manager's key if it is pinned. Renewals keep a pinned key. A new key is not pinned. */
-export function pinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>): LocalSigner | null {
-  const pinned = keys.companion(PINNED)
+export function findPinnedKey(keys: Pick<ManagerKeys, 'companion' | 'identity'>): LocalSigner | null {
+  const pinned = keys.companion(PINNED_KEY_ENTRY_NAME)
   if (pinned === null) return null
   const key = openSigner(keys.identity().privateKey)
   return Buffer.from(pinned).toString('hex') === keyFingerprint(key.publicKey) ? key : null
 }
 
 /** Returns the field by which an answer reports that a new key has replaced a pinned key. */
-export const unpins = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
-  pinnedKey(keys) === null ? {} : { unpinned: true }
+export const unpinnedAnswerField = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): UnpinningAnswer =>
+  findPinnedKey(keys) === null ? {} : { unpinned: true }
 
 /**
  * Pins the manager's current key.
@@ -25,6 +25,6 @@ export const unpins = (keys: Pick<ManagerKeys, 'companion' | 'identity'>): Unpin
  */
 export async function pinKey(keys: Pick<ManagerKeys, 'identity' | 'saveCompanion'>): Promise<string> {
   const fingerprint = keyFingerprint(openSigner(keys.identity().privateKey).publicKey)
-  await keys.saveCompanion(PINNED, Buffer.from(fingerprint, 'hex'))
+  await keys.saveCompanion(PINNED_KEY_ENTRY_NAME, Buffer.from(fingerprint, 'hex'))
   return fingerprint
 }

@@ -1,11 +1,11 @@
 import { createCsr, nodeOf } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, type LocalSigner, systemDigest } from '@leastwise/identity/node'
 import { hashPublicKey } from '@leastwise/tokens'
-import { ClusterError, codeOf } from '../../../errors.ts'
-import { deadlineOf } from '../../../system/deadline.ts'
+import { ClusterError, errorCodeOf } from '../../../errors.ts'
+import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { rootElsewhere } from '../root/root-at-hand.ts'
+import { rootKeyOutsideError } from '../root/root-at-hand.ts'
 
 export interface RenewOwnOptions extends Pick<ManagerParts, 'nodeId' | 'store'> {
   readonly issueNow: (nodeId: string) => Promise<void>
@@ -20,29 +20,30 @@ export interface RenewOwnOptions extends Pick<ManagerParts, 'nodeId' | 'store'> 
 /** How long a manager without the root key waits for a manager that has it, before it asks again. */
 export const OWN_RENEWAL_WAIT_MS = 20_000
 
-const superseded = (): ClusterError => new ClusterError('INTERNAL', 'the certificate was superseded while it was made')
+const supersededError = (): ClusterError =>
+  new ClusterError('INTERNAL', 'the certificate was superseded while it was made')
 
 /** Waits until another manager has signed this manager's request. */
-async function signedElsewhere(
+async function waitForOtherManagerToSign(
   csr: string,
   { nodeId, store, waitMs = OWN_RENEWAL_WAIT_MS, signal }: RenewOwnOptions,
 ): Promise<void> {
-  using patience = deadlineOf(signal, waitMs)
+  using patience = createDeadline(signal, waitMs)
   try {
     for await (const { membership } of store.watch(patience)) {
       const self = nodeOf(membership, nodeId)
-      if (self?.csr !== csr) throw superseded()
+      if (self?.csr !== csr) throw supersededError()
       if (self.certificate !== null) return
     }
   } catch (error) {
     signal.throwIfAborted()
-    if (patience.signal.aborted) throw rootElsewhere()
+    if (patience.signal.aborted) throw rootKeyOutsideError()
     throw error
   }
 }
 
 /** Gets a new certificate for the manager itself. It is recorded in the log, but not yet saved in the key file. */
-export async function renewOwn(options: RenewOwnOptions): Promise<ManagerIdentity> {
+export async function renewOwnCertificate(options: RenewOwnOptions): Promise<ManagerIdentity> {
   const { nodeId, store, issueNow, trustBundle, kept } = options
   const key = kept ?? createNodeKey()
   const keepsKey = kept === undefined ? {} : ({ keepsKey: true } as const)
@@ -61,10 +62,10 @@ export async function renewOwn(options: RenewOwnOptions): Promise<ManagerIdentit
   try {
     await issueNow(nodeId)
   } catch (error) {
-    if (codeOf(error) !== 'ROOT_KEY_OUTSIDE') throw error
-    await signedElsewhere(csr.pem, options)
+    if (errorCodeOf(error) !== 'ROOT_KEY_OUTSIDE') throw error
+    await waitForOtherManagerToSign(csr.pem, options)
   }
   const certificate = nodeOf(store.state().membership, nodeId)?.certificate ?? null
-  if (certificate === null) throw superseded()
+  if (certificate === null) throw supersededError()
   return { privateKey: exportPrivateKey(key), certificateChain: certificate, trustBundle }
 }

@@ -36,7 +36,7 @@ export interface RetryQueueOptions extends Pick<ManagerParts, 'sleep'> {
 export const FIRST_PAUSE_MS = 500
 export const LONGEST_PAUSE_MS = 30_000
 
-function refusalIn(error: unknown): Refusal | null {
+function toSigningRefusal(error: unknown): Refusal | null {
   if (error instanceof IdentityError) return error
   // The intermediate of this manager is being signed.
   if (error instanceof ClusterError && error.code === 'INTERMEDIATE_MISSING')
@@ -50,7 +50,7 @@ export function createRetryQueue({ issueNow, sleep, onPutOff }: RetryQueueOption
   let code: string | null = null
 
   const add = (nodeId: string, error: unknown): Refusal | null => {
-    const refusal = refusalIn(error)
+    const refusal = toSigningRefusal(error)
     if (refusal === null) return null
     waiting.add(nodeId)
     code = refusal.code

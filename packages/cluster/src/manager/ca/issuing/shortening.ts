@@ -1,29 +1,32 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import type { PresenceBoard } from '../../state/presence-board.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { PresenceTracker } from '../../state/presence-board.ts'
 
-export interface ShorteningOptions extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'> {
-  readonly presence: Pick<PresenceBoard, 'get'>
+export interface LifetimeShorteningOptions extends Pick<ManagerParts, 'announce' | 'nodeId' | 'now' | 'store'> {
+  readonly presence: Pick<PresenceTracker, 'get'>
   /** Renews this manager's own certificate, in the same queue as its other renewals. */
   readonly renewSelf: () => void
 }
 
-const STEP_MS = 500
+const POLL_INTERVAL_MS = 500
 
 /**
  * Finds nodes whose certificates last longer than the configured lifetime, and asks them to renew. Only connected nodes
  * are asked, a few at a time. The remaining work is derived from the log, so it continues after a restart and includes
  * nodes that reconnect later.
  */
-export async function keepLivesShort(options: ShorteningOptions, signal: AbortSignal): Promise<void> {
+export async function renewOverlongCertificates(
+  options: LifetimeShorteningOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { nodeId: self, store, presence, renewSelf, now, announce } = options
   const isReachable = (nodeId: string): boolean => nodeId !== self && presence.get(nodeId) === 'ready'
   const next = (state: ClusterState): readonly ClusterCommand[] => {
-    const { lifetimeMs } = foundedCluster(state)
+    const { lifetimeMs } = requireFoundedAuthority(state)
     const at = now()
     return nextToShorten(state.membership, { lifetimeMs, now: at, isReachable }).map((nodeId) => ({
       part: 'membership',
@@ -37,15 +40,15 @@ export async function keepLivesShort(options: ShorteningOptions, signal: AbortSi
     try {
       const state = store.state()
       if (next(state).length > 0) await store.commit(next)
-      const { lifetimeMs } = foundedCluster(state)
+      const { lifetimeMs } = requireFoundedAuthority(state)
       const own = nodeOf(state.membership, self)
       if (renewedFor !== lifetimeMs && own !== null && isOverlong(own, { lifetimeMs, now: now() })) {
         renewedFor = lifetimeMs
         renewSelf()
       }
     } catch (error) {
-      announce({ event: 'lifetime-delayed', code: codeOf(error) ?? 'INTERNAL' })
+      announce({ event: 'lifetime-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
     }
-    await sleep(STEP_MS, undefined, { signal, ref: false }).catch(() => undefined)
+    await sleep(POLL_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
   }
 }

@@ -9,27 +9,27 @@ import {
   parseCsr,
   unsignedNodes,
 } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'
 import type { ClusterTrustDomain } from '../../state/parts/trust-domain.ts'
-import { hasRootKey, rootAtHand, system } from '../root/root-at-hand.ts'
-import { provenManager } from './issuer-request.ts'
+import { hasRootKey, openLocalIssuer, systemCrypto } from '../root/root-at-hand.ts'
+import { verifyRequestingManager } from './issuer-request.ts'
 
 export type SignForManagersOptions = Pick<ManagerParts, 'announce' | 'issuing' | 'rootSigner' | 'now' | 'store'> &
   Partial<Pick<ManagerParts, 'sleep'>>
 
-const STEP_MS = 250
+const POLL_INTERVAL_MS = 250
 /** Sleeps without keeping the process alive. The manager's listeners already keep it alive. */
-const restFor: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
+const sleepUnreferenced: NonNullable<SignForManagersOptions['sleep']> = async (ms, { signal }) => {
   await pause(ms, undefined, { signal, ref: false })
 }
 /** The pause after a failure, for example while the hardware token does not answer. */
-const PAUSE_MS = 5_000
+const RETRY_PAUSE_MS = 5_000
 
 /** Issues the requested intermediate to the manager that has proved its identity. */
-async function sign(
+async function signIntermediate(
   root: Authority,
   csr: string,
   {
@@ -40,7 +40,7 @@ async function sign(
 ): Promise<Certificate> {
   const lifetimeMs = Math.min(DEFAULT_INTERMEDIATE_LIFETIME_MS, longestLifetimeMs(root, now))
   const grant = { manager, lifetimeMs, ...(spiffe === null ? {} : { trustDomain: spiffe }) }
-  return await issueIntermediate(root, parseCsr(csr), grant, { now, ...system })
+  return await issueIntermediate(root, parseCsr(csr), grant, { now, ...systemCrypto })
 }
 
 /**
@@ -50,7 +50,7 @@ async function sign(
  * A request without a valid proof stays pending, and costs one check per attempt.
  */
 export async function signForManagers(
-  { store, rootSigner, issuing, now, sleep = restFor, announce }: SignForManagersOptions,
+  { store, rootSigner, issuing, now, sleep = sleepUnreferenced, announce }: SignForManagersOptions,
   signal: AbortSignal,
 ): Promise<void> {
   let root: { readonly issuerId: string; readonly authority: Authority } | null = null
@@ -60,21 +60,22 @@ export async function signForManagers(
   const answer = async (record: IssuerRecord): Promise<void> => {
     const { pending, managerId } = record
     const state = store.state()
-    const parts = issuingPartsOf(foundedCluster(state), now())
+    const parts = issuingPartsOf(requireFoundedAuthority(state), now())
     if (pending === null || !hasRootKey(parts, rootSigner) || now() < (refused.get(pending) ?? 0)) return
-    const manager = record.issued.length < MAX_LIVE_INTERMEDIATES ? await provenManager(record, state, now()) : null
+    const manager =
+      record.issued.length < MAX_LIVE_INTERMEDIATES ? await verifyRequestingManager(record, state, now()) : null
     if (manager === null) {
       if (!refused.has(pending)) announce({ event: 'intermediate-refused', nodeId: managerId })
-      refused.set(pending, now() + PAUSE_MS)
+      refused.set(pending, now() + RETRY_PAUSE_MS)
       return
     }
     if (root?.issuerId !== parts.issuerId)
-      root = { issuerId: parts.issuerId, authority: await rootAtHand(parts, rootSigner) }
+      root = { issuerId: parts.issuerId, authority: await openLocalIssuer(parts, rootSigner) }
     const {
       pem: certificate,
       serial,
       notAfter,
-    } = await sign(root.authority, pending.csr, {
+    } = await signIntermediate(root.authority, pending.csr, {
       manager,
       spiffe: state.spiffe,
       now: now(),
@@ -82,7 +83,7 @@ export async function signForManagers(
     const { csr } = pending
     await store.commit((latest) =>
       // The previous root must not sign a new intermediate.
-      issuingPartsOf(foundedCluster(latest), now()).issuerId === parts.issuerId
+      issuingPartsOf(requireFoundedAuthority(latest), now()).issuerId === parts.issuerId
         ? [{ part: 'issuers', command: { type: 'record', managerId, csr, certificate, serial, notAfter } }]
         : [],
     )
@@ -96,11 +97,11 @@ export async function signForManagers(
         await answer(record)
       } catch (error) {
         // The loop continues, since the request of the next manager may succeed.
-        if (record.pending !== null) refused.set(record.pending, now() + PAUSE_MS)
-        announce({ event: 'intermediate-delayed', nodeId: record.managerId, code: codeOf(error) ?? 'INTERNAL' })
+        if (record.pending !== null) refused.set(record.pending, now() + RETRY_PAUSE_MS)
+        announce({ event: 'intermediate-delayed', nodeId: record.managerId, code: errorCodeOf(error) ?? 'INTERNAL' })
       }
     }
-    if (!hasRootKey(issuingPartsOf(foundedCluster(state), now()), rootSigner)) return
+    if (!hasRootKey(issuingPartsOf(requireFoundedAuthority(state), now()), rootSigner)) return
     for (const { nodeId, role, csr } of unsignedNodes(state.membership)) {
       // Each request is tried once. `issueOrRetry` retries refused requests by itself.
       if (role !== 'manager' || tried.get(nodeId) === csr) continue
@@ -110,12 +111,12 @@ export async function signForManagers(
   }
 
   while (!signal.aborted) {
-    let pauseMs = STEP_MS
+    let pauseMs = POLL_INTERVAL_MS
     try {
       await step()
     } catch (error) {
-      pauseMs = PAUSE_MS
-      announce({ event: 'intermediate-delayed', code: codeOf(error) ?? 'INTERNAL' })
+      pauseMs = RETRY_PAUSE_MS
+      announce({ event: 'intermediate-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
     }
     await sleep(pauseMs, { signal }).catch(() => undefined)
   }

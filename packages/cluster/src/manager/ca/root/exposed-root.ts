@@ -1,26 +1,26 @@
 import { DEFAULT_ROTATION_POLICY, type FoundedAuthority, nodeOf } from '@leastwise/identity'
-import type { Engine } from '../../ports/engine.ts'
+import type { LogEngine } from '../../ports/engine.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
 /**
  * Whether the log holds the key of the root that will remain: the next root during a rotation, and otherwise the
  * current root.
  */
-const hasKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
+const logHasRootKey = ({ roots: [inForce], rotation }: FoundedAuthority): boolean =>
   (rotation?.target?.root ?? inForce).privateKey !== null
 
 /**
  * Whether old connections may finish their requests. Returns false while a root with an exposed key is being replaced,
  * or waits for that.
  */
-export const mayDrain = ({ rotation }: FoundedAuthority): boolean =>
+export const mayDrainConnections = ({ rotation }: FoundedAuthority): boolean =>
   rotation === null ||
   (rotation.policy.isExposed !== true && (rotation.policy.drains === true || rotation.phase === 'finishing'))
 
 /** Whether connections under a former root may finish their open requests. Otherwise they are closed at once. */
-export const formerRootsDrain = (authority: FoundedAuthority): boolean =>
-  authority.bridges[0]?.drains === true && mayDrain(authority)
+export const shouldDrainFormerRoots = (authority: FoundedAuthority): boolean =>
+  authority.bridges[0]?.drains === true && mayDrainConnections(authority)
 
 /**
  * Returns the commands that plan a root rotation when a manager that could read the root key in the log is removed or
@@ -28,15 +28,15 @@ export const formerRootsDrain = (authority: FoundedAuthority): boolean =>
  *
  * Commit them together with the commands that remove or demote the manager.
  */
-export function rootExposedBy(
+export function exposedRootCommands(
   state: ClusterState,
   nodeId: string,
-  { kind }: Pick<Engine, 'kind'>,
+  { kind }: Pick<LogEngine, 'kind'>,
   now: number,
 ): readonly ClusterCommand[] {
-  const authority = foundedCluster(state)
+  const authority = requireFoundedAuthority(state)
   // A log in a data directory or in PostgreSQL was never readable by another manager.
-  if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !hasKey(authority)) return []
+  if (kind !== 'etcd' || nodeOf(state.membership, nodeId)?.role !== 'manager' || !logHasRootKey(authority)) return []
   const policy = { ...(authority.rotation?.policy ?? DEFAULT_ROTATION_POLICY), isExposed: true, drains: false } as const
   return [{ part: 'authority', command: { type: 'plan-rotation', policy, now } }]
 }

@@ -10,8 +10,8 @@ import { type ClientIdentity, createNodeKey, httpsPost } from '@leastwise/identi
 import { createId } from '@leastwise/tokens'
 import { ClusterError } from '../../../errors.ts'
 import type { ExternalCaSettings, FoundingAuthority } from '../../ports/root-signer.ts'
-import { nothing, soleRoot } from './new-root.ts'
-import { system } from './root-at-hand.ts'
+import { doNothing, parseSingleRoot } from './new-root.ts'
+import { systemCrypto } from './root-at-hand.ts'
 
 /**
  * Returns a function that creates a client of the external CA for the root under which the CA must sign. Nothing is
@@ -19,7 +19,7 @@ import { system } from './root-at-hand.ts'
  *
  * @param identity - Returns this manager's certificate, for servers that require one. It is called before each request.
  */
-export const caBehind =
+export const externalCaClientFactory =
   (settings: ExternalCaSettings, identity: () => ClientIdentity | null) =>
   (root: Certificate): ExternalAuthority =>
     openExternalAuthority({
@@ -29,7 +29,7 @@ export const caBehind =
         identity: () => settings.client ?? identity(),
       }),
       roots: [root],
-      verifier: system.verifier,
+      verifier: systemCrypto.verifier,
       ...(settings.authenticator ? { authenticator: settings.authenticator } : {}),
     })
 
@@ -37,11 +37,14 @@ export const caBehind =
  * Tests the external CA. Each of its addresses signs a request for a made-up cluster and node, and the certificates are
  * validated.
  */
-export async function tryOut(
+export async function testExternalCa(
   ca: ExternalAuthority,
   { lifetimeMs, ...options }: { readonly now: number; readonly lifetimeMs: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  const [nodeId, clusterId] = [parseNodeId(createId(system.random)), parseClusterId(createId(system.random))]
+  const [nodeId, clusterId] = [
+    parseNodeId(createId(systemCrypto.random)),
+    parseClusterId(createId(systemCrypto.random)),
+  ]
   await ca.dryRun(createNodeKey(), { nodeId, clusterId, role: 'worker', lifetimeMs }, options)
 }
 
@@ -50,7 +53,7 @@ export async function tryOut(
  *
  * @throws ClusterError `USAGE` without a root; also the errors of parsing the root and of the dry run.
  */
-export async function foundOutside(
+export async function foundOnExternalCa(
   settings: ExternalCaSettings,
   { now, signal }: { readonly now: number; readonly signal: AbortSignal },
 ): Promise<FoundingAuthority> {
@@ -58,8 +61,8 @@ export async function foundOutside(
   if (pem === null)
     throw new ClusterError('USAGE', 'the root of the external CA is missing; name its file with --external-ca-root')
   const refusal = '--external-ca-root names a file with one root certificate and no other'
-  const root = await soleRoot(pem, now, refusal)
-  const signing = caBehind(settings, () => null)(root)
-  await tryOut(signing, { now, lifetimeMs: DEFAULT_LIFETIME_MS, signal })
-  return { root: { certificate: root.pem, privateKey: null }, signing, discard: nothing }
+  const root = await parseSingleRoot(pem, now, refusal)
+  const signing = externalCaClientFactory(settings, () => null)(root)
+  await testExternalCa(signing, { now, lifetimeMs: DEFAULT_LIFETIME_MS, signal })
+  return { root: { certificate: root.pem, privateKey: null }, signing, discard: doNothing }
 }

@@ -1,16 +1,16 @@
 import { type FoundedAuthority, parseCertificate } from '@leastwise/identity'
 import type { IssueFrom } from '../../../contract/issue-from.ts'
 import { ClusterError } from '../../../errors.ts'
-import type { KeyOutside } from '../../ports/root-signer.ts'
+import type { ExternalRootKey } from '../../ports/root-signer.ts'
 
 /**
  * Refuses a start whose settings contradict what the log says about the root key.
  *
  * @throws ClusterError `EXTERNAL_CA_NEEDED` or `EXTERNAL_CA_DIFFERS`.
  */
-export function checkFitsLog(
+export function checkRootSettingsMatchLog(
   { roots: [root] }: FoundedAuthority,
-  { externalCa: settings, rootSigner, issueFrom }: KeyOutside & { readonly issueFrom: IssueFrom },
+  { externalCa: settings, rootSigner, issueFrom }: ExternalRootKey & { readonly issueFrom: IssueFrom },
 ): void {
   if (settings === null) {
     // A hardware token may be configured for the next root only. A manager that issues from an intermediate leaves all

@@ -12,12 +12,12 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
   const token = await openPkcs11({ library, token: { label }, pin })
   return {
     kind: 'hsm',
-    signer: async (root) => await keyOf(token, root),
+    signer: async (root) => await findRootKey(token, root),
     createSigner: async () => {
       const labels = new Set((await token.listKeys()).map((each) => each.label))
       let number = 1
-      while (labels.has(nameOf(key, number))) number += 1
-      const signer = await token.createSigner({ label: nameOf(key, number) })
+      while (labels.has(hsmKeyLabel(key, number))) number += 1
+      const signer = await token.createSigner({ label: hsmKeyLabel(key, number) })
       return {
         signer,
         discard: async () => {
@@ -32,17 +32,17 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
 }
 
 /** The error codes that a key of another application in the same token may cause. */
-const UNUSABLE: readonly IdentityErrorCode[] = [
+const UNUSABLE_KEY_CODES: readonly IdentityErrorCode[] = [
   'HSM_KEY_ABSENT',
   'HSM_KEY_UNSAFE',
   'PRIVATE_KEY_MALFORMED',
   'PRIVATE_KEY_UNSUPPORTED',
 ]
 
-const nameOf = (key: string, number: number): string => (number === 1 ? key : `${key} ${number}`)
+const hsmKeyLabel = (key: string, number: number): string => (number === 1 ? key : `${key} ${number}`)
 
 /** Finds a root's private key by its public key. The key labels are not used for the search. */
-async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Signer> {
+async function findRootKey(token: Pkcs11Token, { publicKey }: Certificate): Promise<Signer> {
   const unusable: IdentityError[] = []
   for (const { kind, id } of await token.listKeys()) {
     if (kind !== 'signing') continue
@@ -50,7 +50,7 @@ async function keyOf(token: Pkcs11Token, { publicKey }: Certificate): Promise<Si
       const signer = await token.openSigner({ id })
       if (Buffer.compare(signer.publicKey, publicKey) === 0) return signer
     } catch (error) {
-      if (!(error instanceof IdentityError) || !UNUSABLE.includes(error.code)) throw error
+      if (!(error instanceof IdentityError) || !UNUSABLE_KEY_CODES.includes(error.code)) throw error
       unusable.push(error)
     }
   }

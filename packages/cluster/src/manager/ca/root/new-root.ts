@@ -9,9 +9,9 @@ import {
 import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node'
 import { ClusterError } from '../../../errors.ts'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
-import { system } from './root-at-hand.ts'
+import { systemCrypto } from './root-at-hand.ts'
 
-export const nothing = async (): Promise<void> => {
+export const doNothing = async (): Promise<void> => {
   await Promise.resolve()
 }
 
@@ -25,9 +25,9 @@ export async function makeRoot(
 ): Promise<NewRoot> {
   const kept = (await rootSigner?.createSigner?.()) ?? null
   const signer = kept?.signer ?? createNodeKey()
-  const discard = kept?.discard ?? nothing
+  const discard = kept?.discard ?? doNothing
   try {
-    const { pem } = await selfSignedRoot(signer, { ...options, ...system })
+    const { pem } = await selfSignedRoot(signer, { ...options, ...systemCrypto })
     return { root: { certificate: pem, privateKey: kept === null ? exportPrivateKey(signer) : null }, signer, discard }
   } catch (error) {
     await discard()
@@ -47,8 +47,8 @@ export async function importOwnCa(
 ): Promise<NewRoot> {
   const chain = parseCertificateChain(certificates).map(({ pem }) => pem)
   const signer = openSigner(privateKey)
-  const root = await importAuthority({ chain, signer, privateKey, now, lifetimeMs, verifier: system.verifier })
-  return { root, signer, discard: nothing }
+  const root = await importAuthority({ chain, signer, privateKey, now, lifetimeMs, verifier: systemCrypto.verifier })
+  return { root, signer, discard: doNothing }
 }
 
 /**
@@ -56,9 +56,9 @@ export async function importOwnCa(
  *
  * @throws ClusterError `USAGE` with the message `refusal` if the file has other roots.
  */
-export async function soleRoot(pem: string, now: number, refusal: string): Promise<Certificate> {
+export async function parseSingleRoot(pem: string, now: number, refusal: string): Promise<Certificate> {
   const bundle = parseTrustBundle(pem)
-  await verifyTrustBundleRoots(bundle, { verifier: system.verifier, now })
+  await verifyTrustBundleRoots(bundle, { verifier: systemCrypto.verifier, now })
   const [root, ...others] = bundle.roots
   if (root === undefined || others.length > 0) throw new ClusterError('USAGE', refusal)
   return root

@@ -10,13 +10,13 @@ import {
 } from '@leastwise/identity'
 import { observePeer, systemVerifier } from '@leastwise/identity/node'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
 /**
  * The number of connections that are checked in one turn of the event loop. Each needs one or two signature
  * verifications, which take some tenths of a millisecond.
  */
-const SEEN_PER_TURN = 8
+const SOCKETS_PER_EVENT_LOOP_TURN = 8
 
 /** Tracks the open connections, and finds the root to which each peer's certificate chains. */
 export function watchPresentedRoots({
@@ -39,7 +39,7 @@ export function watchPresentedRoots({
       // tokens to expire.
       fresh.delete(socket)
     })
-    if (foundedCluster(store.state()).rotation === null) fresh.clear()
+    if (requireFoundedAuthority(store.state()).rotation === null) fresh.clear()
   }
 
   /**
@@ -55,7 +55,7 @@ export function watchPresentedRoots({
     for (const [at, socket] of sockets.entries()) {
       // Yields to the event loop. After a change of the target root there may be thousands of sockets to check, and
       // nodes still need answers.
-      if (at % SEEN_PER_TURN === SEEN_PER_TURN - 1) await nextTurn()
+      if (at % SOCKETS_PER_EVENT_LOOP_TURN === SOCKETS_PER_EVENT_LOOP_TURN - 1) await nextTurn()
       try {
         const observed = observePeer(socket, trust)
         if (observed !== null) seen.push(observed)

@@ -13,7 +13,11 @@ import { ClusterError } from '../../../errors.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'
 
 /** This machine's randomness, verifier and digest, for creating certificates. */
-export const system: LocalAuthorityOptions = { random: systemRandom, verifier: systemVerifier, digest: systemDigest }
+export const systemCrypto: LocalAuthorityOptions = {
+  random: systemRandom,
+  verifier: systemVerifier,
+  digest: systemDigest,
+}
 
 /**
  * Whether this manager can sign with the current issuing key. An external CA does not count: it signs certificates of
@@ -27,26 +31,26 @@ export const hasRootKey = ({ privateKey }: IssuingParts, rootSigner: RootSigner 
  *
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if neither this manager nor its hardware token has the key.
  */
-export async function rootAtHand(
+export async function openLocalIssuer(
   { certificate, privateKey, intermediates }: Omit<IssuingParts, 'issuerId'>,
   rootSigner: RootSigner | null,
-  refusal: () => ClusterError = rootElsewhere,
+  refusal: () => ClusterError = rootKeyOutsideError,
 ): Promise<Authority> {
   let signer: Signer
   if (privateKey !== null) signer = openSigner(privateKey)
   else if (rootSigner?.signer) signer = await rootSigner.signer(certificate)
   else throw refusal()
-  return await openAuthority({ certificate, signer, intermediates }, system)
+  return await openAuthority({ certificate, signer, intermediates }, systemCrypto)
 }
 
-export const rootElsewhere = (): ClusterError =>
+export const rootKeyOutsideError = (): ClusterError =>
   new ClusterError(
     'ROOT_KEY_OUTSIDE',
     'this manager does not have the key of the root; start the one that has it, which then does this by itself',
   )
 
 /** Returns the issuer under a root: the root itself, or the intermediate that was imported with it. */
-export function partsOf({
+export function issuingPartsOfRoot({
   certificate,
   privateKey,
   intermediates = [],
@@ -62,14 +66,14 @@ export function partsOf({
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if an external CA or another manager has the key, or if the configured
  * hardware token does not have it.
  */
-export const issuerInForce = async (
+export const openCurrentIssuer = async (
   { roots: [root] }: FoundedAuthority,
   rootSigner: RootSigner | null,
   instead: string,
 ): Promise<Authority> =>
-  await rootAtHand(partsOf(root), rootSigner, () => {
-    const why = rootSigner === null ? NOT_HERE : `the key of the root is with an external ca${instead}`
+  await openLocalIssuer(issuingPartsOfRoot(root), rootSigner, () => {
+    const why = rootSigner === null ? ROOT_KEY_MISSING_MESSAGE : `the key of the root is with an external ca${instead}`
     return new ClusterError('ROOT_KEY_OUTSIDE', why)
   })
 
-export const NOT_HERE = 'this manager does not have the key of the root; ask one that has it'
+export const ROOT_KEY_MISSING_MESSAGE = 'this manager does not have the key of the root; ask one that has it'

@@ -1,5 +1,5 @@
 import { parseCfsslUrl } from '@leastwise/identity'
-import { checkArgument, knownOptions } from '../../../system/options.ts'
+import { checkArgument, validateOptions } from '../../../system/options.ts'
 import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '../../ports/root-signer.ts'
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
@@ -22,7 +22,7 @@ export type RootPlace =
  * founded.
  */
 export function hsmRoot(options: HsmSettings): RootPlace {
-  const settings = knownOptions('hsmRoot', options, {
+  const settings = validateOptions('hsmRoot', options, {
     key: 'a string',
     library: 'a string',
     pin: 'a string',
@@ -59,6 +59,6 @@ export function externalRoot(options: ExternalRootOptions): RootPlace {
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
     ...({ root: 'a string?', serverRoots: 'a string?', urls: 'a list of strings' } as const),
   }
-  const { urls, ...settings } = knownOptions('externalRoot', options, names)
+  const { urls, ...settings } = validateOptions('externalRoot', options, names)
   return { kind: 'external-ca', settings: { ...settings, urls: urls.map(parseCfsslUrl) } }
 }

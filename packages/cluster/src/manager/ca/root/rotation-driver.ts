@@ -16,15 +16,15 @@ import {
   rootIdOf,
   trustBundleOf,
 } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
-import type { Engine } from '../../ports/engine.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import type { LogEngine } from '../../ports/engine.ts'
 import type { OwnIdentity } from '../../ports/own-identity.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionCommands } from '../../state/eviction-commands.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import type { PresenceBoard } from '../../state/presence-board.ts'
-import { rootExposedBy } from './exposed-root.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { PresenceTracker } from '../../state/presence-board.ts'
+import { exposedRootCommands } from './exposed-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRotation } from './start-rotation.ts'
 
@@ -37,10 +37,10 @@ export interface RotationDriverOptions
     ManagerParts,
     'announce' | 'clusterId' | 'rootSigner' | 'keys' | 'nodeId' | 'now' | 'recheck' | 'store'
   > {
-  readonly presence: Pick<PresenceBoard, 'get'>
+  readonly presence: Pick<PresenceTracker, 'get'>
   readonly load: () => IssuingLoad
   readonly identity: Pick<OwnIdentity, 'renew' | 'trust'>
-  readonly engine: Pick<Engine, 'isPrivate' | 'kind'>
+  readonly engine: Pick<LogEngine, 'isPrivate' | 'kind'>
 }
 
 export interface RotationDriver {
@@ -50,21 +50,21 @@ export interface RotationDriver {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-const STEP_MS = 500
+const POLL_INTERVAL_MS = 500
 /** The delay before the next attempt when a new root could not be created. */
-const RETRY_MS = 60_000
+const RETRY_PAUSE_MS = 60_000
 /** The number of nodes in one log entry. The events for more nodes might exceed the entry size of etcd. */
 const NODES_PER_ENTRY = 1000
 
 /** Lists the members, and whether each is reachable. */
-export const rotationMembers = (
+export const listRotationMembers = (
   state: ClusterState,
   self: string,
-  presence: Pick<PresenceBoard, 'get'>,
+  presence: Pick<PresenceTracker, 'get'>,
 ): readonly RotationMember[] =>
   listNodes(state.membership).map(({ nodeId }) => ({ nodeId, reachable: isReachable(nodeId, self, presence) }))
 
-const isReachable = (nodeId: string, self: string, presence: Pick<PresenceBoard, 'get'>): boolean =>
+const isReachable = (nodeId: string, self: string, presence: Pick<PresenceTracker, 'get'>): boolean =>
   nodeId === self || presence.get(nodeId) === 'ready'
 
 export function createRotationDriver(options: RotationDriverOptions): RotationDriver {
@@ -74,14 +74,14 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   const members = (state: ClusterState): RotationMembers => roster.of(state.membership)
 
   const order = async (plan: (state: ClusterState) => readonly ClusterCommand[]): Promise<FoundedAuthority> =>
-    foundedCluster(await store.commit(plan))
+    requireFoundedAuthority(await store.commit(plan))
 
   /**
    * Plans another rotation if the root's key is still exposed. The record of the exposure must survive the end of the
    * current rotation.
    */
   const stillExposed = (state: ClusterState): readonly ClusterCommand[] => {
-    const { rotation } = foundedCluster(state)
+    const { rotation } = requireFoundedAuthority(state)
     if (rotation?.policy.isExposed !== true) return []
     return [{ part: 'authority', command: { type: 'plan-rotation', policy: rotation.policy, now: now() } }]
   }
@@ -90,12 +90,12 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
   /** Starts to replace a root whose key was exposed, as soon as removed managers can no longer read the log. */
   const replaceExposed = async ({ isExposed, ...policy }: RotationPolicy, signal: AbortSignal): Promise<void> => {
     if (isExposed !== true || now() < retryAt || !engine.isPrivate(store.state().membership)) return
-    retryAt = now() + RETRY_MS
+    retryAt = now() + RETRY_PAUSE_MS
     // Every manager tries. The first to succeed starts the rotation for all.
     const isWanted = ({ rotation }: FoundedAuthority): boolean => rotation?.policy.isExposed === true
     await startRotation(null, policy, { store, rootSigner, now, signal, isWanted })
     retryAt = 0
-    announce({ event: 'root-rotation', phase: foundedCluster(store.state()).rotation?.phase ?? 'idle' })
+    announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 
   const askNext = async (): Promise<void> => {
@@ -136,24 +136,24 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
         due
           .slice(at, at + NODES_PER_ENTRY)
           .flatMap((nodeId) => [
-            ...rootExposedBy(state, nodeId, engine, now()),
+            ...exposedRootCommands(state, nodeId, engine, now()),
             ...evictionCommands(state, nodeId, 'did not come over to the new root in time', now()),
           ]),
       )
     if (due.length > 0) recheck()
     await askNext()
-    if (countBehind(foundedCluster(store.state()), members(store.state()), now()) > 0) return
+    if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
     await order((state) => [
       { part: 'authority', command: { type: 'finish-rotation', members: members(state), now: now() } },
       ...stillExposed(state),
     ])
-    announce({ event: 'root-rotation', phase: foundedCluster(store.state()).rotation?.phase ?? 'idle' })
+    announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 
   const step = async (signal: AbortSignal): Promise<void> => {
-    const noted = foundedCluster(store.state()).rotation
+    const noted = requireFoundedAuthority(store.state()).rotation
     if (noted !== null) await replaceExposed(noted.policy, signal)
-    const authority = foundedCluster(store.state())
+    const authority = requireFoundedAuthority(store.state())
     const trustBundle = trustBundleOf(authority)
     if (keys.identity().trustBundle !== trustBundle) await identity.trust(trustBundle)
     const { rotation } = authority
@@ -189,9 +189,9 @@ export function createRotationDriver(options: RotationDriverOptions): RotationDr
         } catch (error) {
           // Another command changed the state first, or a request was replaced by a newer one. The next step uses the
           // new state.
-          announce({ event: 'root-rotation-delayed', code: codeOf(error) ?? 'INTERNAL' })
+          announce({ event: 'root-rotation-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
         }
-        await sleep(STEP_MS, undefined, { signal, ref: false }).catch(() => undefined)
+        await sleep(POLL_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
       }
     },
   }

@@ -8,9 +8,9 @@ import {
 } from '@leastwise/identity'
 import { ClusterError } from '../../../errors.ts'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
-import { tryOut } from './external-ca.ts'
-import { importOwnCa, makeRoot, nothing, type OwnCa, soleRoot } from './new-root.ts'
-import { issuerInForce, NOT_HERE, system } from './root-at-hand.ts'
+import { testExternalCa } from './external-ca.ts'
+import { doNothing, importOwnCa, makeRoot, type OwnCa, parseSingleRoot } from './new-root.ts'
+import { openCurrentIssuer, ROOT_KEY_MISSING_MESSAGE, systemCrypto } from './root-at-hand.ts'
 
 const SERIAL_BYTES = 20
 
@@ -30,7 +30,7 @@ export interface TargetOptions {
   readonly signal: AbortSignal
 }
 
-const keyOutside = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
+const rootKeyOutsideError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
 
 /**
  * Creates or validates the target root of a rotation, and has the current root cross-sign it. Nothing is written to the
@@ -40,25 +40,27 @@ const keyOutside = (what: string): ClusterError => new ClusterError('ROOT_KEY_OU
  * @throws ClusterError `ROOT_KEY_OUTSIDE` if this manager cannot sign with the current root or with the new one; also
  * the errors of importing and cross-signing.
  */
-export async function rotationTarget(brought: OwnCa | null, options: TargetOptions): Promise<RotationTarget> {
+export async function prepareRotationTarget(brought: OwnCa | null, options: TargetOptions): Promise<RotationTarget> {
   const { authority, rootSigner, now } = options
   const [inForce] = authority.roots
   if ((inForce.intermediates ?? []).length > 0)
-    throw keyOutside(
+    throw rootKeyOutsideError(
       'the cluster issues from an intermediate that was brought along, whose root would have to vouch for a new one; found a cluster on the new root',
     )
-  if (inForce.privateKey === null && rootSigner === null) throw keyOutside(NOT_HERE)
+  if (inForce.privateKey === null && rootSigner === null) throw rootKeyOutsideError(ROOT_KEY_MISSING_MESSAGE)
   const isElsewhere = inForce.privateKey === null && !rootSigner?.signer
   if (isElsewhere && brought === null)
-    throw keyOutside('the key of the root is with an external ca; name the new root with --ca-cert and --ca-key')
+    throw rootKeyOutsideError(
+      'the key of the root is with an external ca; name the new root with --ca-cert and --ca-key',
+    )
   // No root of this cluster has had this name. The name distinguishes chains of the old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
   const { root, signer, discard } =
-    brought === null ? await makeRoot(rootSigner, { now, commonName }) : await takeRoot(brought, options)
+    brought === null ? await makeRoot(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)
   try {
     const crossSigned = isElsewhere
-      ? await crossSignOutside(parseCertificate(root.certificate), signer, options)
-      : await crossSignHere(parseCertificate(root.certificate), options)
+      ? await crossSignWithExternalCa(parseCertificate(root.certificate), signer, options)
+      : await crossSignLocally(parseCertificate(root.certificate), options)
     return { root, crossSigned, discard }
   } catch (error) {
     await discard()
@@ -67,7 +69,7 @@ export async function rotationTarget(brought: OwnCa | null, options: TargetOptio
 }
 
 /** Imports a root that the operator supplied. Its key goes into the log, unless the external CA has the key. */
-async function takeRoot(
+async function importTargetRoot(
   brought: OwnCa,
   { authority, rootSigner, now, signal }: TargetOptions,
 ): Promise<Omit<NewRoot, 'signer'> & { readonly signer: Signer | null }> {
@@ -75,27 +77,32 @@ async function takeRoot(
   const { lifetimeMs } = authority
   if (privateKey !== null) return await importOwnCa({ certificates, privateKey }, { now, lifetimeMs })
   if (!rootSigner?.ca)
-    throw keyOutside(
+    throw rootKeyOutsideError(
       'nobody here has the key of the new root; name it with --ca-key, or start the manager with --external-ca for it',
     )
   const refusal = '--ca-cert without --ca-key names one root certificate and no other'
-  const root = await soleRoot(certificates, now, refusal)
-  await tryOut(rootSigner.ca(root), { now, lifetimeMs, signal })
-  return { root: { certificate: root.pem, privateKey: null }, signer: null, discard: nothing }
+  const root = await parseSingleRoot(certificates, now, refusal)
+  await testExternalCa(rootSigner.ca(root), { now, lifetimeMs, signal })
+  return { root: { certificate: root.pem, privateKey: null }, signer: null, discard: doNothing }
 }
 
-async function crossSignHere(root: Certificate, { authority, rootSigner, now }: TargetOptions): Promise<Certificate> {
-  const { certificate: issuer, signer } = await issuerInForce(authority, rootSigner, '')
-  const serial = system.random.bytes(SERIAL_BYTES)
-  return await crossSignRoot({ root, issuer, signer, serial, now, verifier: system.verifier })
+async function crossSignLocally(
+  root: Certificate,
+  { authority, rootSigner, now }: TargetOptions,
+): Promise<Certificate> {
+  const { certificate: issuer, signer } = await openCurrentIssuer(authority, rootSigner, '')
+  const serial = systemCrypto.random.bytes(SERIAL_BYTES)
+  return await crossSignRoot({ root, issuer, signer, serial, now, verifier: systemCrypto.verifier })
 }
 
-async function crossSignOutside(
+async function crossSignWithExternalCa(
   root: Certificate,
   signer: Signer | null,
   { authority, rootSigner, now, signal }: TargetOptions,
 ): Promise<Certificate> {
   if (signer === null || !rootSigner?.ca)
-    throw keyOutside('one external ca signs the new root of another only with its key at hand; name it with --ca-key')
+    throw rootKeyOutsideError(
+      'one external ca signs the new root of another only with its key at hand; name it with --ca-key',
+    )
   return await rootSigner.ca(parseCertificate(authority.roots[0].certificate)).crossSign(root, signer, { now, signal })
 }

@@ -1,12 +1,12 @@
 import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { issuersIn } from '../../state/parts/issuer-list.ts'
-import { mayDrain } from './exposed-root.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { listActiveIssuers } from '../../state/parts/issuer-list.ts'
+import { mayDrainConnections } from './exposed-root.ts'
 import type { OwnCa } from './new-root.ts'
-import { rotationTarget } from './rotation-target.ts'
+import { prepareRotationTarget } from './rotation-target.ts'
 
-export interface RotationStart extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
+export interface StartRotationOptions extends Pick<ManagerParts, 'rootSigner' | 'now' | 'store'> {
   readonly signal: AbortSignal
   /** Decides on the newest state whether the rotation should still start. By default it always starts. */
   readonly isWanted?: (authority: FoundedAuthority) => boolean
@@ -16,23 +16,28 @@ export interface RotationStart extends Pick<ManagerParts, 'rootSigner' | 'now' |
 export async function startRotation(
   brought: OwnCa | null,
   policy: RotationPolicy,
-  { store, rootSigner, now, signal, isWanted = () => true }: RotationStart,
+  { store, rootSigner, now, signal, isWanted = () => true }: StartRotationOptions,
 ): Promise<void> {
   const at = now()
-  const authority = foundedCluster(store.state())
-  if (issuersIn(store.state().issuers).length > 0 && authority.bridges.some(({ until }) => until > at))
+  const authority = requireFoundedAuthority(store.state())
+  if (listActiveIssuers(store.state().issuers).length > 0 && authority.bridges.some(({ until }) => until > at))
     throw new IdentityError(
       'ROTATION_BRIDGED',
       'nodes may still trust nothing but a root before the one in force, and with intermediates their chains would be too long; wait until that time is over',
     )
-  const { root, crossSigned, discard } = await rotationTarget(brought, { authority, rootSigner, now: at, signal })
+  const { root, crossSigned, discard } = await prepareRotationTarget(brought, {
+    authority,
+    rootSigner,
+    now: at,
+    signal,
+  })
   const start: { isUsed: boolean } = { isUsed: true }
   try {
     await store.commit((state) => {
-      start.isUsed = isWanted(foundedCluster(state))
+      start.isUsed = isWanted(requireFoundedAuthority(state))
       if (!start.isUsed) return []
       // If this rotation replaces a rotation for an exposed root key, the old connections must still be closed at once.
-      const drains = policy.drains === true && mayDrain(foundedCluster(state))
+      const drains = policy.drains === true && mayDrainConnections(requireFoundedAuthority(state))
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },
         { part: 'authority', command: { type: 'start-rotation', root, crossSigned: crossSigned.pem, now: at } },

@@ -1,5 +1,5 @@
-import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
-import type { Signed } from '../../state/parts/issuer-list.ts'
+import { decodePlainData, encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
+import type { SignedStatement } from '../../state/parts/issuer-list.ts'
 
 /**
  * The statements that managers exchange through etcd. Both sides can reach etcd, and neither has to trust it: the
@@ -38,41 +38,47 @@ export interface AdmissionAnswer {
 }
 
 /** How long an admission request is valid. The clocks of managers must differ by less than this time. */
-export const REQUEST_AGE_MS = 600_000
+export const MAX_REQUEST_AGE_MS = 600_000
 
-const REQUEST = 'leastwise-orchestrator admission request v1'
-const ANSWER = 'leastwise-orchestrator admission answer v1'
+const ADMISSION_REQUEST_LABEL = 'leastwise-orchestrator admission request v1'
+const ADMISSION_ANSWER_LABEL = 'leastwise-orchestrator admission answer v1'
 const MAX_RECORD_BYTES = 64 * 1024
 
-export const encodeRequest = (request: AdmissionRequest): Uint8Array => encodePlain([REQUEST, { ...request }])
-export const encodeAnswer = (answer: AdmissionAnswer): Uint8Array => encodePlain([ANSWER, { ...answer }])
-export const encodeSigned = (signed: Signed): Uint8Array => encodePlain({ ...signed })
+export const encodeAdmissionRequest = (request: AdmissionRequest): Uint8Array =>
+  encodePlainData([ADMISSION_REQUEST_LABEL, { ...request }])
+export const encodeAdmissionAnswer = (answer: AdmissionAnswer): Uint8Array =>
+  encodePlainData([ADMISSION_ANSWER_LABEL, { ...answer }])
+export const encodeSignedStatement = (signed: SignedStatement): Uint8Array => encodePlainData({ ...signed })
 
-/** Decodes a value that {@link encodePlain} wrote. Returns null for any other bytes. */
-function valueIn(bytes: Uint8Array, maxBytes: number): unknown {
+/** Decodes a value that {@link encodePlainData} wrote. Returns null for any other bytes. */
+function tryDecodeValue(bytes: Uint8Array, maxBytes: number): unknown {
   if (bytes.length > maxBytes) return null
   try {
-    return decodePlain(bytes)
+    return decodePlainData(bytes)
   } catch {
     return null
   }
 }
 
 /** Returns the content of a statement with this label, or null for any other statement. */
-export function saidIn(statement: Uint8Array, label: string, maxBytes: number = MAX_RECORD_BYTES): unknown {
-  const pair = valueIn(statement, maxBytes)
+export function decodeLabelledStatement(
+  statement: Uint8Array,
+  label: string,
+  maxBytes: number = MAX_RECORD_BYTES,
+): unknown {
+  const pair = tryDecodeValue(statement, maxBytes)
   return Array.isArray(pair) && pair.length === 2 && pair[0] === label ? pair[1] : null
 }
 
-const withBoxKey = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
+const requireValidBoxKey = <Said extends { readonly boxKey: Uint8Array }>(said: Said | null): Said | null =>
   said?.boxKey.length === 32 ? said : null
 
-export const decodeSigned = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BYTES): Signed | null =>
-  fieldsIn(valueIn(bytes, maxBytes), { statement: 'bytes', signature: 'bytes', chain: 'string' })
+export const decodeSignedStatement = (bytes: Uint8Array, maxBytes: number = MAX_RECORD_BYTES): SignedStatement | null =>
+  readTypedFields(tryDecodeValue(bytes, maxBytes), { statement: 'bytes', signature: 'bytes', chain: 'string' })
 
-export const decodeRequest = (bytes: Uint8Array): AdmissionRequest | null =>
-  withBoxKey(
-    fieldsIn(saidIn(bytes, REQUEST), {
+export const decodeAdmissionRequest = (bytes: Uint8Array): AdmissionRequest | null =>
+  requireValidBoxKey(
+    readTypedFields(decodeLabelledStatement(bytes, ADMISSION_REQUEST_LABEL), {
       clusterId: 'string',
       nodeId: 'string',
       memberId: 'string',
@@ -81,9 +87,9 @@ export const decodeRequest = (bytes: Uint8Array): AdmissionRequest | null =>
     }),
   )
 
-export const decodeAnswer = (bytes: Uint8Array): AdmissionAnswer | null =>
-  withBoxKey(
-    fieldsIn(saidIn(bytes, ANSWER), {
+export const decodeAdmissionAnswer = (bytes: Uint8Array): AdmissionAnswer | null =>
+  requireValidBoxKey(
+    readTypedFields(decodeLabelledStatement(bytes, ADMISSION_ANSWER_LABEL), {
       clusterId: 'string',
       memberId: 'string',
       boxKey: 'bytes',

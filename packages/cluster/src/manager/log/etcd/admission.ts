@@ -3,42 +3,42 @@ import { parseClusterId } from '@leastwise/identity'
 import { systemClock } from '@leastwise/raftlog/node'
 import { type EtcdClient, EtcdLogError, type KeyPin, type KeyRange, type SharedLog } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
-import { deadlineOf } from '../../../system/deadline.ts'
+import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { managerBehind, managerNowBehind, signed } from '../../keys/signed-statements.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import type { Signed } from '../../state/parts/issuer-list.ts'
-import type { Store } from '../../state/store.ts'
+import { signStatement, verifyCurrentManager, verifySigningManager } from '../../keys/signed-statements.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { SignedStatement } from '../../state/parts/issuer-list.ts'
+import type { ClusterStore } from '../../state/store.ts'
 import {
   type AdmissionRequest,
-  decodeAnswer,
-  decodeRequest,
-  decodeSigned,
-  encodeAnswer,
-  encodeRequest,
-  encodeSigned,
-  REQUEST_AGE_MS,
+  decodeAdmissionAnswer,
+  decodeAdmissionRequest,
+  decodeSignedStatement,
+  encodeAdmissionAnswer,
+  encodeAdmissionRequest,
+  encodeSignedStatement,
+  MAX_REQUEST_AGE_MS,
 } from './admission-statement.ts'
 import { isMemberOf } from './member-id.ts'
 
-const folder = (clusterId: string, name: string): string => `/leastwise-orchestrator/${clusterId}/${name}/`
-const requests = (clusterId: string): KeyRange => {
-  const start = folder(clusterId, 'asking')
+const etcdKeyPrefix = (clusterId: string, name: string): string => `/leastwise-orchestrator/${clusterId}/${name}/`
+const requestKeyRange = (clusterId: string): KeyRange => {
+  const start = etcdKeyPrefix(clusterId, 'asking')
   return { key: start, end: `${start.slice(0, -1)}0` }
 }
 /** The etcd key of the answer to one request. Each request has its own key, even from the same manager. */
-const answerKey = (clusterId: string, statement: Uint8Array): string =>
-  folder(clusterId, 'admitted') + createHash('sha256').update(statement).digest('hex')
+const etcdKeyOfAnswer = (clusterId: string, statement: Uint8Array): string =>
+  etcdKeyPrefix(clusterId, 'admitted') + createHash('sha256').update(statement).digest('hex')
 
 /** The pause before the next attempt when etcd did not answer. */
-const PAUSE_MS = 500
+const RETRY_PAUSE_MS = 500
 
-const isPassing = (error: unknown): error is EtcdLogError =>
+const isTransientError = (error: unknown): error is EtcdLogError =>
   error instanceof EtcdLogError && (error.code === 'ETCD_UNREACHABLE' || error.code === 'ETCD_COMPACTED')
 
-const same = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0
+const areBytesEqual = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0
 
-export interface AskOptions {
+export interface AskForAdmissionOptions {
   readonly etcd: EtcdClient
   readonly identity: ManagerIdentity
   readonly request: AdmissionRequest
@@ -54,21 +54,21 @@ export interface AskOptions {
  * @returns the current position in the chain of data keys, which is needed to open the log.
  * @throws {@link ClusterError} `ADMISSION_REFUSED` when no manager answered in time.
  */
-export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
+export async function askForAdmission(options: AskForAdmissionOptions): Promise<KeyPin> {
   const { etcd, identity, request, now, waitMs, signal } = options
   const { clusterId } = request
-  const statement = encodeRequest(request)
-  using time = deadlineOf(signal, waitMs)
+  const statement = encodeAdmissionRequest(request)
+  using time = createDeadline(signal, waitMs)
   const deadline = time.signal
-  const at = answerKey(clusterId, statement)
-  const key = requests(clusterId).key + request.memberId
-  const value = encodeSigned(signed(statement, identity))
+  const at = etcdKeyOfAnswer(clusterId, statement)
+  const key = requestKeyRange(clusterId).key + request.memberId
+  const value = encodeSignedStatement(signStatement(statement, identity))
   let silence: EtcdLogError | null = null
   const attempt = async (): Promise<KeyPin | null> => {
     await etcd.txn({ compare: [], success: [{ kind: 'put', key, value }] }, { signal: deadline })
     silence = null
-    for await (const answered of valuesOf(etcd, at, deadline)) {
-      const pin = await pinIn(answered, request, identity, now())
+    for await (const answered of watchEtcdKey(etcd, at, deadline)) {
+      const pin = await verifyAdmissionAnswer(answered, request, identity, now())
       if (pin !== null) return pin
     }
     return null
@@ -83,11 +83,11 @@ export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
         signal.throwIfAborted()
         // The failure of an etcd member is not a refusal. The request is idempotent, so it is sent again.
         if (!isOver()) {
-          if (!isPassing(error)) throw error
+          if (!isTransientError(error)) throw error
           silence = error
         }
       }
-      await systemClock.sleep(PAUSE_MS, { signal: deadline }).catch(() => undefined)
+      await systemClock.sleep(RETRY_PAUSE_MS, { signal: deadline }).catch(() => undefined)
     }
   } finally {
     const clear = [key, at].map((gone) => ({ kind: 'delete', key: gone }) as const)
@@ -102,32 +102,37 @@ export async function askForAdmission(options: AskOptions): Promise<KeyPin> {
 }
 
 /** Yields the current value of a key, and then each new value. */
-async function* valuesOf(etcd: EtcdClient, key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+async function* watchEtcdKey(
+  etcd: EtcdClient,
+  key: string,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, void> {
   const { kvs, revision } = await etcd.range({ key }, { signal })
   for (const { value } of kvs) yield value
   for await (const { events } of etcd.watch({ key }, revision + 1n, { signal }))
     for (const { kind, value } of events) if (kind === 'put') yield value
 }
 
-async function pinIn(
+async function verifyAdmissionAnswer(
   bytes: Uint8Array,
   { clusterId, memberId, boxKey }: AdmissionRequest,
   { trustBundle }: ManagerIdentity,
   now: number,
 ): Promise<KeyPin | null> {
-  const record = decodeSigned(bytes)
-  const answer = record === null ? null : decodeAnswer(record.statement)
+  const record = decodeSignedStatement(bytes)
+  const answer = record === null ? null : decodeAdmissionAnswer(record.statement)
   if (record === null || answer === null) return null
   // Any writer of etcd can write an answer. Only a manager can sign one, and the answer must match this request.
-  if (answer.clusterId !== clusterId || answer.memberId !== memberId || !same(answer.boxKey, boxKey)) return null
-  const peer = await managerBehind(record, { trustBundle, clusterId: parseClusterId(clusterId), now })
+  if (answer.clusterId !== clusterId || answer.memberId !== memberId || !areBytesEqual(answer.boxKey, boxKey))
+    return null
+  const peer = await verifySigningManager(record, { trustBundle, clusterId: parseClusterId(clusterId), now })
   return peer === null ? null : { generation: answer.generation, mark: answer.mark }
 }
 
 export interface AdmitOptions {
   readonly etcd: EtcdClient
   readonly log: SharedLog
-  readonly store: Store
+  readonly store: ClusterStore
   readonly identity: () => ManagerIdentity
   readonly now: () => number
   readonly onAdmitted: (memberId: string) => void
@@ -140,29 +145,29 @@ export interface AdmitOptions {
  */
 export async function admitManagers(options: AdmitOptions): Promise<void> {
   const { etcd, store, signal } = options
-  const range = requests(foundedCluster(store.state()).clusterId)
+  const range = requestKeyRange(requireFoundedAuthority(store.state()).clusterId)
   const waiting = await etcd.range(range, { signal })
-  for (const { value } of waiting.kvs) await admitOne(value, options)
+  for (const { value } of waiting.kvs) await answerAdmissionRequest(value, options)
   for await (const { events } of etcd.watch(range, waiting.revision + 1n, { signal }))
-    for (const { kind, value } of events) if (kind === 'put') await admitOne(value, options)
+    for (const { kind, value } of events) if (kind === 'put') await answerAdmissionRequest(value, options)
 }
 
-async function admitOne(
+async function answerAdmissionRequest(
   value: Uint8Array,
   { etcd, log, store, identity, now, onAdmitted, signal }: AdmitOptions,
 ): Promise<void> {
-  const record = decodeSigned(value)
-  const request = record === null ? null : decodeRequest(record.statement)
+  const record = decodeSignedStatement(value)
+  const request = record === null ? null : decodeAdmissionRequest(record.statement)
   if (record === null || request === null) return
   // The requester may just have joined through another manager, or may have been removed.
   await store.upToDate()
-  if (!(await mayEnter(request, record, store, now()))) return
+  if (!(await mayBeAdmitted(request, record, store, now()))) return
   const { clusterId, memberId, boxKey } = request
   await log.refresh({ signal })
   // A manager that already has a box key (its public key in the log) gets no second one. Otherwise a replayed request
   // could restore an old key.
   const { members } = log.membership
-  const isIn = members.some(({ id, publicKey }) => id === memberId && same(publicKey, boxKey))
+  const isIn = members.some(({ id, publicKey }) => id === memberId && areBytesEqual(publicKey, boxKey))
   if (!isIn && members.some(({ id }) => id !== memberId && isMemberOf(id, request.nodeId))) return
   try {
     await log.membership.admit({ id: memberId, publicKey: boxKey })
@@ -173,20 +178,26 @@ async function admitOne(
     throw error
   }
   const { generation, mark } = log.membership.pin
-  const answer = encodeAnswer({ clusterId, memberId, boxKey, generation, mark })
+  const answer = encodeAdmissionAnswer({ clusterId, memberId, boxKey, generation, mark })
   const put = {
     kind: 'put',
-    key: answerKey(clusterId, record.statement),
-    value: encodeSigned(signed(answer, identity())),
+    key: etcdKeyOfAnswer(clusterId, record.statement),
+    value: encodeSignedStatement(signStatement(answer, identity())),
   } as const
   await etcd.txn({ compare: [], success: [put] }, { signal })
   onAdmitted(memberId)
 }
 
 /** Whether the request is recent and comes from a current manager. */
-async function mayEnter(request: AdmissionRequest, record: Signed, store: Store, now: number): Promise<boolean> {
+async function mayBeAdmitted(
+  request: AdmissionRequest,
+  record: SignedStatement,
+  store: ClusterStore,
+  now: number,
+): Promise<boolean> {
   const state = store.state()
-  if (request.clusterId !== foundedCluster(state).clusterId || Math.abs(now - request.at) > REQUEST_AGE_MS) return false
-  const peer = await managerNowBehind(record, state, now)
+  if (request.clusterId !== requireFoundedAuthority(state).clusterId || Math.abs(now - request.at) > MAX_REQUEST_AGE_MS)
+    return false
+  const peer = await verifyCurrentManager(record, state, now)
   return peer?.nodeId === request.nodeId && isMemberOf(request.memberId, request.nodeId)
 }

@@ -1,19 +1,19 @@
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
 
-const clusterClaim = '/leastwise-orchestrator/cluster'
+const CLUSTER_CLAIM_KEY = '/leastwise-orchestrator/cluster'
 
-type Change = Parameters<EtcdClient['txn']>[0]['success'][number]
+type EtcdChange = Parameters<EtcdClient['txn']>[0]['success'][number]
 
 /** Applies a change only if no cluster is registered in this etcd. */
-async function whileUnclaimed(
+async function applyIfUnclaimed(
   etcd: EtcdClient,
-  change: Change,
+  change: EtcdChange,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
-  const compare = [{ key: clusterClaim, target: 'version', is: '=', value: 0n }] as const
+  const compare = [{ key: CLUSTER_CLAIM_KEY, target: 'version', is: '=', value: 0n }] as const
   const { succeeded } = await etcd.txn({ compare, success: [change] }, options)
-  if (!succeeded) throw clusterExists()
+  if (!succeeded) throw clusterExistsError()
 }
 
 /**
@@ -26,27 +26,31 @@ export async function claimCluster(
   clusterId: string,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
-  await whileUnclaimed(etcd, { kind: 'put', key: clusterClaim, value: new TextEncoder().encode(clusterId) }, options)
+  await applyIfUnclaimed(
+    etcd,
+    { kind: 'put', key: CLUSTER_CLAIM_KEY, value: new TextEncoder().encode(clusterId) },
+    options,
+  )
 }
 
-const clusterExists = (): ClusterError =>
+const clusterExistsError = (): ClusterError =>
   new ClusterError(
     'CLUSTER_EXISTS',
     'there is a cluster in this etcd already; join it with --join HOST:PORT and a manager token, or use another etcd',
   )
 
 /** Returns the id of the cluster that is registered in this etcd, or null. */
-export async function claimedCluster(
+export async function readClaimedClusterId(
   etcd: EtcdClient,
   options: { readonly signal: AbortSignal },
 ): Promise<string | null> {
-  const { kvs } = await etcd.range({ key: clusterClaim }, options)
+  const { kvs } = await etcd.range({ key: CLUSTER_CLAIM_KEY }, options)
   return kvs[0] === undefined ? null : new TextDecoder().decode(kvs[0].value)
 }
 
 /** @throws {@link ClusterError} `CLUSTER_EXISTS` */
 export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly signal: AbortSignal }): Promise<void> {
-  if ((await claimedCluster(etcd, options)) !== null) throw clusterExists()
+  if ((await readClaimedClusterId(etcd, options)) !== null) throw clusterExistsError()
 }
 
 /**
@@ -55,11 +59,11 @@ export async function refuseSecondCluster(etcd: EtcdClient, options: { readonly 
  *
  * @throws {@link ClusterError} `CLUSTER_EXISTS`
  */
-export async function dropUnclaimed(
+export async function deleteKeysIfUnclaimed(
   etcd: EtcdClient,
   path: string,
   options: { readonly signal: AbortSignal },
 ): Promise<void> {
   // '0' is the character after '/', so the range has exactly the keys below the path.
-  await whileUnclaimed(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
+  await applyIfUnclaimed(etcd, { kind: 'delete', key: `${path}/`, end: `${path}0` }, options)
 }

@@ -1,17 +1,21 @@
 import type { SnapshotSource } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 
 /**
  * The limit on attempts. If several managers upload snapshots at the same time, only one snapshot of each round stays.
  */
-const MAX_ROUNDS = 16
+const MAX_SNAPSHOT_ROUNDS = 16
 
 /**
  * Replaces all current entries of a shared log by a snapshot, and asks etcd to compact their history. The data key is
  * not rotated, since each new key makes the list of members permanently longer.
  */
-export async function dropEntries(log: SharedLog, snapshot: SnapshotSource, signal: AbortSignal): Promise<void> {
+export async function replaceEntriesWithSnapshot(
+  log: SharedLog,
+  snapshot: SnapshotSource,
+  signal: AbortSignal,
+): Promise<void> {
   const upTo = (await log.refresh({ signal })).index
   const keptUpTo = (): bigint => log.snapshotAt?.index ?? 0n
   for (let round = 1; keptUpTo() < upTo; round += 1)
@@ -19,7 +23,7 @@ export async function dropEntries(log: SharedLog, snapshot: SnapshotSource, sign
       await log.saveSnapshot(await snapshot(upTo))
     } catch (error) {
       await log.refresh({ signal })
-      if (keptUpTo() < upTo && (codeOf(error) !== 'LOG_CONFLICT' || round === MAX_ROUNDS)) throw error
+      if (keptUpTo() < upTo && (errorCodeOf(error) !== 'LOG_CONFLICT' || round === MAX_SNAPSHOT_ROUNDS)) throw error
     }
   await log.compact(keptUpTo())
 }

@@ -3,27 +3,27 @@ import { clearWrapper, type SnapshotSource } from '@leastwise/raftlog'
 import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
-import { twoHolders } from '../../nodes/two-holders.ts'
-import type { Engine } from '../../ports/engine.ts'
-import { dropEntries } from './drop-entries.ts'
-import { isReadByManagersAlone, leadForAll, untilAllEnd } from './leading.ts'
+import { duplicatedIdentityError } from '../../nodes/two-holders.ts'
+import type { LogEngine } from '../../ports/engine.ts'
+import { replaceEntriesWithSnapshot } from './drop-entries.ts'
+import { isReadableOnlyByManagers, runJobsWithRestart, runLeaderJobs } from './leading.ts'
 import { isMemberOf, memberIdOf } from './member-id.ts'
 import type { EtcdMember } from './open-log.ts'
-import { encodeMembership, MEMBERSHIP, type OwnMembership } from './own-membership.ts'
+import { encodeMembership, MEMBERSHIP_ENTRY_NAME, type OwnMembership } from './own-membership.ts'
 import { removeMembers } from './remove-members.ts'
-import { hearPresence, tellPresence } from './shared-presence.ts'
+import { publishPresence, receivePresence } from './shared-presence.ts'
 import { openSharedStore } from './shared-store.ts'
 
 /** The pause before a failed removal of old log members is tried again. */
-const SETTLE_MS = 1000
+const REMOVAL_RETRY_MS = 1000
 
 /**
  * Exchanges the lists of connected nodes with the other managers. It also detects another process that uses this
  * manager's identity.
  */
-function presenceSharing({ nodeId, keys, etcd }: EtcdMember): Engine['sharePresence'] {
+function createPresenceSharing({ nodeId, keys, etcd }: EtcdMember): LogEngine['sharePresence'] {
   return async (work, { signal }) => {
     const { announce, store, presence, manager } = work
     const second = new AbortController()
@@ -38,17 +38,17 @@ function presenceSharing({ nodeId, keys, etcd }: EtcdMember): Engine['sharePrese
       signal: ends,
       holder: `${String(systemClock.now()).padStart(15, '0')} ${createId(systemRandom)}`,
       onRival: (wasFirst: boolean) => {
-        if (wasFirst) second.abort(twoHolders())
+        if (wasFirst) second.abort(duplicatedIdentityError())
         else void manager.rival?.(nodeId).catch(() => undefined)
       },
     }
-    await untilAllEnd([tellPresence, hearPresence], [parts], announce, ends)
+    await runJobsWithRestart([publishPresence, receivePresence], [parts], announce, ends)
     second.signal.throwIfAborted()
   }
 }
 
 /** Creates the log engine for several managers that share a log in etcd. */
-export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
+export function createEtcdEngine(member: EtcdMember, own: OwnMembership): LogEngine {
   const { nodeId, log, keys, etcd } = member
   let membership = own
   const closing = new AbortController()
@@ -59,7 +59,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
    */
   const inTurn = createSerialQueue()
   const keep = async (next: OwnMembership, wrapper = keys.wrapper()): Promise<void> => {
-    await keys.saveCompanion(MEMBERSHIP, await encodeMembership(next, wrapper), wrapper)
+    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(next, wrapper), wrapper)
     membership = next
   }
   /**
@@ -140,7 +140,7 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       // that key.
       return await settle(snapshot).then(
         () => null,
-        (error: unknown) => codeOf(error) ?? 'INTERNAL',
+        (error: unknown) => errorCodeOf(error) ?? 'INTERNAL',
       )
     },
     unlock: async () => {
@@ -164,24 +164,24 @@ export function etcdEngine(member: EtcdMember, own: OwnMembership): Engine {
       // One snapshot serves all callers that come before it begins.
       nextErasure ??= erasures(async () => {
         nextErasure = null
-        await dropEntries(log, snapshot, closing.signal)
+        await replaceEntriesWithSnapshot(log, snapshot, closing.signal)
       })
       await nextErasure
     },
-    isPrivate: (members) => isReadByManagersAlone(log, members),
-    sharePresence: presenceSharing(member),
+    isPrivate: (members) => isReadableOnlyByManagers(log, members),
+    sharePresence: createPresenceSharing(member),
     background: async (work, options) => {
       const settling = async (): Promise<void> => {
         for (;;) {
           if (settledUnder !== log.membership.pin.generation)
             await settle(work.store.snapshot).catch((error: unknown) => {
               if (!options.signal.aborted)
-                work.announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+                work.announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
             })
-          await systemClock.sleep(SETTLE_MS, options)
+          await systemClock.sleep(REMOVAL_RETRY_MS, options)
         }
       }
-      await Promise.all([settling(), leadForAll(member, work, options)])
+      await Promise.all([settling(), runLeaderJobs(member, work, options)])
     },
     close: async () => {
       closing.abort(new EtcdLogError('ETCD_UNREACHABLE', 'this manager stops'))

@@ -2,27 +2,27 @@ import { type Membership, nodeOf } from '@leastwise/identity'
 import { systemClock } from '@leastwise/raftlog/node'
 import { EtcdLogError, type Leadership, type SharedLog } from '@leastwise/raftlog-etcd'
 import type { Announce } from '../../../contract/events.ts'
-import { codeOf } from '../../../errors.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import { ENTRIES_PER_SNAPSHOT } from '../../../storage/log-store.ts'
-import { unsignedIn } from '../../ca/issuing/unsigned.ts'
-import type { BackgroundWork } from '../../ports/engine.ts'
+import { listUnsignedNodeIds } from '../../ca/issuing/unsigned.ts'
+import type { BackgroundDependencies } from '../../ports/engine.ts'
 import { admitManagers } from './admission.ts'
 import { isMemberOf } from './member-id.ts'
 import type { EtcdMember } from './open-log.ts'
 import { removeMembers } from './remove-members.ts'
 
 /** A leader that does not respond is replaced after this time. */
-export const LEADERSHIP_MS = 4000
+export const LEADERSHIP_TTL_MS = 4000
 /**
  * The manager that admits a node normally signs its certificate at once. If the request is still pending after this
  * time, the leader signs it.
  */
-const PATIENCE_MS = 1000
-const PAUSE_MS = 500
+const LEADER_SIGNING_DELAY_MS = 1000
+const RETRY_PAUSE_MS = 500
 /** A large state gets snapshots less often, so that they add at most this many bytes per entry. */
-const SNAPSHOT_BYTES_AN_ENTRY = 1024
+const SNAPSHOT_BYTES_PER_ENTRY = 1024
 
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
   'APPEND_UNKNOWN',
   // An operator has to free space. Until then this manager keeps answering.
   'ETCD_FULL',
@@ -33,36 +33,42 @@ const PASSING: ReadonlySet<string> = new Set([
   'MEMBER_UNKNOWN',
 ])
 
-const isPassing = (error: unknown): boolean => error instanceof EtcdLogError && PASSING.has(error.code)
+const isTransientError = (error: unknown): boolean =>
+  error instanceof EtcdLogError && TRANSIENT_ERROR_CODES.has(error.code)
 
 /** A job that only the leader runs, until the signal aborts. */
-type LeaderJob = (member: EtcdMember, work: BackgroundWork, signal: AbortSignal) => Promise<void>
+type LeaderJob = (member: EtcdMember, work: BackgroundDependencies, signal: AbortSignal) => Promise<void>
 
 /** Waits until this manager is the leader, and runs the leader's jobs. When the leadership is lost, it waits again. */
-export async function leadForAll(
+export async function runLeaderJobs(
   member: EtcdMember,
-  work: BackgroundWork,
+  work: BackgroundDependencies,
   { signal }: { readonly signal: AbortSignal },
-  jobs: readonly LeaderJob[] = [signLeftovers, keepSnapshots, expelRemoved, letIn],
+  jobs: readonly LeaderJob[] = [
+    signPendingRequests,
+    saveSnapshotsPeriodically,
+    expelRemovedManagers,
+    admitJoiningManagers,
+  ],
 ): Promise<void> {
   for (;;) {
-    await using leadership = await lead(member.log, signal)
+    await using leadership = await acquireLeadership(member.log, signal)
     work.announce({ event: 'leading', nodeId: member.nodeId })
     const ends = AbortSignal.any([leadership.signal, signal])
-    await untilAllEnd(jobs, [member, work, ends], work.announce, ends)
+    await runJobsWithRestart(jobs, [member, work, ends], work.announce, ends)
     signal.throwIfAborted()
     work.announce({ event: 'leading-ended', nodeId: member.nodeId })
   }
 }
 
-async function lead(log: SharedLog, signal: AbortSignal): Promise<Leadership> {
+async function acquireLeadership(log: SharedLog, signal: AbortSignal): Promise<Leadership> {
   for (;;) {
     try {
-      return await log.campaign({ name: 'manager', ttlMs: LEADERSHIP_MS, signal })
+      return await log.campaign({ name: 'manager', ttlMs: LEADERSHIP_TTL_MS, signal })
     } catch (error) {
       signal.throwIfAborted()
-      if (!isPassing(error)) throw error
-      await systemClock.sleep(PAUSE_MS, { signal })
+      if (!isTransientError(error)) throw error
+      await systemClock.sleep(RETRY_PAUSE_MS, { signal })
     }
   }
 }
@@ -71,7 +77,7 @@ async function lead(log: SharedLog, signal: AbortSignal): Promise<Leadership> {
  * Runs the jobs, and restarts each one that fails, until the signal fires. A failed job never stops the manager. If the
  * log becomes unusable, the log's reader stops the manager.
  */
-export async function untilAllEnd<Args extends readonly unknown[]>(
+export async function runJobsWithRestart<Args extends readonly unknown[]>(
   jobs: readonly ((...given: Args) => Promise<void>)[],
   given: Args,
   announce: Announce,
@@ -84,31 +90,35 @@ export async function untilAllEnd<Args extends readonly unknown[]>(
         await job(...given)
       } catch (error) {
         if (hasEnded()) return
-        if (!isPassing(error)) announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+        if (!isTransientError(error)) announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
       }
-      await systemClock.sleep(PAUSE_MS, { signal: ends }).catch(() => undefined)
+      await systemClock.sleep(RETRY_PAUSE_MS, { signal: ends }).catch(() => undefined)
     }
   }
   await Promise.all(jobs.map(repeat))
 }
 
 /** Admits joining managers to the log. */
-async function letIn({ etcd, log, keys }: EtcdMember, { store, now, announce }: BackgroundWork, signal: AbortSignal) {
+async function admitJoiningManagers(
+  { etcd, log, keys }: EtcdMember,
+  { store, now, announce }: BackgroundDependencies,
+  signal: AbortSignal,
+) {
   const onAdmitted = (memberId: string): void => {
     announce({ event: 'manager-admitted', memberId })
   }
   await admitManagers({ etcd, log, store, identity: keys.identity, now, onAdmitted, signal })
 }
 
-export async function signLeftovers(
+export async function signPendingRequests(
   _: EtcdMember,
-  { store, issuing }: BackgroundWork,
+  { store, issuing }: BackgroundDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   for await (const _state of store.watch({ signal })) {
-    const waiting = unsignedIn(store)
+    const waiting = listUnsignedNodeIds(store)
     if (waiting.length === 0) continue
-    await systemClock.sleep(PATIENCE_MS, { signal })
+    await systemClock.sleep(LEADER_SIGNING_DELAY_MS, { signal })
     await issuing.issueAll(waiting)
   }
 }
@@ -119,17 +129,21 @@ function isManager(members: Membership, memberId: string): boolean {
 }
 
 /** Whether every member of the log is a current manager, and no former member has had the data key. */
-export const isReadByManagersAlone = (log: SharedLog, members: Membership): boolean =>
+export const isReadableOnlyByManagers = (log: SharedLog, members: Membership): boolean =>
   !log.rotating && log.membership.members.every(({ id }) => isManager(members, id))
 
 /**
  * Finishes the interrupted removal of a manager. The manager that began the removal may have crashed before it changed
  * the data key, or while data under the old key remained.
  */
-async function expelRemoved({ log }: EtcdMember, { store }: BackgroundWork, signal: AbortSignal): Promise<void> {
+async function expelRemovedManagers(
+  { log }: EtcdMember,
+  { store }: BackgroundDependencies,
+  signal: AbortSignal,
+): Promise<void> {
   for await (const { membership } of store.watch({ signal })) {
-    if (isReadByManagersAlone(log, membership)) continue
-    await systemClock.sleep(PATIENCE_MS, { signal })
+    if (isReadableOnlyByManagers(log, membership)) continue
+    await systemClock.sleep(LEADER_SIGNING_DELAY_MS, { signal })
     await log.refresh({ signal })
     // The log's members are read before the state. Each member became a manager before it was added to the log, so the
     // newer state includes it.
@@ -140,15 +154,15 @@ async function expelRemoved({ log }: EtcdMember, { store }: BackgroundWork, sign
   }
 }
 
-export async function keepSnapshots(
+export async function saveSnapshotsPeriodically(
   { log }: EtcdMember,
-  { store }: BackgroundWork,
+  { store }: BackgroundDependencies,
   signal: AbortSignal,
 ): Promise<void> {
   let size = 0
   for await (const _state of store.watch({ signal })) {
     const entries = log.lastIndex - (log.snapshotAt?.index ?? 0n)
-    if (entries < ENTRIES_PER_SNAPSHOT || Number(entries) * SNAPSHOT_BYTES_AN_ENTRY < size) continue
+    if (entries < ENTRIES_PER_SNAPSHOT || Number(entries) * SNAPSHOT_BYTES_PER_ENTRY < size) continue
     const kept = await store.snapshot(0n)
     size = kept.data.length
     await log.saveSnapshot(kept)

@@ -2,14 +2,14 @@ import type { SealedLog } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { dropUnclaimed } from './cluster-claim.ts'
+import { deleteKeysIfUnclaimed } from './cluster-claim.ts'
 import { memberIdOf } from './member-id.ts'
 import { LOG_ID } from './open-member.ts'
 import type { OwnMembership } from './own-membership.ts'
 
-const FIRST = 1
+const FIRST_BOX_KEY_NUMBER = 1
 
-export interface MoveOptions {
+export interface MoveIntoEtcdOptions {
   readonly etcd: EtcdClient
   readonly clusterId: string
   readonly nodeId: string
@@ -25,11 +25,11 @@ export interface MoveOptions {
  */
 export async function moveIntoEtcd(
   source: SealedLog,
-  { etcd, clusterId, nodeId, signal }: MoveOptions,
+  { etcd, clusterId, nodeId, signal }: MoveIntoEtcdOptions,
 ): Promise<OwnMembership> {
-  await dropUnclaimed(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
+  await deleteKeysIfUnclaimed(etcd, `/leastwise/${clusterId}/${LOG_ID}`, { signal })
   const key = createMemberKey(systemRandom)
-  const member = { id: memberIdOf(nodeId, FIRST), key }
+  const member = { id: memberIdOf(nodeId, FIRST_BOX_KEY_NUMBER), key }
   await using log = await createEtcdLog({ etcd, clusterId, logId: LOG_ID, member }, { signal })
   const snapshot = await source.loadSnapshot()
   if (snapshot !== null) await log.installSnapshot(snapshot)
@@ -37,5 +37,5 @@ export async function moveIntoEtcd(
     // The appends run concurrently, so that they share transactions. Each names its own index.
     await Promise.all(entries.map(async ({ data, term, index }) => await log.append([data], { term, at: index })))
   }
-  return { number: FIRST, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
+  return { number: FIRST_BOX_KEY_NUMBER, secretKey: key.secretKey, pin: log.membership.pin, head: log.head }
 }

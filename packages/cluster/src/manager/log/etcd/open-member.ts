@@ -7,33 +7,33 @@ import {
   type SharedLog,
 } from '@leastwise/raftlog-etcd'
 import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { codeOf } from '../../../errors.ts'
-import { encodePlain } from '../../../storage/plain-data.ts'
-import type { Engine, LogMember } from '../../ports/engine.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { encodePlainData } from '../../../storage/plain-data.ts'
+import type { LogEngine, LogMember } from '../../ports/engine.ts'
 import { acceptRollbackOf } from './accept-rollback.ts'
 import { askForAdmission } from './admission.ts'
-import { etcdEngine } from './etcd-engine.ts'
+import { createEtcdEngine } from './etcd-engine.ts'
 import { memberIdOf } from './member-id.ts'
-import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP } from './own-membership.ts'
+import { decodeMembership, decodePin, encodeMembership, MEMBERSHIP_ENTRY_NAME } from './own-membership.ts'
 
 /** Name of the cluster's one log in etcd. */
 export const LOG_ID = 'cluster'
 /** How long to wait for admission. Another manager must be running and must notice the request. */
 export const ADMISSION_WAIT_MS = 30_000
 
-export interface MemberParts extends LogMember {
+export interface OpenMemberOptions extends LogMember {
   readonly etcd: EtcdClient
   /** The new epoch number with which the operator has accepted a rolled-back log; null if the operator has not. */
   readonly accepted: number | null
 }
 
 /** The name of the key file entry that holds the fingerprint of a data key which this manager is about to create. */
-const COMING = 'etcd-coming-key'
+const PENDING_KEY_PIN_NAME = 'etcd-coming-key'
 
-const isCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(codeOf(error) ?? '')
+const hasErrorCode = (error: unknown, ...codes: readonly string[]): boolean => codes.includes(errorCodeOf(error) ?? '')
 
 /** Opens the shared log as this manager. Asks for admission first if this manager is not admitted yet. */
-export async function openMember(parts: MemberParts): Promise<Engine> {
+export async function openLogAsMember(parts: OpenMemberOptions): Promise<LogEngine> {
   const { etcd, clusterId, nodeId, keys, now, signal, accepted } = parts
   let own = await decodeMembership(parts.bytes, keys.wrapper())
   const key = openMemberKey(own.secretKey)
@@ -56,14 +56,14 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
         member: { id, key },
         ...known,
         onNewKey: async ({ generation, mark }) => {
-          await keys.saveSealed(COMING, encodePlain({ generation, mark }))
+          await keys.saveSealed(PENDING_KEY_PIN_NAME, encodePlainData({ generation, mark }))
         },
       },
       { signal },
     )
   if (own.pin === null) {
     own = { ...own, pin: await ask() }
-    await keys.saveCompanion(MEMBERSHIP, await encodeMembership(own, keys.wrapper()))
+    await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeMembership(own, keys.wrapper()))
   }
   // The log must match the data key that another manager has confirmed, and the last position that this manager has
   // seen. So an etcd that was rolled back is refused.
@@ -76,10 +76,10 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
    * before a crash, or another manager confirms the key.
    */
   const confirmed = async (): Promise<SharedLog> => {
-    const coming = decodePin(keys.sealed(COMING))
+    const coming = decodePin(keys.sealed(PENDING_KEY_PIN_NAME))
     if (coming !== null) {
       const log = await pinned(coming).catch((error: unknown) => {
-        if (isCode(error, 'LOG_UNCONFIRMED', 'LOG_ROLLED_BACK', 'ROSTER_NOT_AUTHENTIC')) return null
+        if (hasErrorCode(error, 'LOG_UNCONFIRMED', 'LOG_ROLLED_BACK', 'ROSTER_NOT_AUTHENTIC')) return null
         throw error
       })
       if (log !== null) return log
@@ -87,7 +87,7 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
     return await pinned(await ask())
   }
   const log = await pinned(own.pin).catch(async (refusal: unknown) => {
-    if (!isCode(refusal, ...REFUSALS)) throw refusal
+    if (!hasErrorCode(refusal, ...LOG_REFUSAL_CODES)) throw refusal
     const epoch = (own.epoch ?? 0) + 1
     if (accepted === epoch) {
       own = { ...own, epoch }
@@ -100,16 +100,16 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
       }
       return older
     }
-    if (isCode(refusal, 'LOG_ROLLED_BACK'))
-      throw refused(
+    if (hasErrorCode(refusal, 'LOG_ROLLED_BACK'))
+      throw refusedLogError(
         'LOG_ROLLED_BACK',
         'the log is older than what this manager has seen; restore the newest state of etcd',
         'what was written since is lost, evictions and locks included',
         epoch,
       )
     return await confirmed().catch((error: unknown) => {
-      if (!isCode(error, ...REFUSALS, 'ADMISSION_REFUSED')) throw error
-      throw refused(
+      if (!hasErrorCode(error, ...LOG_REFUSAL_CODES, 'ADMISSION_REFUSED')) throw error
+      throw refusedLogError(
         'LOG_UNCONFIRMED',
         'the data key was changed while this manager was away, and no other one confirms that; start one that was there',
         'a manager that was removed may have made it up',
@@ -117,12 +117,12 @@ export async function openMember(parts: MemberParts): Promise<Engine> {
       )
     })
   })
-  return etcdEngine({ nodeId, etcd, log, keys }, own)
+  return createEtcdEngine({ nodeId, etcd, log, keys }, own)
 }
 
-const REFUSALS = ['LOG_UNCONFIRMED', 'LOG_ROLLED_BACK']
+const LOG_REFUSAL_CODES = ['LOG_UNCONFIRMED', 'LOG_ROLLED_BACK']
 
-const refused = (
+const refusedLogError = (
   code: 'LOG_ROLLED_BACK' | 'LOG_UNCONFIRMED',
   what: string,
   cost: string,

@@ -1,7 +1,7 @@
 import type { KeyWrapper } from '@leastwise/raftlog'
 import type { KeyPin, LogHead } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
-import { decodePlain, encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
+import { decodePlainData, encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
 
 /**
  * A manager's data as a member of the shared log. It is stored in the key file, where the secret key is encrypted with
@@ -29,7 +29,7 @@ export interface OwnMembership {
 }
 
 /** The name of the key file entry that holds this data. */
-export const MEMBERSHIP = 'etcd-member'
+export const MEMBERSHIP_ENTRY_NAME = 'etcd-member'
 
 /**
  * Encodes the membership with its secret key encrypted. The key file authenticates its extra entries, but does not
@@ -39,7 +39,7 @@ export async function encodeMembership(
   { number, secretKey, pin, head, epoch }: OwnMembership,
   wrapper: KeyWrapper,
 ): Promise<Uint8Array> {
-  return encodePlain({
+  return encodePlainData({
     number,
     wrappedKey: await wrapper.wrap(secretKey),
     pin: pin === null ? null : { generation: pin.generation, mark: pin.mark },
@@ -48,25 +48,26 @@ export async function encodeMembership(
   })
 }
 
-const isPin = (value: unknown): value is KeyPin => fieldsIn(value, { generation: 'number', mark: 'string' }) !== null
-const isHead = (value: unknown): value is LogHead =>
-  fieldsIn(value, { index: 'bigint', term: 'bigint', frames: 'bigint', tag: 'bytes' }) !== null
+const isKeyPin = (value: unknown): value is KeyPin =>
+  readTypedFields(value, { generation: 'number', mark: 'string' }) !== null
+const isLogHead = (value: unknown): value is LogHead =>
+  readTypedFields(value, { index: 'bigint', term: 'bigint', frames: 'bigint', tag: 'bytes' }) !== null
 
 /** Decodes a data key's fingerprint that was stored separately. Returns null if there is none. */
 export function decodePin(bytes: Uint8Array | null): KeyPin | null {
-  const value = bytes === null ? null : decodePlain(bytes)
-  return isPin(value) ? value : null
+  const value = bytes === null ? null : decodePlainData(bytes)
+  return isKeyPin(value) ? value : null
 }
 
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` */
 export async function decodeMembership(bytes: Uint8Array, wrapper: KeyWrapper): Promise<OwnMembership> {
-  const { number, wrappedKey, pin, head, epoch } = Object(decodePlain(bytes)) as Readonly<Record<string, unknown>>
+  const { number, wrappedKey, pin, head, epoch } = Object(decodePlainData(bytes)) as Readonly<Record<string, unknown>>
   const secretKey = wrappedKey instanceof Uint8Array ? await wrapper.unwrap(wrappedKey) : null
   if (
     typeof number === 'number' &&
     secretKey?.length === 32 &&
-    (pin === null || isPin(pin)) &&
-    (head === null || isHead(head)) &&
+    (pin === null || isKeyPin(pin)) &&
+    (head === null || isLogHead(head)) &&
     (epoch === undefined || typeof epoch === 'number')
   )
     return { number, secretKey, pin, head, ...(epoch === undefined ? {} : { epoch }) }

@@ -1,5 +1,5 @@
-import { encodePlain, fieldsIn } from '../../../storage/plain-data.ts'
-import { saidIn } from './admission-statement.ts'
+import { encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
+import { decodeLabelledStatement } from './admission-statement.ts'
 
 /** A manager's list of the nodes that are connected to it. The manager signs it with its node key. */
 export interface PresenceStatement {
@@ -22,7 +22,7 @@ export interface PresenceStatement {
   readonly version?: string
 }
 
-const LABEL = 'leastwise-orchestrator presence v1'
+const PRESENCE_STATEMENT_LABEL = 'leastwise-orchestrator presence v1'
 /** The size limit of a statement, which is enough for about 35,000 nodes. Etcd accepts 1.5 MiB in a request. */
 export const MAX_PRESENCE_BYTES = 1024 * 1024
 
@@ -30,25 +30,27 @@ export const MAX_PRESENCE_BYTES = 1024 * 1024
 const SIGNATURE_BYTES = 16 * 1024
 
 export function encodePresence({ hosts, ...statement }: PresenceStatement): Uint8Array {
-  const whole = encodePlain([LABEL, { ...statement, ...(hosts === undefined ? {} : { hosts }) }])
-  return whole.length <= MAX_PRESENCE_BYTES - SIGNATURE_BYTES ? whole : encodePlain([LABEL, statement])
+  const whole = encodePlainData([PRESENCE_STATEMENT_LABEL, { ...statement, ...(hosts === undefined ? {} : { hosts }) }])
+  return whole.length <= MAX_PRESENCE_BYTES - SIGNATURE_BYTES
+    ? whole
+    : encodePlainData([PRESENCE_STATEMENT_LABEL, statement])
 }
 
-const isTexts = (value: unknown): value is readonly string[] =>
+const isStringArray = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.every((each) => typeof each === 'string')
 
 const isVersion = (value: unknown): value is string => typeof value === 'string' && /^[\w.+-]{1,64}$/.test(value)
 
 export function decodePresence(bytes: Uint8Array): PresenceStatement | null {
-  const said = saidIn(bytes, LABEL, MAX_PRESENCE_BYTES)
-  const known = fieldsIn(said, { clusterId: 'string', managerId: 'string', at: 'number' })
+  const said = decodeLabelledStatement(bytes, PRESENCE_STATEMENT_LABEL, MAX_PRESENCE_BYTES)
+  const known = readTypedFields(said, { clusterId: 'string', managerId: 'string', at: 'number' })
   const { nodes, holder, hosts, version } = Object(said) as Readonly<Record<string, unknown>>
-  if (known === null || !Number.isSafeInteger(known.at) || !isTexts(nodes)) return null
+  if (known === null || !Number.isSafeInteger(known.at) || !isStringArray(nodes)) return null
   return {
     ...known,
     nodes,
     ...(typeof holder === 'string' ? { holder } : {}),
-    ...(isTexts(hosts) ? { hosts } : {}),
+    ...(isStringArray(hosts) ? { hosts } : {}),
     ...(isVersion(version) ? { version } : {}),
   }
 }

@@ -1,13 +1,13 @@
 import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog } from '@leastwise/raftlog-etcd'
-import { entryOf } from '../../../storage/log-store.ts'
-import { decide, evolve } from '../../state/cluster-decider.ts'
+import { encodeLogEntry } from '../../../storage/log-store.ts'
+import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
-import { takesAway } from '../../state/event-kinds.ts'
-import type { Store } from '../../state/store.ts'
+import { hasRevokingEvent } from '../../state/event-kinds.ts'
+import type { ClusterStore } from '../../state/store.ts'
 
 /** The reader that applies the entries of a shared log. */
-interface SharedReader extends Pick<Store, 'state' | 'upToDate'> {
+interface SharedLogReader extends Pick<ClusterStore, 'state' | 'upToDate'> {
   /** The index of the last applied entry. */
   readonly index: () => bigint
   /** The error that has stopped the reader, or null. */
@@ -24,7 +24,7 @@ interface Waiting {
   readonly reject: (error: unknown) => void
 }
 
-interface Decided {
+interface DecidedCommit {
   readonly waiting: Waiting
   readonly events: readonly ClusterEvent[]
   readonly entry: Uint8Array
@@ -37,7 +37,7 @@ const isConflict = (error: unknown): boolean => error instanceof EtcdLogError &&
 /**
  * Returns the `commit` function of a shared store. It decides commands in batches, and appends their events to the log.
  */
-export function createSharedCommit(log: SharedLog, reader: SharedReader): Store['commit'] {
+export function createSharedCommit(log: SharedLog, reader: SharedLogReader): ClusterStore['commit'] {
   const { upToDate, reached, beRemembered } = reader
   const queue: Waiting[] = []
   let working = false
@@ -46,23 +46,23 @@ export function createSharedCommit(log: SharedLog, reader: SharedReader): Store[
   const decideAll = (
     batch: Waiting[],
   ): {
-    readonly decided: readonly Decided[]
+    readonly decided: readonly DecidedCommit[]
     readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
   } => {
     let state = reader.state()
     let bytes = 0
-    const decided: Decided[] = []
+    const decided: DecidedCommit[] = []
     const refused: { waiting: Waiting; error: unknown }[] = []
     for (const [at, waiting] of batch.entries()) {
       try {
-        const events = decide(state, waiting.plan(state))
-        const entry = entryOf(events, MAX_SHARED_APPEND_BYTES)
+        const events = decideCluster(state, waiting.plan(state))
+        const entry = encodeLogEntry(events, MAX_SHARED_APPEND_BYTES)
         bytes += entry.length
         if (bytes > MAX_SHARED_APPEND_BYTES) {
           queue.unshift(...batch.splice(at))
           break
         }
-        state = events.reduce(evolve, state)
+        state = events.reduce(evolveCluster, state)
         decided.push({ waiting, events, entry, state })
       } catch (error) {
         refused.push({ waiting, error })
@@ -92,7 +92,7 @@ export function createSharedCommit(log: SharedLog, reader: SharedReader): Store[
         }
       // A command without events may repeat a command that revoked a right. So it also waits until the log position is
       // saved.
-      const mustWait = ({ events }: Decided): boolean => events.length === 0 || takesAway(events)
+      const mustWait = ({ events }: DecidedCommit): boolean => events.length === 0 || hasRevokingEvent(events)
       for (const one of decided) if (!mustWait(one)) one.waiting.resolve(one.state)
       for (const { waiting, state } of decided.filter(mustWait))
         try {

@@ -2,21 +2,21 @@ import type { Clock } from '@leastwise/raftlog'
 import type { EtcdClient, KeyRange } from '@leastwise/raftlog-etcd'
 import { VERSION } from '../../../system/version.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { managerNowBehind, signed } from '../../keys/signed-statements.ts'
+import { signStatement, verifyCurrentManager } from '../../keys/signed-statements.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { decodeSigned, encodeSigned } from './admission-statement.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { decodeSignedStatement, encodeSignedStatement } from './admission-statement.ts'
 import { decodePresence, encodePresence, MAX_PRESENCE_BYTES, type PresenceStatement } from './presence-statement.ts'
 
 /** A manager's list of connected nodes expires this long after the manager has stopped. */
 export const PRESENCE_TTL_MS = 6000
 /** All changes within this time share one write, because many nodes often connect at once. */
-const PAUSE_MS = 500
-const KEEP_MS = 2000
+const WRITE_DEBOUNCE_MS = 500
+const LEASE_KEEP_ALIVE_MS = 2000
 /** An older statement is ignored. The clocks of managers must differ by less than this time. */
-const MAX_AGE_MS = 600_000
+const MAX_STATEMENT_AGE_MS = 600_000
 
-const folderOf = (clusterId: string): KeyRange => {
+const presenceKeyRange = (clusterId: string): KeyRange => {
   const start = `/leastwise-orchestrator/${clusterId}/present/`
   return { key: start, end: `${start.slice(0, -1)}0` }
 }
@@ -36,16 +36,16 @@ export interface SharedPresenceOptions extends Pick<ManagerParts, 'nodeId' | 'pr
  * Tells the other managers which nodes are connected here, until the signal fires or etcd fails. It can then be called
  * again.
  */
-export async function tellPresence(options: SharedPresenceOptions): Promise<void> {
+export async function publishPresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId, store, identity, presence, clock, signal, holder } = options
-  const { clusterId } = foundedCluster(store.state())
-  const key = folderOf(clusterId).key + nodeId
+  const { clusterId } = requireFoundedAuthority(store.state())
+  const key = presenceKeyRange(clusterId).key + nodeId
   const { lease } = await etcd.grantLease(PRESENCE_TTL_MS, { signal })
   const ended = new AbortController()
   const both = AbortSignal.any([signal, ended.signal])
   const keep = async (): Promise<void> => {
     while (!both.aborted) {
-      await clock.sleep(KEEP_MS, { signal: both })
+      await clock.sleep(LEASE_KEEP_ALIVE_MS, { signal: both })
       if ((await etcd.keepLease(lease, { signal: both })) === 0) return
     }
   }
@@ -61,10 +61,10 @@ export async function tellPresence(options: SharedPresenceOptions): Promise<void
         holder,
         version: VERSION,
       })
-      const value = encodeSigned(signed(statement, identity()))
+      const value = encodeSignedStatement(signStatement(statement, identity()))
       if (value.length <= MAX_PRESENCE_BYTES)
         await etcd.txn({ compare: [], success: [{ kind: 'put', key, value, lease }] }, { signal: both })
-      await clock.sleep(PAUSE_MS, { signal: both })
+      await clock.sleep(WRITE_DEBOUNCE_MS, { signal: both })
     }
   }
   const running = [keep(), tell()]
@@ -78,14 +78,14 @@ export async function tellPresence(options: SharedPresenceOptions): Promise<void
 }
 
 /** Receives the statements of the other managers, until the signal fires or etcd fails. */
-export async function hearPresence(options: SharedPresenceOptions): Promise<void> {
+export async function receivePresence(options: SharedPresenceOptions): Promise<void> {
   const { etcd, nodeId: self, store, presence, clock, signal, holder, onRival } = options
-  const range = folderOf(foundedCluster(store.state()).clusterId)
+  const range = presenceKeyRange(requireFoundedAuthority(store.state()).clusterId)
   const newest = new Map<string, number>()
   const managerIn = (key: string): string => key.slice(range.key.length)
   const take = async (key: string, value: Uint8Array): Promise<void> => {
     const managerId = managerIn(key)
-    const heard = await heardFrom(managerId, value, options)
+    const heard = await verifyPresenceStatement(managerId, value, options)
     if (managerId === self) {
       const other = heard?.holder ?? holder
       if (other === holder) return
@@ -118,18 +118,18 @@ export async function hearPresence(options: SharedPresenceOptions): Promise<void
   }
 }
 
-async function heardFrom(
+async function verifyPresenceStatement(
   managerId: string,
   value: Uint8Array,
   { store, clock }: SharedPresenceOptions,
 ): Promise<PresenceStatement | null> {
-  const record = decodeSigned(value, MAX_PRESENCE_BYTES)
+  const record = decodeSignedStatement(value, MAX_PRESENCE_BYTES)
   const statement = record === null ? null : decodePresence(record.statement)
   const state = store.state()
-  const { clusterId } = foundedCluster(state)
+  const { clusterId } = requireFoundedAuthority(state)
   if (record === null || statement?.clusterId !== clusterId || statement.managerId !== managerId) return null
   const now = clock.now()
-  if (Math.abs(now - statement.at) > MAX_AGE_MS) return null
-  const peer = await managerNowBehind(record, state, now)
+  if (Math.abs(now - statement.at) > MAX_STATEMENT_AGE_MS) return null
+  const peer = await verifyCurrentManager(record, state, now)
   return peer?.nodeId === managerId ? statement : null
 }

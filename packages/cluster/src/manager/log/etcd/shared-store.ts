@@ -4,13 +4,13 @@ import type { Snapshot } from '@leastwise/raftlog'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import { asError } from '../../../errors.ts'
 import { createFollow } from '../../../storage/follow.ts'
-import type { Change } from '../../../storage/log-store.ts'
+import type { StateChange } from '../../../storage/log-store.ts'
 import { createWaker, createWatch, sleepUntilWoken } from '../../../system/sleepers.ts'
 import { emptyCluster } from '../../state/cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from '../../state/cluster-state.ts'
-import { takesAway } from '../../state/event-kinds.ts'
-import { type Store, snapshotOf } from '../../state/store.ts'
-import { applyEntry, checkRoots, inSnapshot } from '../../state/validate-events.ts'
+import { hasRevokingEvent } from '../../state/event-kinds.ts'
+import { type ClusterStore, encodeClusterSnapshot } from '../../state/store.ts'
+import { applyEntry, checkRootIsTrusted, decodeClusterSnapshot } from '../../state/validate-events.ts'
 import { createSharedCommit } from './shared-commits.ts'
 
 /** The options of a shared store. */
@@ -45,7 +45,7 @@ export async function openSharedStore(
       await Promise.resolve()
     },
   }: SharedStoreOptions,
-): Promise<Store> {
+): Promise<ClusterStore> {
   // Each running command adds a listener while it waits for its entry.
   setMaxListeners(0, signal)
   let durable = emptyCluster
@@ -59,11 +59,11 @@ export async function openSharedStore(
   let rememberedAt = 0n
   let remembering: Promise<void> | null = null
 
-  const listeners: Parameters<Store['onChange']>[0][] = []
+  const listeners: Parameters<ClusterStore['onChange']>[0][] = []
   const publish = (
     state: ClusterState,
     index: bigint,
-    changes: readonly Change<ClusterState, ClusterEvent>[],
+    changes: readonly StateChange<ClusterState, ClusterEvent>[],
   ): void => {
     durable = state
     durableIndex = index
@@ -92,19 +92,19 @@ export async function openSharedStore(
   const follow = async (): Promise<void> => {
     for await (const step of log.follow({ from: 1n, signal })) {
       if (step.kind === 'snapshot') {
-        const state = inSnapshot(step.snapshot.data)
-        if (durable.authority.phase !== 'unfounded') checkRoots(state, trustBundleOf(durable.authority))
+        const state = decodeClusterSnapshot(step.snapshot.data)
+        if (durable.authority.phase !== 'unfounded') checkRootIsTrusted(state, trustBundleOf(durable.authority))
         publish(state, step.snapshot.index, [{ before: durable, after: state, events: null }])
       } else {
         const last = step.entries.at(-1)
         if (last === undefined) continue
         let state = durable
-        const changes: Change<ClusterState, ClusterEvent>[] = []
+        const changes: StateChange<ClusterState, ClusterEvent>[] = []
         for (const { data, index } of step.entries) {
           const applied = applyEntry(state, data)
           if (isOpen) changes.push({ before: state, after: applied.state, events: applied.events })
           state = applied.state
-          if (isOpen && takesAway(applied.events)) takenAt = index
+          if (isOpen && hasRevokingEvent(applied.events)) takenAt = index
         }
         // The caller of the command gets the error if this fails.
         beRemembered().catch(() => undefined)
@@ -136,7 +136,7 @@ export async function openSharedStore(
   // A stale state would admit nodes that other managers have evicted.
   await Promise.race([upToDate(), following])
   check()
-  if (trustBundle !== undefined) checkRoots(durable, trustBundle)
+  if (trustBundle !== undefined) checkRootIsTrusted(durable, trustBundle)
   isOpen = true
 
   return {
@@ -144,7 +144,7 @@ export async function openSharedStore(
     upToDate,
     snapshot: async (atLeast): Promise<Snapshot> => {
       await reached(atLeast)
-      return await snapshotOf(durable, durableIndex, log.lastTerm)
+      return await encodeClusterSnapshot(durable, durableIndex, log.lastTerm)
     },
     commit: createSharedCommit(log, {
       state: () => durable,

@@ -10,18 +10,18 @@ import {
   type SharedLog,
 } from '@leastwise/raftlog-etcd'
 import { createEtcdLog, openEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { codeOf } from '../../../errors.ts'
-import { fieldsIn } from '../../../storage/plain-data.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { readTypedFields } from '../../../storage/plain-data.ts'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import { decide, evolve } from '../../state/cluster-decider.ts'
+import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import { snapshotOf } from '../../state/store.ts'
+import { encodeClusterSnapshot } from '../../state/store.ts'
 import { LOG_ID } from '../etcd/open-member.ts'
 import { removeMembers } from '../etcd/remove-members.ts'
-import type { Anchored } from './replica-anchor.ts'
+import type { AnchorRequirements } from './replica-anchor.ts'
 import type { ReplicaKey } from './replica-key.ts'
-import { folderOf, keyOf, openRow, type Rows, readRows, sealRow } from './rows.ts'
-import { STOP_MARK } from './stop-mark.ts'
+import { decryptRow, encryptRow, type RowsByKey, readRows, replicaKeyRange, replicaRowKey } from './rows.ts'
+import { STOP_MARK_KEY } from './stop-mark.ts'
 
 /** The ids of a cluster and of its one manager. */
 export interface ClusterIds {
@@ -36,18 +36,18 @@ export interface ClaimedLog extends ClusterIds {
   readonly key: ReplicaKey
 }
 
-const CLUSTER = keyOf('claim/cluster')
+const CLUSTER_CLAIM_KEY = replicaRowKey('claim/cluster')
 
 /** Returns the key of the database row with which this unlock key finds the log. */
-const keyRowOf = (id: string): string => keyOf(`claim/keys/${id}`)
+const rowKeyForUnlockKey = (id: string): string => replicaRowKey(`claim/keys/${id}`)
 
-export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<Rows> =>
-  await readRows(client, folderOf('claim'), signal)
+export const readClaim = async (client: EtcdClient, signal: AbortSignal): Promise<RowsByKey> =>
+  await readRows(client, replicaKeyRange('claim'), signal)
 
-export const isClaimed = (claim: Rows): boolean => claim.has(CLUSTER)
+export const isClaimed = (claim: RowsByKey): boolean => claim.has(CLUSTER_CLAIM_KEY)
 
 /** The content of the row of an unlock key. */
-interface KeyRow extends ClusterIds, KeyPin {
+interface UnlockKeyRow extends ClusterIds, KeyPin {
   /** The ids of the retired unlock keys. A replica that still has such a key must not give it access again. */
   readonly retired: readonly string[]
 }
@@ -56,31 +56,31 @@ interface KeyRow extends ClusterIds, KeyPin {
  * Writes the row of an unlock key. The row includes the data key's fingerprint, which identifies the cluster's real
  * log. That is needed because any writer of the database could create a log for a public key.
  */
-export function putKeyRow(
+export function putUnlockKeyRow(
   { id, rowSecret }: ReplicaKey,
   { clusterId, nodeId, log }: ClusterIds & { readonly log: SharedLog },
   retired: readonly string[],
 ): Operation & { readonly kind: 'put' } {
-  const key = keyRowOf(id)
-  return { kind: 'put', key, value: sealRow(rowSecret, key, { clusterId, nodeId, ...log.membership.pin, retired }) }
+  const key = rowKeyForUnlockKey(id)
+  return { kind: 'put', key, value: encryptRow(rowSecret, key, { clusterId, nodeId, ...log.membership.pin, retired }) }
 }
 
 /** @returns null if the claim has no row for this key. */
-export function keyRowIn(claim: Rows, { id, rowSecret }: ReplicaKey): KeyRow | null {
-  const row = claim.get(keyRowOf(id))
+export function readUnlockKeyRow(claim: RowsByKey, { id, rowSecret }: ReplicaKey): UnlockKeyRow | null {
+  const row = claim.get(rowKeyForUnlockKey(id))
   if (row === undefined) return null
-  const data = openRow(rowSecret, keyRowOf(id), row)
-  const said = fieldsIn(data, { clusterId: 'string', nodeId: 'string', generation: 'number', mark: 'string' })
+  const data = decryptRow(rowSecret, rowKeyForUnlockKey(id), row)
+  const said = readTypedFields(data, { clusterId: 'string', nodeId: 'string', generation: 'number', mark: 'string' })
   if (said === null)
     throw new RaftLogError(
       'RECORD_NOT_AUTHENTIC',
       'the row of this unlock key was changed; find out who can write to the database, and restore it from a backup',
     )
-  return { ...said, retired: (data as Partial<KeyRow>).retired ?? [] }
+  return { ...said, retired: (data as Partial<UnlockKeyRow>).retired ?? [] }
 }
 
 /** A cluster that is about to move into a database. */
-export interface NewClaim extends ClusterIds {
+export interface ClusterToStore extends ClusterIds {
   readonly state: ClusterState
   /** The index of the last entry that is part of the state. */
   readonly index: bigint
@@ -88,14 +88,14 @@ export interface NewClaim extends ClusterIds {
 }
 
 /** Adds the manager's identity to the state. The former addresses and versions of managers no longer apply. */
-function withIdentity({ state, identity: { privateKey, certificateChain } }: NewClaim): ClusterState {
+function withReplicaIdentity({ state, identity: { privateKey, certificateChain } }: ClusterToStore): ClusterState {
   const commands: ClusterCommand[] = [
     ...[...state.managers.keys()].map(
       (id) => ({ part: 'managers', command: { type: 'withdraw', nodeId: id } }) as const,
     ),
     { part: 'replicas', command: { privateKey, certificateChain: certificateChain ?? '' } },
   ]
-  return decide(state, commands).reduce(evolve, state)
+  return decideCluster(state, commands).reduce(evolveCluster, state)
 }
 
 /**
@@ -107,33 +107,35 @@ function withIdentity({ state, identity: { privateKey, certificateChain } }: New
  */
 export async function claimDatabase(
   client: EtcdClient,
-  cluster: NewClaim,
+  cluster: ClusterToStore,
   key: ReplicaKey,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { clusterId } = cluster
   await using memory = memoryEtcd({ clock: systemClock }).connect()
   await using log = await createEtcdLog({ etcd: memory, clusterId, logId: LOG_ID, member: key }, { signal })
-  await log.installSnapshot(await snapshotOf(withIdentity(cluster), cluster.index, 1n))
+  await log.installSnapshot(await encodeClusterSnapshot(withReplicaIdentity(cluster), cluster.index, 1n))
   const all = { key: '/leastwise/', end: '/leastwise0' }
   const puts = [...(await readRows(memory, all, signal))].map(
     ([at, value]) => ({ kind: 'put', key: at, value }) as const,
   )
   const chunks = puts.filter((put) => put.key.includes('/snapshots/'))
-  const compare = [CLUSTER, STOP_MARK].map((at): Compare => ({ key: at, target: 'version', is: '=', value: 0n }))
+  const compare = [CLUSTER_CLAIM_KEY, STOP_MARK_KEY].map(
+    (at): Compare => ({ key: at, target: 'version', is: '=', value: 0n }),
+  )
   const early = chunks.slice(0, -1)
   for (const chunk of early) if (!(await client.txn({ compare, success: [chunk] }, { signal })).succeeded) return false
   const success: Operation[] = [
     { kind: 'delete', key: all.key, end: `${all.key}${clusterId}/` },
     { kind: 'delete', key: `${all.key}${clusterId}0`, end: all.end },
     ...puts.filter((put) => !early.includes(put)),
-    putKeyRow(key, { ...cluster, log }, []),
-    { kind: 'put', key: CLUSTER, value: Buffer.from(clusterId) },
+    putUnlockKeyRow(key, { ...cluster, log }, []),
+    { kind: 'put', key: CLUSTER_CLAIM_KEY, value: Buffer.from(clusterId) },
   ]
   return (await client.txn({ compare, success }, { signal })).succeeded
 }
 
-export const wrongKey = (): RaftLogError =>
+export const wrongUnlockKeyError = (): RaftLogError =>
   new RaftLogError(
     'KEYS_WRONG',
     'this is not an unlock key of the cluster in the database; give the one that was set last',
@@ -147,12 +149,12 @@ export const wrongKey = (): RaftLogError =>
  */
 export async function openClaimedLog(
   client: EtcdClient,
-  claim: Rows,
+  claim: RowsByKey,
   keys: readonly ReplicaKey[],
-  { anchored, signal }: { readonly anchored: Anchored | null; readonly signal: AbortSignal },
+  { anchored, signal }: { readonly anchored: AnchorRequirements | null; readonly signal: AbortSignal },
 ): Promise<ClaimedLog> {
   for (const key of keys) {
-    const row = keyRowIn(claim, key)
+    const row = readUnlockKeyRow(claim, key)
     if (row === null) continue
     if (row.retired.includes(keys[0]?.id ?? ''))
       throw new RaftLogError('KEYS_WRONG', 'the first unlock key was retired; give the new key first, or alone')
@@ -162,18 +164,19 @@ export async function openClaimedLog(
       return { client, log: await openEtcdLog(options, { signal }), key, clusterId, nodeId }
     } catch (error) {
       // The row belongs to a retired unlock key, and a crash prevented its removal.
-      if (codeOf(error) !== 'MEMBER_UNKNOWN') throw error
+      if (errorCodeOf(error) !== 'MEMBER_UNKNOWN') throw error
     }
   }
-  throw wrongKey()
+  throw wrongUnlockKeyError()
 }
 
 /** Gives another unlock key access to the log, and continues with that key. The call can be repeated. */
 export async function switchToKey(claimed: ClaimedLog, key: ReplicaKey, signal: AbortSignal): Promise<void> {
   const { client, log } = claimed
-  const retired = keyRowIn(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
+  const retired =
+    readUnlockKeyRow(await readClaim(client, signal), claimed.key)?.retired.filter((id) => id !== key.id) ?? []
   await log.membership.admit({ id: key.id, publicKey: key.key.publicKey })
-  await client.txn({ compare: [], success: [putKeyRow(key, claimed, retired)] }, { signal })
+  await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired)] }, { signal })
   await log.membership.become(key, { signal })
 }
 
@@ -189,17 +192,17 @@ export async function retireOtherKeys(
   const { client, log, key } = claimed
   await log.refresh({ signal })
   const others = log.membership.members.map(({ id }) => id).filter((id) => id !== key.id)
-  const retired = [...new Set([...(keyRowIn(await readClaim(client, signal), key)?.retired ?? []), ...others])]
+  const retired = [...new Set([...(readUnlockKeyRow(await readClaim(client, signal), key)?.retired ?? []), ...others])]
   const write = async (...more: readonly Operation[]): Promise<void> => {
-    await client.txn({ compare: [], success: [putKeyRow(key, claimed, retired), ...more] }, { signal })
+    await client.txn({ compare: [], success: [putUnlockKeyRow(key, claimed, retired), ...more] }, { signal })
   }
   await write()
   await removeMembers(log, (id) => others.includes(id), { snapshot, signal })
-  await write(...retired.map((id) => ({ kind: 'delete', key: keyRowOf(id) }) as const))
+  await write(...retired.map((id) => ({ kind: 'delete', key: rowKeyForUnlockKey(id) }) as const))
 }
 
 /** Replaces "etcd" with "PostgreSQL" in the message of an error from the shared log, and returns the same error. */
-export function namePostgres(error: unknown): unknown {
+export function rewordErrorForPostgres(error: unknown): unknown {
   if (error instanceof EtcdLogError || error instanceof RaftLogError)
     error.message = error.message.replaceAll(/\betcd\b/g, 'PostgreSQL')
   return error

@@ -1,24 +1,24 @@
 import { systemClock } from '@leastwise/raftlog/node'
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
-import { deadlineOf } from '../../../system/deadline.ts'
+import { createDeadline } from '../../../system/deadline.ts'
 import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
 
-const KEEP_MS = 2000
-const REVOKE_MS = 1000
+const LEASE_KEEP_ALIVE_MS = 2000
+const LEASE_REVOKE_TIMEOUT_MS = 1000
 
 /** A lease that is renewed until it is disposed. Its rows are deleted then, or soon after this process has died. */
-export interface HeldLease extends AsyncDisposable {
+export interface RenewedLease extends AsyncDisposable {
   readonly id: bigint
   /** Aborts when the lease is lost or disposed, or when the caller's signal aborts. */
   readonly signal: AbortSignal
 }
 
-export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<HeldLease> {
+export async function holdLease(client: EtcdClient, given: AbortSignal): Promise<RenewedLease> {
   const { lease: id } = await client.grantLease(PRESENCE_TTL_MS, { signal: given })
   const over = new AbortController()
   const signal = AbortSignal.any([given, over.signal])
   const keep = async (): Promise<never> => {
-    do await systemClock.sleep(KEEP_MS, { signal })
+    do await systemClock.sleep(LEASE_KEEP_ALIVE_MS, { signal })
     while ((await client.keepLease(id, { signal })) > 0)
     throw new EtcdLogError('ETCD_UNREACHABLE', 'a lease in the database has expired; try again')
   }
@@ -30,7 +30,7 @@ export async function holdLease(client: EtcdClient, given: AbortSignal): Promise
     signal,
     [Symbol.asyncDispose]: async () => {
       over.abort()
-      using patience = deadlineOf(new AbortController().signal, REVOKE_MS)
+      using patience = createDeadline(new AbortController().signal, LEASE_REVOKE_TIMEOUT_MS)
       await client.revokeLease(id, patience).catch(() => undefined)
     },
   }

@@ -3,13 +3,13 @@ import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import type { Compare } from '@leastwise/raftlog-etcd'
 import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens'
-import { codeOf } from '../../../errors.ts'
-import { fieldsIn } from '../../../storage/plain-data.ts'
-import type { PresenceWork } from '../../ports/engine.ts'
-import type { Replicas } from '../../ports/replicas.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { readTypedFields } from '../../../storage/plain-data.ts'
+import type { PresenceDependencies } from '../../ports/engine.ts'
+import type { ReplicaFeatures } from '../../ports/replicas.ts'
 import { holdLease } from './hold-lease.ts'
 import type { Replica } from './replica-presence.ts'
-import { folderOf, followRows, openRow, sealRow } from './rows.ts'
+import { decryptRow, encryptRow, followRows, replicaKeyRange } from './rows.ts'
 
 // Replicas have no addresses of their own, so task output is relayed through the database. The reader writes a request
 // row with a lease. The replica that is connected to the node answers in numbered rows, which the reader deletes.
@@ -20,24 +20,24 @@ type Task = Parameters<LogBroker['read']>[0]
 type ReadOptions = Parameters<LogBroker['read']>[1]
 
 /** The most rows that wait for one reader. */
-const WINDOW = 8
-const ROW_BYTES = 128 * 1024
+const MAX_UNREAD_ROWS = 8
+const MAX_ROW_BYTES = 128 * 1024
 /** The overhead of one piece of output in a row, in addition to its data. */
-const PIECE_BYTES = 128
-const LOOK_MS = 100
+const PIECE_OVERHEAD_BYTES = 128
+const POLL_INTERVAL_MS = 100
 /** The smallest difference between the times of two outputs of a task, in milliseconds. */
-const TICK_MS = 0.001
-const MAX_TRIES = 3
+const TIMESTAMP_RESOLUTION_MS = 0.001
+const MAX_READ_ATTEMPTS = 3
 /** The size of an uncompressed P-256 public key. Each answer begins with the sender's public key. */
-const POINT_BYTES = 65
+const PUBLIC_KEY_BYTES = 65
 
 /** The content of one answer row. The last row has `end`, which is `done` or an error code. */
-interface Part {
+interface OutputRowContent {
   readonly outputs: readonly TaskOutput[]
   readonly end?: string
 }
 
-function createExchange(): ECDH {
+function createKeyExchange(): ECDH {
   const exchange = createECDH('prime256v1')
   exchange.generateKeys()
   return exchange
@@ -47,36 +47,45 @@ function createExchange(): ECDH {
  * Derives the shared secret of one read. It includes the token from the encrypted request, which proves that the other
  * side is a replica.
  */
-const secretOf = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
+const deriveSharedSecret = (own: ECDH, point: Uint8Array, token: Uint8Array): Uint8Array =>
   Buffer.concat([own.computeSecret(point), token])
 
-const rowKey = (id: string, number: number): string => folderOf(`output/${id}`).key + String(number)
+const outputRowKey = (id: string, number: number): string => replicaKeyRange(`output/${id}`).key + String(number)
 
-const unreachable = (cause?: unknown): SwarmError =>
+const outputUnreachableError = (cause?: unknown): SwarmError =>
   new SwarmError('OUTPUT_UNREACHABLE', 'the node of the task, or its replica, does not answer; try again', { cause })
 
 /** Answers one request, at the pace of its reader. */
-async function answer(
+async function answerOutputRequest(
   { client, keys }: Replica,
-  work: PresenceWork,
+  work: PresenceDependencies,
   key: string,
   row: Uint8Array,
   signal: AbortSignal,
 ) {
   await work.store.upToDate()
-  const said = openRow(keys.identity().privateKey, key, row)
-  const ask = fieldsIn(said, { nodeId: 'string', taskId: 'string', since: 'number', point: 'bytes', token: 'bytes' })
-  const lease = fieldsIn(said, { lease: 'bigint' })?.lease
-  if (ask === null || lease === undefined) throw unreachable()
+  const said = decryptRow(keys.identity().privateKey, key, row)
+  const ask = readTypedFields(said, {
+    nodeId: 'string',
+    taskId: 'string',
+    since: 'number',
+    point: 'bytes',
+    token: 'bytes',
+  })
+  const lease = readTypedFields(said, { lease: 'bigint' })?.lease
+  if (ask === null || lease === undefined) throw outputUnreachableError()
   const id = key.slice(key.lastIndexOf('/') + 1)
-  const exchange = createExchange()
-  const secret = secretOf(exchange, ask.point, ask.token)
+  const exchange = createKeyExchange()
+  const secret = deriveSharedSecret(exchange, ask.point, ask.token)
   let sent = 0
-  const send = async (part: Part): Promise<void> => {
-    const at = rowKey(id, sent)
-    while (sent >= WINDOW && (await client.range({ key: rowKey(id, sent - WINDOW) }, { signal })).kvs.length > 0)
-      await systemClock.sleep(LOOK_MS, { signal })
-    const value = Buffer.concat([exchange.getPublicKey(), sealRow(secret, at, part)])
+  const send = async (part: OutputRowContent): Promise<void> => {
+    const at = outputRowKey(id, sent)
+    while (
+      sent >= MAX_UNREAD_ROWS &&
+      (await client.range({ key: outputRowKey(id, sent - MAX_UNREAD_ROWS) }, { signal })).kvs.length > 0
+    )
+      await systemClock.sleep(POLL_INTERVAL_MS, { signal })
+    const value = Buffer.concat([exchange.getPublicKey(), encryptRow(secret, at, part)])
     const compare: Compare[] = [{ key, target: 'version', is: '>', value: 0n }]
     await client.txn({ compare, success: [{ kind: 'put', key: at, value, lease }] }, { signal })
     sent += 1
@@ -96,34 +105,38 @@ async function answer(
     const follow = (said as { readonly follow?: unknown }).follow === true
     const options = { since: ask.since, follow, signal: AbortSignal.any([signal, failed.signal]) }
     for await (const output of work.logs.read({ nodeId: ask.nodeId, taskId: ask.taskId }, options)) {
-      bytes += output.data.length + PIECE_BYTES
+      bytes += output.data.length + PIECE_OVERHEAD_BYTES
       if (outputs.push({ ...output, data: Uint8Array.from(output.data) }) === 1) {
         sending = sending.then(flush)
         sending.catch((error: unknown) => {
           failed.abort(error)
         })
       }
-      if (bytes >= ROW_BYTES) await sending
+      if (bytes >= MAX_ROW_BYTES) await sending
     }
   } catch (error) {
-    end = codeOf(error) ?? 'INTERNAL'
+    end = errorCodeOf(error) ?? 'INTERNAL'
   }
   await sending
   await send({ outputs: [], end })
 }
 
 /** Answers the requests for the output of nodes that are connected here, until the signal fires or the database fails. */
-export async function answerReaders(replica: Replica, work: PresenceWork, signal: AbortSignal): Promise<void> {
+export async function answerOutputRequests(
+  replica: Replica,
+  work: PresenceDependencies,
+  signal: AbortSignal,
+): Promise<void> {
   const running = new Map<string, AbortController>()
   try {
-    for await (const rows of followRows(replica.client, folderOf(`asks/${replica.replicaId}`), signal)) {
+    for await (const rows of followRows(replica.client, replicaKeyRange(`asks/${replica.replicaId}`), signal)) {
       for (const [key, reading] of running) if (!rows.has(key) && running.delete(key)) reading.abort()
       for (const [key, row] of rows) {
         if (running.has(key)) continue
         const reading = new AbortController()
         running.set(key, reading)
         // A failure is ignored, because a reader whose request has disappeared asks again.
-        answer(replica, work, key, row, reading.signal)
+        answerOutputRequest(replica, work, key, row, reading.signal)
           .catch(async () => await replica.client.txn({ compare: [], success: [{ kind: 'delete', key }] }, { signal }))
           .catch(() => undefined)
       }
@@ -137,19 +150,19 @@ export async function answerReaders(replica: Replica, work: PresenceWork, signal
  * Reads a task's output through another replica. It throws when that replica has stopped or ends the read with an
  * error.
  */
-async function* readThrough(
+async function* readThroughOtherReplica(
   { client, keys }: Replica,
   otherId: string,
   task: Task,
   { since = 0, follow = false, signal: given }: ReadOptions,
-): AsyncGenerator<Part, void, void> {
+): AsyncGenerator<OutputRowContent, void, void> {
   await using lease = await holdLease(client, given)
   const id = createId(systemRandom)
-  const key = folderOf(`asks/${otherId}`).key + id
-  const [exchange, token] = [createExchange(), systemRandom.bytes(32)]
+  const key = replicaKeyRange(`asks/${otherId}`).key + id
+  const [exchange, token] = [createKeyExchange(), systemRandom.bytes(32)]
   const point = Uint8Array.from(exchange.getPublicKey())
   const ask = { nodeId: task.nodeId, taskId: task.taskId, since, follow, point, token, lease: lease.id }
-  const value = sealRow(keys.identity().privateKey, key, ask)
+  const value = encryptRow(keys.identity().privateKey, key, ask)
   await client.txn({ compare: [], success: [{ kind: 'put', key, value, lease: lease.id }] }, lease)
   const gone = new AbortController()
   const signal = AbortSignal.any([lease.signal, gone.signal])
@@ -157,17 +170,17 @@ async function* readThrough(
     for await (const rows of followRows(client, { key: watched }, signal)) if (rows.size === 0) return
   }
   const giveUp = (cause?: unknown): void => {
-    gone.abort(unreachable(cause))
+    gone.abort(outputUnreachableError(cause))
   }
-  for (const watched of [key, folderOf('present').key + otherId]) untilDeleted(watched).then(giveUp, giveUp)
+  for (const watched of [key, replicaKeyRange('present').key + otherId]) untilDeleted(watched).then(giveUp, giveUp)
 
   let next = 0
-  for await (const rows of followRows(client, folderOf(`output/${id}`), signal))
-    for (let row = rows.get(rowKey(id, next)); row !== undefined; row = rows.get(rowKey(id, next))) {
-      const at = rowKey(id, next)
-      const secret = secretOf(exchange, row.subarray(0, POINT_BYTES), token)
-      const part = openRow(secret, at, row.subarray(POINT_BYTES)) as Part | null
-      if (part === null) throw unreachable()
+  for await (const rows of followRows(client, replicaKeyRange(`output/${id}`), signal))
+    for (let row = rows.get(outputRowKey(id, next)); row !== undefined; row = rows.get(outputRowKey(id, next))) {
+      const at = outputRowKey(id, next)
+      const secret = deriveSharedSecret(exchange, row.subarray(0, PUBLIC_KEY_BYTES), token)
+      const part = decryptRow(secret, at, row.subarray(PUBLIC_KEY_BYTES)) as OutputRowContent | null
+      if (part === null) throw outputUnreachableError()
       yield part
       await client.txn({ compare: [], success: [{ kind: 'delete', key: at }] }, { signal })
       next += 1
@@ -179,7 +192,7 @@ async function* readThrough(
  * moves to another replica.
  */
 export const createOutputReader =
-  (replica: Replica): Replicas['outputThrough'] =>
+  (replica: Replica): ReplicaFeatures['outputThrough'] =>
   (here, presence) => ({
     read: async function* (task, options) {
       let { since = 0 } = options
@@ -187,17 +200,17 @@ export const createOutputReader =
         const otherId = presence.here().includes(task.nodeId) ? null : presence.managerOf(task.nodeId)
         const parts = async function* (): AsyncGenerator<TaskOutput, void, void> {
           if (otherId === null) return yield* here.read(task, { ...options, since })
-          for await (const { outputs, end } of readThrough(replica, otherId, task, { ...options, since })) {
+          for await (const { outputs, end } of readThroughOtherReplica(replica, otherId, task, { ...options, since })) {
             yield* outputs
             if (end === 'done') return
             if (end === 'OUTPUT_FORGOTTEN')
               throw new SwarmError(end, 'the node no longer has the output of the task; see task inspect')
-            if (end !== undefined) throw unreachable()
+            if (end !== undefined) throw outputUnreachableError()
           }
         }
         try {
           for await (const output of parts()) {
-            since = output.at + TICK_MS
+            since = output.at + TIMESTAMP_RESOLUTION_MS
             tries = 0
             yield output
           }
@@ -205,9 +218,9 @@ export const createOutputReader =
         } catch (error) {
           options.signal.throwIfAborted()
           const isMoved = otherId !== null || presence.managerOf(task.nodeId) !== null
-          if (codeOf(error) === 'OUTPUT_FORGOTTEN' || !isMoved) throw error
-          if (tries >= MAX_TRIES) throw unreachable(error)
-          await systemClock.sleep(LOOK_MS, options)
+          if (errorCodeOf(error) === 'OUTPUT_FORGOTTEN' || !isMoved) throw error
+          if (tries >= MAX_READ_ATTEMPTS) throw outputUnreachableError(error)
+          await systemClock.sleep(POLL_INTERVAL_MS, options)
         }
       }
     },

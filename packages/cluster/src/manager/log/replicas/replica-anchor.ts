@@ -1,23 +1,30 @@
 import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog'
 import type { KeyPin, LogHead, SharedLog } from '@leastwise/raftlog-etcd'
-import { codeOf } from '../../../errors.ts'
-import { rolledBack } from './stop-mark.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { rolledBackError } from './stop-mark.ts'
 
 // An anchor keeps the head of a log on disk. For replicas, `sequence` is the number of frames, `offset` the generation
 // of the data key, and the one ring is the mark of that key's pin.
 
 /** The limit on attempts to advance the anchor. Each conflict means that another replica has advanced it. */
-const MAX_TRIES = 16
+const MAX_ADVANCE_ATTEMPTS = 16
 /** The error codes of a race: another replica has advanced the anchor, or has changed the data key during a read. */
 const RACES = ['ANCHOR_CONFLICT', 'RECORD_UNKNOWN_KEY']
 
 /** The data key and the position that the log must have, according to a rollback anchor. */
-export interface Anchored {
+export interface AnchorRequirements {
   readonly pin: KeyPin
   readonly remembered: LogHead
 }
 
-export const anchoredBy = ({ sequence, offset, index, term, tag, rings }: AnchorHead): Anchored => ({
+export const toAnchorRequirements = ({
+  sequence,
+  offset,
+  index,
+  term,
+  tag,
+  rings,
+}: AnchorHead): AnchorRequirements => ({
   pin: { generation: offset, mark: Buffer.concat(rings).toString('hex') },
   remembered: { frames: sequence, index, term, tag: Uint8Array.from(tag) },
 })
@@ -27,10 +34,14 @@ export const anchoredBy = ({ sequence, offset, index, term, tag, rings }: Anchor
  *
  * @param anchored - It must have been read before this call. A log that was not rolled back is then never behind it.
  */
-async function headAfter(log: SharedLog, { pin, remembered }: Anchored, signal: AbortSignal): Promise<LogHead> {
+async function headAfter(
+  log: SharedLog,
+  { pin, remembered }: AnchorRequirements,
+  signal: AbortSignal,
+): Promise<LogHead> {
   const head = await log.refresh({ signal, remembered })
   const { generation, mark } = log.membership.pin
-  if (generation < pin.generation || (generation === pin.generation && mark !== pin.mark)) throw rolledBack(null)
+  if (generation < pin.generation || (generation === pin.generation && mark !== pin.mark)) throw rolledBackError(null)
   return head
 }
 
@@ -53,7 +64,9 @@ export async function advanceAnchor(
     if (stored !== null && stored.epoch > epoch) return
     try {
       const { frames, index, term, tag } =
-        stored?.epoch === epoch ? await headAfter(log, anchoredBy(stored), signal) : await log.refresh({ signal })
+        stored?.epoch === epoch
+          ? await headAfter(log, toAnchorRequirements(stored), signal)
+          : await log.refresh({ signal })
       const { generation, mark } = log.membership.pin
       if (stored?.epoch === epoch && stored.sequence === frames && stored.offset === generation) return
       const position = { sequence: frames, offset: generation, index, term, tag, rings: [Buffer.from(mark, 'hex')] }
@@ -61,7 +74,7 @@ export async function advanceAnchor(
       await anchor.advance(head, stored, { signal })
       return
     } catch (error) {
-      if (!RACES.includes(codeOf(error) ?? '') || tries === MAX_TRIES) throw error
+      if (!RACES.includes(errorCodeOf(error) ?? '') || tries === MAX_ADVANCE_ATTEMPTS) throw error
     }
   }
 }

@@ -1,57 +1,61 @@
 import { systemClock, systemRandom } from '@leastwise/raftlog/node'
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { createId } from '@leastwise/tokens'
-import { ClusterError, codeOf } from '../../../errors.ts'
-import { deadlineOf } from '../../../system/deadline.ts'
-import type { SightingsFile } from '../../nodes/sightings-file.ts'
-import type { BackgroundWork, Engine } from '../../ports/engine.ts'
+import { ClusterError, errorCodeOf } from '../../../errors.ts'
+import { createDeadline } from '../../../system/deadline.ts'
+import type { LastSeenFile } from '../../nodes/sightings-file.ts'
+import type { BackgroundDependencies, LogEngine } from '../../ports/engine.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import type { Store } from '../../state/store.ts'
-import { dropEntries } from '../etcd/drop-entries.ts'
-import { keepSnapshots, leadForAll, signLeftovers, untilAllEnd } from '../etcd/leading.ts'
+import type { ClusterStore } from '../../state/store.ts'
+import { replaceEntriesWithSnapshot } from '../etcd/drop-entries.ts'
+import { runJobsWithRestart, runLeaderJobs, saveSnapshotsPeriodically, signPendingRequests } from '../etcd/leading.ts'
 import type { EtcdMember } from '../etcd/open-log.ts'
 import { openSharedStore } from '../etcd/shared-store.ts'
-import { type ClaimedLog, namePostgres, retireOtherKeys, switchToKey, wrongKey } from './claim.ts'
-import { answerReaders, createOutputReader } from './output-relay.ts'
+import { type ClaimedLog, retireOtherKeys, rewordErrorForPostgres, switchToKey, wrongUnlockKeyError } from './claim.ts'
+import { answerOutputRequests, createOutputReader } from './output-relay.ts'
 import { deriveReplicaKey } from './replica-key.ts'
-import { createReplicaKeys, unsupported } from './replica-keys.ts'
-import { countLackingKey, hearPresence, type Replica, tellPresence } from './replica-presence.ts'
-import { followRows, keyOf, readRows } from './rows.ts'
-import { rolledBack, STOP_MARK, writeStopMark } from './stop-mark.ts'
+import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
+import { countReplicasLackingKey, publishPresence, type Replica, receivePresence } from './replica-presence.ts'
+import { followRows, readRows, replicaRowKey } from './rows.ts'
+import { rolledBackError, STOP_MARK_KEY, writeStopMark } from './stop-mark.ts'
 
 /**
  * The interval at which old row versions are deleted. A timer is needed because connection reports and task output add
  * rows without adding log entries.
  */
-const COMPACT_MS = 10_000
+const COMPACTION_INTERVAL_MS = 10_000
 /** How long a replica that stops waits for a database that does not answer. */
-const FAREWELL_MS = 3000
+const SHUTDOWN_TIMEOUT_MS = 3000
 
 /** Drops old versions of rows, and finishes a change of the data key that a crash has interrupted. */
-async function keepTidy({ etcd, log }: EtcdMember, { store }: BackgroundWork, signal: AbortSignal): Promise<void> {
+async function runMaintenance(
+  { etcd, log }: EtcdMember,
+  { store }: BackgroundDependencies,
+  signal: AbortSignal,
+): Promise<void> {
   for (;;) {
-    const { revision } = await etcd.range({ key: STOP_MARK }, { signal })
-    await systemClock.sleep(COMPACT_MS, { signal })
+    const { revision } = await etcd.range({ key: STOP_MARK_KEY }, { signal })
+    await systemClock.sleep(COMPACTION_INTERVAL_MS, { signal })
     await etcd.compact(revision, { signal })
     await log.refresh({ signal })
     if (log.rotating) await log.rotateDek({ snapshot: store.snapshot, signal })
   }
 }
 
-function sightingsIn(client: EtcdClient, closing: AbortSignal): SightingsFile {
-  const key = keyOf('sightings')
+function openLastSeenRow(client: EtcdClient, closing: AbortSignal): LastSeenFile {
+  const key = replicaRowKey('sightings')
   return {
     read: async () => (await readRows(client, { key }, closing)).get(key) ?? null,
     write: async (value) => {
       const change = value === null ? ({ kind: 'delete', key } as const) : ({ kind: 'put', key, value } as const)
-      using patience = deadlineOf(closing, FAREWELL_MS)
+      using patience = createDeadline(closing, SHUTDOWN_TIMEOUT_MS)
       await client.txn({ compare: [], success: [change] }, patience)
     },
   }
 }
 
 /** Returns a store that passes the errors of its writes and reads through `judge`. */
-function judgedBy(store: Store, judge: (error: unknown) => unknown): Store {
+function withErrorMapping(store: ClusterStore, judge: (error: unknown) => unknown): ClusterStore {
   const refuse = (error: unknown): never => {
     throw judge(error)
   }
@@ -75,7 +79,7 @@ function createLatch(): { readonly reached: Promise<void>; readonly reach: () =>
 
 /** The parts of a manager that has no disk. */
 export interface ReplicaParts extends Pick<ManagerParts, 'engine' | 'keys'> {
-  readonly sightingsFile: SightingsFile
+  readonly sightingsFile: LastSeenFile
 }
 
 /** The dependencies of a replica, in addition to its log. */
@@ -109,30 +113,30 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
   }
   /** Stops the replica after a rollback of the database, and rewords the errors of the shared log for replicas. */
   const judge = (error: unknown): unknown => {
-    if (codeOf(error) === 'MEMBER_UNKNOWN') return wrongKey()
-    if (codeOf(error) !== 'LOG_ROLLED_BACK') return namePostgres(error)
+    if (errorCodeOf(error) === 'MEMBER_UNKNOWN') return wrongUnlockKeyError()
+    if (errorCodeOf(error) !== 'LOG_ROLLED_BACK') return rewordErrorForPostgres(error)
     if (!isMarked) {
       isMarked = true
       farewells.push(mark().catch(() => undefined))
-      fail(rolledBack(null))
+      fail(rolledBackError(null))
     }
-    return rolledBack(null)
+    return rolledBackError(null)
   }
   /** Advances the anchor. An anchor that proves a rollback stops the replica, even if no caller waits for the result. */
   const rememberOrStop = async (): Promise<void> => {
     await remember(closed).catch((error: unknown) => {
-      throw codeOf(error) === 'LOG_ROLLED_BACK' ? judge(error) : error
+      throw errorCodeOf(error) === 'LOG_ROLLED_BACK' ? judge(error) : error
     })
   }
   const obeyStopMark = async (signal: AbortSignal): Promise<void> => {
-    for await (const rows of followRows(client, { key: STOP_MARK }, signal))
+    for await (const rows of followRows(client, { key: STOP_MARK_KEY }, signal))
       if (rows.size > 0 && !isMarked) {
         isMarked = true
-        fail(rolledBack(null))
+        fail(rolledBackError(null))
       }
   }
 
-  const engine: Engine = {
+  const engine: LogEngine = {
     kind: 'postgres',
     source: log,
     repairedBytes: null,
@@ -142,39 +146,42 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
         if (!isMarked) fail(judged)
       }
       const options = { signal, fail: onError, remember: rememberOrStop }
-      const store = judgedBy(await openSharedStore(log, options), judge)
+      const store = withErrorMapping(await openSharedStore(log, options), judge)
       fail = stop
       keys.follow(store, signal)
       return store
     },
     lock: () => Promise.reject(new ClusterError('INTERNAL', 'replicas change their unlock key by keepOnlyKey')),
-    unlock: () => Promise.reject(unsupported('autolock off', 'the database must never hold their keys unprotected')),
+    unlock: () =>
+      Promise.reject(replicasUnsupportedError('autolock off', 'the database must never hold their keys unprotected')),
     // No other manager has a key of this log.
     expel: () => Promise.resolve(),
     erase: async ({ snapshot }) => {
-      await dropEntries(log, snapshot, closed)
+      await replaceEntriesWithSnapshot(log, snapshot, closed)
     },
     isPrivate: () => true,
     sharePresence: async (work, { signal }) => {
       keys.shared.onChange(work.presence.repeat)
       const jobs = [
-        () => tellPresence(replica, work, signal, told.reach).finally(told.reach),
-        () => hearPresence(replica, work, signal, heard.reach).finally(heard.reach),
-        () => answerReaders(replica, work, signal),
+        () => publishPresence(replica, work, signal, told.reach).finally(told.reach),
+        () => receivePresence(replica, work, signal, heard.reach).finally(heard.reach),
+        () => answerOutputRequests(replica, work, signal),
         () => obeyStopMark(signal),
       ]
-      await awaitedAtClose(untilAllEnd(jobs, [], work.announce, signal))
+      await awaitedAtClose(runJobsWithRestart(jobs, [], work.announce, signal))
     },
     background: async (work, options) => {
       const member = { nodeId, etcd: client, log, keys }
-      await awaitedAtClose(leadForAll(member, work, options, [signLeftovers, keepSnapshots, keepTidy]))
+      await awaitedAtClose(
+        runLeaderJobs(member, work, options, [signPendingRequests, saveSnapshotsPeriodically, runMaintenance]),
+      )
     },
     replicas: {
       introduced: Promise.all([told.reached, heard.reached]).then(() => undefined),
       outputThrough: createOutputReader(replica),
       keepOnlyKey: async (unlockKey, snapshot) => {
         const next = deriveReplicaKey(unlockKey)
-        const lacking = await countLackingKey(replica, next.id, closed)
+        const lacking = await countReplicasLackingKey(replica, next.id, closed)
         if (lacking > 0)
           throw new ClusterError(
             'REPLICA_LACKS_KEY',
@@ -188,7 +195,7 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
     },
     close: async () => {
       const waited = new AbortController()
-      const patience = systemClock.sleep(FAREWELL_MS, waited).catch(() => undefined)
+      const patience = systemClock.sleep(SHUTDOWN_TIMEOUT_MS, waited).catch(() => undefined)
       await Promise.race([Promise.allSettled(farewells), patience])
       waited.abort()
       closing.abort(new EtcdLogError('ETCD_UNREACHABLE', 'this replica stops'))
@@ -196,5 +203,5 @@ export function createReplicaParts(claimed: ClaimedLog, { connect, remember }: R
       await client.close()
     },
   }
-  return { engine, keys, sightingsFile: sightingsIn(client, closed) }
+  return { engine, keys, sightingsFile: openLastSeenRow(client, closed) }
 }

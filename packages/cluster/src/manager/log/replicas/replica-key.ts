@@ -2,7 +2,7 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { type MemberKey, openMemberKey } from '@leastwise/raftlog-etcd'
 import { parseUnlockKey } from '@leastwise/tokens'
-import { lockWith } from '../../../storage/lock-wrapper.ts'
+import { createLockWrapper } from '../../../storage/lock-wrapper.ts'
 
 /** The keys that a replica derives from one unlock key. Each unlock key is one member of the log. */
 export interface ReplicaKey {
@@ -23,7 +23,7 @@ export function deriveReplicaKey(text: string): ReplicaKey {
     unlockKey.expose((secret) =>
       nodeCipherSuite.hkdf(secret, new Uint8Array(32), Buffer.from(`leastwise replica ${purpose} v1`), bytes),
     )
-  const wrapper = lockWith(unlockKey)
+  const wrapper = createLockWrapper(unlockKey)
   wrapper.forget()
   return {
     id: Buffer.from(derive('member id', 16)).toString('hex'),

@@ -6,32 +6,34 @@ import { hashPublicKey } from '@leastwise/tokens'
 import { ClusterError } from '../../../errors.ts'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import type { Store } from '../../state/store.ts'
-import { LEADERSHIP_MS } from '../etcd/leading.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { ClusterStore } from '../../state/store.ts'
+import { LEADERSHIP_TTL_MS } from '../etcd/leading.ts'
 
-export const unsupported = (what: string, remedy: string): ClusterError =>
+export const replicasUnsupportedError = (what: string, remedy: string): ClusterError =>
   new ClusterError('REPLICAS_UNSUPPORTED', `replicas without a disk do not support ${what}; ${remedy}`)
 
-const noKeyFile = (): Promise<never> =>
-  Promise.reject(unsupported('a pinned key', 'sign the policy without keys of managers, or use a directory'))
+const rejectPinnedKey = (): Promise<never> =>
+  Promise.reject(
+    replicasUnsupportedError('a pinned key', 'sign the policy without keys of managers, or use a directory'),
+  )
 
-function identityIn(state: ClusterState): ManagerIdentity {
+function readReplicaIdentity(state: ClusterState): ManagerIdentity {
   if (state.replicas === null)
     throw new ClusterError('JOURNAL_UNREADABLE', 'the log holds no key of the manager; restore it from a backup')
-  return { ...state.replicas, trustBundle: trustBundleOf(foundedCluster(state)) }
+  return { ...state.replicas, trustBundle: trustBundleOf(requireFoundedAuthority(state)) }
 }
 
 /** The keys of a replica. They can be used once `follow` was called. */
 export interface ReplicaKeys extends ManagerKeys {
   readonly shared: NonNullable<ManagerKeys['shared']>
   /** Takes the identity from the store, now and after each change. */
-  readonly follow: (store: Store, signal: AbortSignal) => void
+  readonly follow: (store: ClusterStore, signal: AbortSignal) => void
 }
 
 /** Keeps the manager's identity in the log instead of a key file. */
 export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () => KeyWrapper): ReplicaKeys {
-  let following: { readonly store: Store; readonly signal: AbortSignal; identity: ManagerIdentity } | null = null
+  let following: { readonly store: ClusterStore; readonly signal: AbortSignal; identity: ManagerIdentity } | null = null
   let saving: string | null = null
   const listeners = new Set<(isOwn: boolean) => void>()
   const open = (): NonNullable<typeof following> => {
@@ -63,11 +65,11 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
 
   return {
     follow: (store, signal) => {
-      const current = { store, signal, identity: identityIn(store.state()) }
+      const current = { store, signal, identity: readReplicaIdentity(store.state()) }
       following = current
       store.onChange(({ after }) => {
         if (after.replicas === null || after.replicas.certificateChain === current.identity.certificateChain) return
-        current.identity = identityIn(after)
+        current.identity = readReplicaIdentity(after)
         for (const listener of [...listeners]) listener(current.identity.certificateChain === saving)
       })
     },
@@ -79,7 +81,7 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
         const { store, signal } = open()
         // This call fails at once if the database is down. Acquiring the lock would wait instead.
         await store.upToDate()
-        await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_MS, signal })
+        await using _lock = await log.campaign({ name: 'identity', ttlMs: LEADERSHIP_TTL_MS, signal })
         await store.upToDate()
         return await task()
       },
@@ -90,10 +92,10 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
     wrapper,
     companion: () => null,
     sealed: () => null,
-    keyStore: { load: noKeyFile, save: noKeyFile },
-    saveCompanion: noKeyFile,
-    saveSealed: noKeyFile,
-    checkOpens: noKeyFile,
-    withIdentity: noKeyFile,
+    keyStore: { load: rejectPinnedKey, save: rejectPinnedKey },
+    saveCompanion: rejectPinnedKey,
+    saveSealed: rejectPinnedKey,
+    checkOpens: rejectPinnedKey,
+    withIdentity: rejectPinnedKey,
   }
 }

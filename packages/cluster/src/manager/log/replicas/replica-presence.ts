@@ -1,19 +1,19 @@
 import { systemClock } from '@leastwise/raftlog/node'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import { fieldsIn } from '../../../storage/plain-data.ts'
+import { readTypedFields } from '../../../storage/plain-data.ts'
 import { VERSION } from '../../../system/version.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
-import type { PresenceWork } from '../../ports/engine.ts'
+import type { PresenceDependencies } from '../../ports/engine.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
 import type { PresenceReport } from '../../state/presence-board.ts'
 import { MAX_PRESENCE_BYTES } from '../etcd/presence-statement.ts'
 import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
 import { holdLease } from './hold-lease.ts'
-import { folderOf, followRows, openRow, readRows, sealRow } from './rows.ts'
+import { decryptRow, encryptRow, followRows, readRows, replicaKeyRange } from './rows.ts'
 
 /** Many nodes often connect at once. Several changes within this time cause one write. */
-const PAUSE_MS = 250
-const PRESENT = folderOf('present')
+const WRITE_DEBOUNCE_MS = 250
+const PRESENCE_KEY_RANGE = replicaKeyRange('present')
 
 /** This process among the replicas. */
 export interface Replica {
@@ -26,7 +26,7 @@ export interface Replica {
 }
 
 /** The report that a replica publishes about itself. */
-interface Statement extends PresenceReport {
+interface ReplicaStatement extends PresenceReport {
   readonly keyId: string
   /**
    * The nodes that have disconnected since the previous report. So all replicas have the same times of last contact.
@@ -34,31 +34,31 @@ interface Statement extends PresenceReport {
   readonly left: readonly { readonly nodeId: string; readonly heardAt: number }[]
 }
 
-const isStrings = (value: unknown): value is readonly string[] =>
+const isStringArray = (value: unknown): value is readonly string[] =>
   Array.isArray(value) && value.every((each) => typeof each === 'string')
 
-function statementIn({ keys }: Replica, key: string, value: Uint8Array): Statement | null {
-  const said = openRow(keys.identity().privateKey, key, value)
-  const known = fieldsIn(said, { keyId: 'string', version: 'string' })
+function decryptReplicaStatement({ keys }: Replica, key: string, value: Uint8Array): ReplicaStatement | null {
+  const said = decryptRow(keys.identity().privateKey, key, value)
+  const known = readTypedFields(said, { keyId: 'string', version: 'string' })
   const { nodes, hosts, left } = Object(said) as Readonly<Record<string, unknown>>
-  if (known === null || !isStrings(nodes) || !isStrings(hosts) || !Array.isArray(left)) return null
+  if (known === null || !isStringArray(nodes) || !isStringArray(hosts) || !Array.isArray(left)) return null
   return {
     ...known,
     nodes,
     hosts,
-    left: left.flatMap((one) => fieldsIn(one, { nodeId: 'string', heardAt: 'number' }) ?? []),
+    left: left.flatMap((one) => readTypedFields(one, { nodeId: 'string', heardAt: 'number' }) ?? []),
   }
 }
 
 /** Tells the other replicas which nodes are connected here, until the signal fires or the database fails. */
-export async function tellPresence(
+export async function publishPresence(
   { client, replicaId, keys, keyId }: Replica,
-  { presence }: PresenceWork,
+  { presence }: PresenceDependencies,
   signal: AbortSignal,
   onTold: () => void,
 ): Promise<void> {
   await using lease = await holdLease(client, signal)
-  const key = PRESENT.key + replicaId
+  const key = PRESENCE_KEY_RANGE.key + replicaId
   let before: readonly string[] = []
   for await (const nodes of presence.watchHere(lease)) {
     const left = before.flatMap((nodeId) => {
@@ -68,34 +68,35 @@ export async function tellPresence(
     before = nodes
     // A later release needs `reads` to see that an older replica still runs.
     const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
-    const seal = (details: object) => sealRow(keys.identity().privateKey, key, { ...statement, ...details })
+    const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
     const whole = seal({ left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
     const value = whole.length <= MAX_PRESENCE_BYTES ? whole : seal({ left: [], hosts: [] })
     await client.txn({ compare: [], success: [{ kind: 'put', key, value, lease: lease.id }] }, lease)
     onTold()
-    await systemClock.sleep(PAUSE_MS, lease)
+    await systemClock.sleep(WRITE_DEBOUNCE_MS, lease)
   }
 }
 
 /** Receives the statements of the other replicas, until the signal fires or the database fails. */
-export async function hearPresence(
+export async function receivePresence(
   replica: Replica,
-  { presence, store }: PresenceWork,
+  { presence, store }: PresenceDependencies,
   signal: AbortSignal,
   onHeard: () => void,
 ): Promise<void> {
   const heard = new Map<string, Uint8Array>()
-  const idOf = (key: string): string => key.slice(PRESENT.key.length)
+  const idOf = (key: string): string => key.slice(PRESENCE_KEY_RANGE.key.length)
   let isFirst = true
   try {
-    for await (const rows of followRows(replica.client, PRESENT, signal)) {
+    for await (const rows of followRows(replica.client, PRESENCE_KEY_RANGE, signal)) {
       for (const key of heard.keys()) if (!rows.has(key) && heard.delete(key)) presence.elsewhere(idOf(key), null)
       for (const [key, value] of rows) {
         if (idOf(key) === replica.replicaId || heard.get(key) === value) continue
         heard.set(key, value)
         // The sender may have a newer key than this replica. With an older key, it repeats its statement in a moment.
         const statement =
-          statementIn(replica, key, value) ?? (await store.upToDate().then(() => statementIn(replica, key, value)))
+          decryptReplicaStatement(replica, key, value) ??
+          (await store.upToDate().then(() => decryptReplicaStatement(replica, key, value)))
         if (statement === null) continue
         presence.elsewhere(idOf(key), statement)
         for (const { nodeId, heardAt } of statement.left) presence.recall(nodeId, { host: null, heardAt })
@@ -112,8 +113,8 @@ export async function hearPresence(
 }
 
 /** Counts the other running replicas that do not report the unlock key with this id as their key. */
-export async function countLackingKey(replica: Replica, keyId: string, signal: AbortSignal): Promise<number> {
-  const rows = [...(await readRows(replica.client, PRESENT, signal))]
-  const others = rows.filter(([key]) => key !== PRESENT.key + replica.replicaId)
-  return others.filter(([key, value]) => statementIn(replica, key, value)?.keyId !== keyId).length
+export async function countReplicasLackingKey(replica: Replica, keyId: string, signal: AbortSignal): Promise<number> {
+  const rows = [...(await readRows(replica.client, PRESENCE_KEY_RANGE, signal))]
+  const others = rows.filter(([key]) => key !== PRESENCE_KEY_RANGE.key + replica.replicaId)
+  return others.filter(([key, value]) => decryptReplicaStatement(replica, key, value)?.keyId !== keyId).length
 }

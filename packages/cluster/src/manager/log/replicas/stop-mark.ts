@@ -1,15 +1,15 @@
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
-import { keyOf, type Rows } from './rows.ts'
+import { type RowsByKey, replicaRowKey } from './rows.ts'
 
 // The key of the stop mark, which records that the database was rolled back. Only a running replica can notice a
 // rollback. It writes this mark, so that a new replica does not accept the older log. The mark protects only against
 // accidents, because a hostile database can delete it.
 
-export const STOP_MARK: string = keyOf('claim/stopped')
+export const STOP_MARK_KEY: string = replicaRowKey('claim/stopped')
 
 /** Returns the number of the mark, or null if there is no mark. */
-export function stopMarkIn(rows: Rows): number | null {
-  const value = rows.get(STOP_MARK)
+export function readStopMark(rows: RowsByKey): number | null {
+  const value = rows.get(STOP_MARK_KEY)
   if (value === undefined) return null
   const text = Buffer.from(value).toString()
   return /^[1-9]\d{0,8}$/.test(text) ? Number(text) : 1
@@ -22,18 +22,21 @@ export function stopMarkIn(rows: Rows): number | null {
 export async function writeStopMark(client: EtcdClient, now: number, signal: AbortSignal): Promise<void> {
   const put = {
     kind: 'put',
-    key: STOP_MARK,
+    key: STOP_MARK_KEY,
     value: Buffer.from(String((Math.floor(now / 1000) % 999_999_999) + 1)),
   } as const
-  await client.txn({ compare: [{ key: STOP_MARK, target: 'version', is: '=', value: 0n }], success: [put] }, { signal })
+  await client.txn(
+    { compare: [{ key: STOP_MARK_KEY, target: 'version', is: '=', value: 0n }], success: [put] },
+    { signal },
+  )
 }
 
 export async function removeStopMark(client: EtcdClient, signal: AbortSignal): Promise<void> {
-  await client.txn({ compare: [], success: [{ kind: 'delete', key: STOP_MARK }] }, { signal })
+  await client.txn({ compare: [], success: [{ kind: 'delete', key: STOP_MARK_KEY }] }, { signal })
 }
 
 /** @param mark - Null if the mark is not known yet. */
-export const rolledBack = (mark: number | null): EtcdLogError =>
+export const rolledBackError = (mark: number | null): EtcdLogError =>
   new EtcdLogError(
     'LOG_ROLLED_BACK',
     `the database has lost changes that a replica had seen; restore its newest state${

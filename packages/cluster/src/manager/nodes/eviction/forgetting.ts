@@ -1,25 +1,25 @@
 import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
-import { type SteadyClock, sleepAndCount } from '../../../system/steady-clock.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 
 /** The interval between two cleanups. Entries expire at full hours. */
-export const FORGET_EVERY_MS = 3_600_000
+export const CLEANUP_INTERVAL_MS = 3_600_000
 
 /**
  * The system clock is trusted if it is less than this far ahead of the latest time in the log. This is half the safety
  * margin of a temporary node's eviction.
  */
-const TRUSTED_LEAD_MS = 43_200_000
+const MAX_TRUSTED_CLOCK_LEAD_MS = 43_200_000
 
-export type ForgettingOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
+export type ExpiryCleanupOptions = Pick<ManagerParts, 'announce' | 'store'> & SteadyClock
 
 /**
  * Returns a time that has certainly passed, according to the log. Returns null if the log has nothing that could
  * expire.
  */
-function surelyPast({ absences, evictions, issuers }: ClusterState): number | null {
+function latestTimeProvenByLog({ absences, evictions, issuers }: ClusterState): number | null {
   let latest = absences.past
   // Temporary nodes are removed automatically, even while the clock is wrong. So the times of their evictions are not
   // trusted.
@@ -42,14 +42,14 @@ function surelyPast({ absences, evictions, issuers }: ClusterState): number | nu
  *
  * @throws the reason of `signal`.
  */
-export async function forgetEnded(options: ForgettingOptions, signal: AbortSignal): Promise<void> {
+export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal: AbortSignal): Promise<void> {
   const { store, now, announce } = options
   const log: { past: number | null } = { past: null }
   for (;;) {
     signal.throwIfAborted()
     try {
       await store.commit((state) => {
-        log.past ??= surelyPast(state)
+        log.past ??= latestTimeProvenByLog(state)
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
         if (log.past === null) return [values]
         const noted = state.absences.past
@@ -57,7 +57,7 @@ export async function forgetEnded(options: ForgettingOptions, signal: AbortSigna
           log.past = Math.max(log.past, noted)
           // Each restart loses the time since the last timestamp in the log. Without this step, those losses would add
           // up.
-          if (now() - log.past < TRUSTED_LEAD_MS) log.past = now()
+          if (now() - log.past < MAX_TRUSTED_CLOCK_LEAD_MS) log.past = now()
         }
         const at = Math.min(now(), log.past)
         return [
@@ -70,9 +70,9 @@ export async function forgetEnded(options: ForgettingOptions, signal: AbortSigna
         ]
       })
     } catch (error) {
-      announce({ event: 'forgetting-delayed', code: codeOf(error) ?? 'INTERNAL' })
+      announce({ event: 'forgetting-delayed', code: errorCodeOf(error) ?? 'INTERNAL' })
     }
-    const passedMs = await sleepAndCount(options, FORGET_EVERY_MS, signal)
+    const passedMs = await sleepAndMeasure(options, CLEANUP_INTERVAL_MS, signal)
     if (log.past !== null) log.past += passedMs
   }
 }

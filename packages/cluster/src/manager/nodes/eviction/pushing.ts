@@ -8,10 +8,10 @@ import {
 import { openSigner, systemDigest, systemRandom } from '@leastwise/identity/node'
 import type { EvictionsPort } from '@leastwise/swarm'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
-import type { Store } from '../../state/store.ts'
+import type { ClusterStore } from '../../state/store.ts'
 
 /** Streams the list of evictions to every node that asks for it. */
-export interface Pushing extends EvictionsPort {
+export interface EvictionPusher extends EvictionsPort {
   /** Call it when this manager starts to use another certificate. */
   readonly adopted: () => void
   /** Notifies the nodes of each change by any manager, until the signal aborts. */
@@ -23,17 +23,17 @@ export interface Pushing extends EvictionsPort {
  * key, so this also works with an external CA. During a root rotation, the chain is valid for nodes that trust the old
  * root or the new one.
  */
-export function createPushing({
+export function createEvictionPusher({
   clusterId,
   store,
   identity,
   clock,
 }: {
   readonly clusterId: ClusterId
-  readonly store: Store
+  readonly store: ClusterStore
   readonly identity: () => ManagerIdentity
   readonly clock: Clock
-}): Pushing {
+}): EvictionPusher {
   let by: { readonly chain: string; readonly signer: ListSigner } | null = null
   const publisher = createEvictionPublisher({
     clusterId,

@@ -1,9 +1,9 @@
 import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
 import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 
-export type RevokingOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sleep' | 'store'>
+export type ExternalRevocationOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sleep' | 'store'>
 
 /**
  * Reports each evicted certificate to the external CA, so that the CA's own lists refuse it, too. The cluster does not
@@ -12,8 +12,8 @@ export type RevokingOptions = Pick<ManagerParts, 'announce' | 'rootSigner' | 'sl
  *
  * @throws the reason of `signal`.
  */
-export async function revokeOutside(
-  { store, rootSigner, sleep, announce }: RevokingOptions,
+export async function revokeAtExternalCa(
+  { store, rootSigner, sleep, announce }: ExternalRevocationOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const ca = rootSigner?.ca
@@ -21,7 +21,7 @@ export async function revokeOutside(
   const tell = async (revocation: Revocation): Promise<void> => {
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
       try {
-        await ca(rootOf(store.state())).revoke(revocation, { signal })
+        await ca(currentRootCertificate(store.state())).revoke(revocation, { signal })
         return
       } catch (error) {
         signal.throwIfAborted()
@@ -36,7 +36,7 @@ export async function revokeOutside(
   }
   let told: EvictionBook = evictionBook.initial
   for await (const state of store.watch({ signal })) {
-    if (state.evictions === told || foundedCluster(state).roots[0].privateKey !== null) continue
+    if (state.evictions === told || requireFoundedAuthority(state).roots[0].privateKey !== null) continue
     for (const eviction of evictionsSince(told, state.evictions))
       if (eviction.kind === 'certificate') await tell(eviction)
     told = state.evictions

@@ -1,11 +1,11 @@
 import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
 import { DEFAULT_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
-import { valuesOf } from '../../../storage/shared-map.ts'
+import { mapValues } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
-import { isBeingStopped, tasksOn } from '../../state/parts/task-records.ts'
-import type { PresenceBoard } from '../../state/presence-board.ts'
-import { suspectsOutage } from './suspect-outage.ts'
+import { isBeingStopped, tasksOnNode } from '../../state/parts/task-records.ts'
+import type { PresenceTracker } from '../../state/presence-board.ts'
+import { isOutageSuspected } from './suspect-outage.ts'
 
 /**
  * The time that a node has been disconnected is written to the log at this interval. A restart of all managers loses at
@@ -16,22 +16,22 @@ const SAVE_EVERY_MS = 3_600_000
  * After a start or an outage, a manager gives every node this long to reconnect, or the node's `removeAfterMs` if that
  * is shorter.
  */
-const RETURN_MS = 600_000
+const RECONNECT_GRACE_MS = 600_000
 /**
  * How long to wait for a node whose certificate has expired, and which gets no session until it renews. Earlier
  * releases and Docker engines retry a failed renewal up to an hour later.
  */
-const RECOVERY_MS = 3_600_000 + RETURN_MS
+const RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
 /**
  * A suspected network outage delays the removal of nodes by at most this time, because all nodes may really be gone.
  */
 // Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
-const LONGEST_DOUBT_MS = 86_400_000
+const MAX_OUTAGE_DELAY_MS = 86_400_000
 /** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
-const APPROVAL_MS = 7 * 86_400_000
+const APPROVAL_WAIT_MS = 7 * 86_400_000
 
 /** Measures how long one temporary node has been disconnected. */
-interface Count {
+interface AbsenceCounter {
   awayMs: number
   /**
    * The time of the last contact with the node, as read at the previous check. A change shows that the node had a
@@ -46,7 +46,7 @@ interface Count {
 }
 
 /** The changes that must be written to the log after a check. */
-export interface Findings {
+export interface AbsenceFindings {
   /** The nodes that have been disconnected for their `removeAfterMs`, and must be removed. */
   readonly due: readonly string[]
   readonly toSave: readonly Absence[]
@@ -55,11 +55,11 @@ export interface Findings {
 }
 
 /** Measures how long each temporary node has been disconnected. The caller passes the elapsed time. */
-export interface AwayCounts {
+export interface AbsenceCounters {
   /** Applies the changes of the membership. Returns the number of temporary nodes. */
   readonly follow: (state: ClusterState, now: number) => number
   /** Adds time during which this manager was running and knew which nodes were connected to the other managers. */
-  readonly count: (state: ClusterState, passedMs: number, now: number) => Findings
+  readonly count: (state: ClusterState, passedMs: number, now: number) => AbsenceFindings
   /** Records that this manager was not working normally. The nodes then get time to reconnect. */
   readonly interrupt: () => void
   /** Whether there was no contact with the node since the last check. */
@@ -70,20 +70,20 @@ export interface AwayCounts {
  * Returns the longest grace period of a node's tasks. A stopping worker appears as disconnected while its tasks use
  * that time.
  */
-function stopGraceOf({ tasks }: ClusterState, nodeId: string): number {
+function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number {
   let graceMs = 0
-  for (const task of valuesOf(tasksOn(tasks, nodeId)))
+  for (const task of mapValues(tasksOnNode(tasks, nodeId)))
     if (isBeingStopped(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
   return graceMs
 }
 
-export function createAwayCounts(
-  presence: Pick<PresenceBoard, 'get' | 'isReporting' | 'managerOf' | 'seen'>,
+export function createAbsenceCounters(
+  presence: Pick<PresenceTracker, 'get' | 'isReporting' | 'managerOf' | 'seen'>,
   first: ClusterState,
   startedAt: number,
-): AwayCounts {
+): AbsenceCounters {
   const workers = new Map<string, NodeRecord>()
-  const counts = new Map<string, Count>()
+  const counts = new Map<string, AbsenceCounter>()
   let known = first
   let joinedAt = -Infinity
   let undisturbedMs = 0
@@ -100,7 +100,7 @@ export function createAwayCounts(
   const start = { at: startedAt, has: (nodeId: string): boolean => atStart.has(nodeId) }
 
   /** Returns how much of the elapsed time counts as absence of the node. */
-  const countedFor = (nodeId: string, count: Count, passedMs: number): number => {
+  const countedFor = (nodeId: string, count: AbsenceCounter, passedMs: number): number => {
     // A manager that sends no reports may be unable to reach the log, but may still serve the node.
     if (count.manager !== null && presence.isReporting(count.manager)) count.manager = null
     const { heardAt } = presence.seen(nodeId)
@@ -108,7 +108,7 @@ export function createAwayCounts(
       Object.assign(count, { awayMs: 0, heardAt, silentMs: 0, isCounting: true })
       return 0
     }
-    if (count.manager === null || count.silentMs >= LONGEST_DOUBT_MS) return passedMs
+    if (count.manager === null || count.silentMs >= MAX_OUTAGE_DELAY_MS) return passedMs
     count.silentMs += passedMs
     return 0
   }
@@ -132,8 +132,8 @@ export function createAwayCounts(
       presence.get(nodeId) !== 'ready' && presence.seen(nodeId).heardAt === counts.get(nodeId)?.heardAt,
     count: (state, passedMs, now) => {
       const { absences, recoveries } = state
-      const isSuspected = suspectsOutage({ workers, absences, presence, start, joinedAt })
-      const isHeld = isSuspected && doubtedMs < LONGEST_DOUBT_MS
+      const isSuspected = isOutageSuspected({ workers, absences, presence, start, joinedAt })
+      const isHeld = isSuspected && doubtedMs < MAX_OUTAGE_DELAY_MS
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
       undisturbedMs = isHeld ? 0 : undisturbedMs + passedMs
       const findings = { due: [] as string[], toSave: [] as Absence[], returned: [] as string[] }
@@ -151,10 +151,11 @@ export function createAwayCounts(
         // Another manager, or an earlier run of this manager, may have recorded a longer absence.
         count.awayMs = Math.max(count.awayMs + countedMs, (saved ?? 0) + (count.awayMs === 0 ? countedMs : 0))
         const { removeAfterMs = Infinity, notAfter = null } = workers.get(nodeId) ?? {}
-        const returnMs = notAfter !== null && notAfter < now ? RECOVERY_MS : Math.min(removeAfterMs, RETURN_MS)
-        const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_MS)
+        const returnMs =
+          notAfter !== null && notAfter < now ? RECOVERY_WAIT_MS : Math.min(removeAfterMs, RECONNECT_GRACE_MS)
+        const limitMs = Math.max(removeAfterMs, recoveryClaimOf(recoveries, nodeId) === null ? 0 : APPROVAL_WAIT_MS)
         // The first comparison avoids reading the tasks of most nodes.
-        const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + stopGraceOf(state, nodeId)
+        const isOver = count.awayMs >= limitMs && count.awayMs >= limitMs + longestStopGraceOnNode(state, nodeId)
         if (isOver && undisturbedMs >= returnMs) findings.due.push(nodeId)
         else if (count.awayMs >= (saved ?? 0) + SAVE_EVERY_MS) findings.toSave.push({ nodeId, awayMs: count.awayMs })
       }

@@ -4,7 +4,7 @@ import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { evictionCommands } from '../../state/eviction-commands.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
-import type { Store } from '../../state/store.ts'
+import type { ClusterStore } from '../../state/store.ts'
 
 /**
  * No temporary node can join when the list of evictions has this many entries. The rest of the list is reserved for
@@ -23,7 +23,7 @@ export function checkRoomForRemoval({ evictions }: Pick<ClusterState, 'evictions
  * Returns the commands that evict a node. They also trim the task history, because the node's orphaned tasks end
  * without a report from the node.
  */
-export const removalCommands = (
+export const nodeRemovalCommands = (
   state: ClusterState,
   nodeId: string,
   reason: string,
@@ -33,14 +33,16 @@ export const removalCommands = (
   { part: 'tasks', command: { type: 'trim-history' } },
 ]
 
-/** Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsent` repeats it. */
-export function noteReturn(store: Store, nodeId: string): void {
+/**
+ * Ends the recorded absence of a node that has opened a session. If the write fails, `removeAbsentNodes` repeats it.
+ */
+export function recordNodeReturn(store: ClusterStore, nodeId: string): void {
   if (absenceOf(store.state().absences, nodeId) === null) return
   store.commit(() => [{ part: 'absences', command: { type: 'end', nodeId } }]).catch(() => undefined)
 }
 
 /** Implements the calls by which a worker announces that it stops or leaves the cluster. */
-export const createDeparture = ({
+export const createDeparturePort = ({
   store,
   now,
 }: Pick<ManagerParts, 'now' | 'store'>): NonNullable<SwarmManager['departure']> => ({
@@ -49,7 +51,7 @@ export const createDeparture = ({
       // The node may have been promoted since its call was authorized.
       if (nodeOf(state.membership, nodeId)?.role === 'manager')
         throw new SwarmError('CALLER_ROLE', 'a manager cannot leave; remove it through another manager')
-      return removalCommands(state, nodeId, 'left the cluster', now())
+      return nodeRemovalCommands(state, nodeId, 'left the cluster', now())
     })
   },
   stop: async (nodeId) => {

@@ -1,18 +1,18 @@
 import { nodeOf } from '@leastwise/identity'
-import { codeOf } from '../../../errors.ts'
-import { type SteadyClock, sleepAndCount } from '../../../system/steady-clock.ts'
+import { errorCodeOf } from '../../../errors.ts'
+import { type SteadyClock, sleepAndMeasure } from '../../../system/steady-clock.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { watchMembers } from '../watch-members.ts'
-import { type AwayCounts, createAwayCounts, type Findings } from './away-counts.ts'
-import { noteReturn, removalCommands } from './departure.ts'
+import { type AbsenceCounters, type AbsenceFindings, createAbsenceCounters } from './away-counts.ts'
+import { nodeRemovalCommands, recordNodeReturn } from './departure.ts'
 
 /** The pause between two checks of the temporary nodes. */
-export const LOOK_EVERY_MS = 5000
+export const CHECK_INTERVAL_MS = 5000
 /**
  * A check that is later than this shows that the process was paused, that the log was slow, or that the clock was
  * changed.
  */
-const LATE_MS = 10_000
+const MAX_CHECK_DELAY_MS = 10_000
 /**
  * The number of removals in one log entry, which must fit the entry size of etcd. These removals also share one update
  * of the eviction list.
@@ -30,16 +30,16 @@ function* inBatches<Item>(items: readonly Item[], size: number): Generator<reado
 
 async function commitFindings(
   { store, presence, clock }: RemoveAbsentOptions,
-  { isStillAway }: AwayCounts,
-  { due, toSave, returned }: Findings,
+  { isStillAway }: AbsenceCounters,
+  { due, toSave, returned }: AbsenceFindings,
 ): Promise<void> {
-  for (const nodeId of returned) noteReturn(store, nodeId)
+  for (const nodeId of returned) recordNodeReturn(store, nodeId)
   // A commit may have to wait for the log. So each commit checks again whether its nodes are still disconnected.
   for (const batch of inBatches(due, REMOVALS_PER_ENTRY))
     await store.commit((state) =>
       batch
         .filter((nodeId) => presence.isCurrent() && isStillAway(nodeId))
-        .flatMap((nodeId) => removalCommands(state, nodeId, 'away for too long', clock.now())),
+        .flatMap((nodeId) => nodeRemovalCommands(state, nodeId, 'away for too long', clock.now())),
     )
   for (const batch of inBatches(toSave, ABSENCES_PER_ENTRY))
     await store.commit(({ membership }) => {
@@ -55,23 +55,24 @@ async function commitFindings(
  * Time counts only while this manager runs, reads its log, and receives the reports of the other managers. The measured
  * time is a sum of timer pauses, so changing the clock does not affect it.
  */
-export async function removeAbsent(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
+export async function removeAbsentNodes(options: RemoveAbsentOptions, signal: AbortSignal): Promise<void> {
   const { store, presence, clock, announce } = options
-  const counts = createAwayCounts(presence, store.state(), clock.now())
+  const counts = createAbsenceCounters(presence, store.state(), clock.now())
   const follow = (): number => counts.follow(store.state(), clock.now())
   let isFailing = false
   const look = async (): Promise<void> => {
     const before = clock.now()
-    const passedMs = await sleepAndCount(clock, LOOK_EVERY_MS, signal)
+    const passedMs = await sleepAndMeasure(clock, CHECK_INTERVAL_MS, signal)
     try {
       await store.upToDate()
       follow()
-      if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > LATE_MS) counts.interrupt()
+      if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > MAX_CHECK_DELAY_MS) counts.interrupt()
       else await commitFindings(options, counts, counts.count(store.state(), passedMs, clock.now()))
       isFailing = false
     } catch (error) {
       counts.interrupt()
-      if (!isFailing && !signal.aborted) announce({ event: 'background-failed', code: codeOf(error) ?? 'INTERNAL' })
+      if (!isFailing && !signal.aborted)
+        announce({ event: 'background-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
       isFailing = true
     }
   }

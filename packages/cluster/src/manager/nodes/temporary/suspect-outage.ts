@@ -1,15 +1,15 @@
 import type { NodeRecord } from '@leastwise/identity'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
-import type { PresenceBoard } from '../../state/presence-board.ts'
+import type { PresenceTracker } from '../../state/presence-board.ts'
 
 /** Nodes whose last contacts are within this time of each other count as disconnected by one event. */
-const TOGETHER_MS = 30_000
+const LOST_TOGETHER_WINDOW_MS = 30_000
 
 /** The connection data that a manager has about its workers. */
-export interface FleetView {
+export interface WorkerConnectivity {
   readonly workers: ReadonlyMap<string, NodeRecord>
   readonly absences: Absences
-  readonly presence: Pick<PresenceBoard, 'get' | 'seen'>
+  readonly presence: Pick<PresenceTracker, 'get' | 'seen'>
   /** When this manager started, and the workers that were members then. */
   readonly start: { readonly at: number; readonly has: (nodeId: string) => boolean }
   /** When a node last joined, which shows that a manager could be reached. */
@@ -21,7 +21,7 @@ export interface FleetView {
  * worker is connected, the last workers disconnected together, and no node has joined since. Nodes that announced their
  * stop, or that were absent before, do not count. A single disconnected node is no sign of an outage.
  */
-export function suspectsOutage({ workers, absences, presence, start, joinedAt }: FleetView): boolean {
+export function isOutageSuspected({ workers, absences, presence, start, joinedAt }: WorkerConnectivity): boolean {
   for (const nodeId of workers.keys()) if (presence.get(nodeId) === 'ready') return false
   const lostAt = (nodeId: string): number =>
     Math.max(presence.seen(nodeId).heardAt ?? -Infinity, start.has(nodeId) ? start.at : -Infinity)
@@ -29,7 +29,7 @@ export function suspectsOutage({ workers, absences, presence, start, joinedAt }:
   for (const nodeId of workers.keys()) last = Math.max(last, lostAt(nodeId))
   if (last === -Infinity || joinedAt > last) return false
   const lost = [...workers.values()].filter(
-    ({ nodeId }) => lostAt(nodeId) >= last - TOGETHER_MS && absenceOf(absences, nodeId) === null,
+    ({ nodeId }) => lostAt(nodeId) >= last - LOST_TOGETHER_WINDOW_MS && absenceOf(absences, nodeId) === null,
   )
   return lost.length > 1 && lost.some(({ removeAfterMs }) => removeAfterMs !== undefined)
 }

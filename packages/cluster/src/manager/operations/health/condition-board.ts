@@ -1,11 +1,16 @@
 import type { SecretSummary } from '@leastwise/secrets'
-import { CONDITION_KINDS, type Condition, subjectOf } from '../../../contract/condition.ts'
-import { codeOf } from '../../../errors.ts'
+import { CONDITION_KINDS, type Condition, conditionSubject } from '../../../contract/condition.ts'
+import { errorCodeOf } from '../../../errors.ts'
 import type { ConditionBoard } from '../../ports/condition-board.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import type { Outside } from '../../secrets/sources/outside.ts'
-import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
-import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './find-conditions.ts'
+import type { ExternalSources } from '../../secrets/sources/outside.ts'
+import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import {
+  expiringSecretConditions,
+  findZonesNotReady,
+  heldBackTaskConditions,
+  staleSecretConditions,
+} from './find-conditions.ts'
 
 // Table (places of conditions):
 // - `leastwise status` | a line for each condition, and `degraded` in place of `ready`
@@ -16,39 +21,39 @@ import { expiringSecrets, heldBackTasks, staleSecrets, zonesNotReady } from './f
 // - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
 //   `leastwise_condition_start_timestamp_seconds{kind,secret,task,zone}` names each
 
-export interface ConditionParts
+export interface ConditionBoardOptions
   extends Pick<ManagerParts, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
-  readonly outside: Pick<Outside, 'stale'>
+  readonly outside: Pick<ExternalSources, 'stale'>
 }
 
 /**
  * How long an operator's request waits for a log that does not answer. The background check waits longer, so that high
  * load causes no false alarm.
  */
-const OPERATOR_PATIENCE_MS = 2_000
-const BACKGROUND_PATIENCE_MS = 5_000
+const OPERATOR_LOG_TIMEOUT_MS = 2_000
+const BACKGROUND_LOG_TIMEOUT_MS = 5_000
 /** The pause between a change and the next check. */
-const PAUSE_MS = 1_000
+const MIN_CHECK_PAUSE_MS = 1_000
 /** A check scans all nodes and secrets. In a large cluster the pause is this many times as long as a check takes. */
-const PAUSE_PER_LOOK = 50
+const PAUSE_TO_CHECK_RATIO = 50
 const LONGEST_PAUSE_MS = 15_000
 /** The longest single sleep. A longer wait is split into steps, because timers have a maximum delay. */
 const LONGEST_SLEEP_MS = 86_400_000
 
-const keyOf = (condition: Condition): string => JSON.stringify(subjectOf(condition))
+const conditionKey = (condition: Condition): string => JSON.stringify(conditionSubject(condition))
 
 /**
  * Whether a condition has begun. Only the kinds named here can begin in the future. For any other kind, a future
  * timestamp comes from a manager whose clock is ahead.
  */
-const hasBegun = ({ kind, since }: Condition, now: number): boolean =>
+const hasConditionBegun = ({ kind, since }: Condition, now: number): boolean =>
   since <= now || (kind !== 'zone-not-ready' && kind !== 'secret-expired')
 
-function inOrder(a: readonly [string, Condition], b: readonly [string, Condition]): number {
+function compareConditions(a: readonly [string, Condition], b: readonly [string, Condition]): number {
   return CONDITION_KINDS.indexOf(a[1].kind) - CONDITION_KINDS.indexOf(b[1].kind) || a[1].since - b[1].since
 }
 
-export function createConditionBoard(parts: ConditionParts): ConditionBoard {
+export function createConditionBoard(parts: ConditionBoardOptions): ConditionBoard {
   const { store, engine, presence, outside, now, sleep, announce } = parts
   const startedAt = now()
   let standing: ReadonlyMap<string, Condition> = new Map()
@@ -60,27 +65,28 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
     const state = store.state()
     // While the log is unreachable, this manager cannot see the workers that are connected to other managers.
     const isKnown = (zone: Condition): boolean =>
-      (unreachable === null && presence.isCurrent()) || standing.has(keyOf(zone))
+      (unreachable === null && presence.isCurrent()) || standing.has(conditionKey(zone))
     const found = [
       ...(unreachable === null ? [] : [unreachable]),
-      ...zonesNotReady(parts, startedAt).filter(isKnown),
-      ...staleSecrets(state, outside.stale()),
-      ...expiringSecrets(state),
-      ...heldBackTasks(state),
+      ...findZonesNotReady(parts, startedAt).filter(isKnown),
+      ...staleSecretConditions(state, outside.stale()),
+      ...expiringSecretConditions(state),
+      ...heldBackTaskConditions(state),
     ]
     const [before, at] = [standing, now()]
     const after: [string, Condition][] = []
     nextAt = Number.POSITIVE_INFINITY
     for (const condition of found) {
-      const key = keyOf(condition)
+      const key = conditionKey(condition)
       // A worker that joins a zone ends the zone's condition only when it is ready.
       const since = condition.kind === 'zone-not-ready' ? (before.get(key)?.since ?? condition.since) : condition.since
-      if (hasBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
+      if (hasConditionBegun({ ...condition, since }, at)) after.push([key, { ...condition, since }])
       else nextAt = Math.min(nextAt, since)
     }
-    const current = new Map(after.sort(inOrder))
+    const current = new Map(after.sort(compareConditions))
     standing = current
-    for (const [key, one] of before) if (!current.has(key)) announce({ event: 'condition-ended', ...subjectOf(one) })
+    for (const [key, one] of before)
+      if (!current.has(key)) announce({ event: 'condition-ended', ...conditionSubject(one) })
     for (const [key, { since: _, ...one }] of current)
       if (!before.has(key)) announce({ event: 'condition-began', ...one })
     return [...current.values()]
@@ -89,10 +95,10 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
   const ofSecret = (secret: SecretSummary): readonly Condition[] => {
     const state = store.state()
     return [
-      ...staleSecrets(state, sourcedSecret(secret) === null ? [] : outside.stale()),
-      ...expiringSecrets(state, [secret.id]),
-      ...heldBackTasks(state),
-    ].filter((one) => one.secretId === secret.id && hasBegun(one, now()))
+      ...staleSecretConditions(state, toSourcedSecret(secret) === null ? [] : outside.stale()),
+      ...expiringSecretConditions(state, [secret.id]),
+      ...heldBackTaskConditions(state),
+    ].filter((one) => one.secretId === secret.id && hasConditionBegun(one, now()))
   }
 
   const checkLog = async (patienceMs: number): Promise<boolean> => {
@@ -100,7 +106,7 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
     const since = now()
     const asked = store.upToDate().then(
       () => null,
-      (error: unknown) => ({ code: codeOf(error) ?? 'INTERNAL' }),
+      (error: unknown) => ({ code: errorCodeOf(error) ?? 'INTERNAL' }),
     )
     const silent = sleep(patienceMs, { signal: over.signal }).then(
       () => ({ reason: 'no answer' }),
@@ -113,13 +119,16 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
   }
 
   const run = async (signal: AbortSignal): Promise<void> => {
-    let pauseMs = PAUSE_MS
+    let pauseMs = MIN_CHECK_PAUSE_MS
     let timer = new AbortController()
     const look = (): void => {
       signal.throwIfAborted()
       const began = performance.now()
       list()
-      pauseMs = Math.min(Math.max(PAUSE_MS, (performance.now() - began) * PAUSE_PER_LOOK), LONGEST_PAUSE_MS)
+      pauseMs = Math.min(
+        Math.max(MIN_CHECK_PAUSE_MS, (performance.now() - began) * PAUSE_TO_CHECK_RATIO),
+        LONGEST_PAUSE_MS,
+      )
       timer.abort()
       timer = new AbortController()
       if (nextAt === Number.POSITIVE_INFINITY) return
@@ -138,7 +147,7 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
      * manager's workers, causes no event here.
      */
     async function* checks(): AsyncGenerator<boolean, void, void> {
-      for (;;) yield await checkLog(BACKGROUND_PATIENCE_MS)
+      for (;;) yield await checkLog(BACKGROUND_LOG_TIMEOUT_MS)
     }
     const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal })] : [checks()]
     try {
@@ -149,5 +158,5 @@ export function createConditionBoard(parts: ConditionParts): ConditionBoard {
     }
   }
 
-  return { list, ofSecret, checkLog: async () => await checkLog(OPERATOR_PATIENCE_MS), run }
+  return { list, ofSecret, checkLog: async () => await checkLog(OPERATOR_LOG_TIMEOUT_MS), run }
 }

@@ -1,17 +1,17 @@
 import { listNodes } from '@leastwise/identity'
 import { changedSecrets, grantOf, inspectSecret, secretCatalogue, secretVersions } from '@leastwise/secrets'
 import type { Condition } from '../../../contract/condition.ts'
-import { valuesOf } from '../../../storage/shared-map.ts'
+import { mapValues } from '../../../storage/shared-map.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import { sourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
+import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */
-const CONNECT_MS = 10_000
+const CONNECT_GRACE_MS = 10_000
 
-const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
+const secretIdAndName = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
   secretId,
   secret: inspectSecret(secrets, secretId)?.name ?? '',
 })
@@ -20,7 +20,7 @@ const named = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'se
  * Returns a condition for each zone without a ready worker. Its start time is in the future while a worker still has
  * time to connect.
  */
-export function zonesNotReady(
+export function findZonesNotReady(
   parts: Pick<ManagerParts, 'nodeId' | 'now' | 'presence' | 'store'>,
   startedAt: number,
 ): readonly Condition[] {
@@ -36,7 +36,7 @@ export function zonesNotReady(
     }
     const since =
       state === 'unknown'
-        ? Math.max(startedAt, admittedAt) + CONNECT_MS
+        ? Math.max(startedAt, admittedAt) + CONNECT_GRACE_MS
         : Math.min(now, parts.presence.seen(nodeId).heardAt ?? now)
     others.set(zone, Math.max(others.get(zone) ?? since, since))
   }
@@ -49,13 +49,15 @@ export function zonesNotReady(
 /**
  * Returns conditions for the secrets that could not be updated from their source, and for the expiry of their leases.
  */
-export const staleSecrets = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
+export const staleSecretConditions = (state: ClusterState, stale: readonly StaleSecret[]): readonly Condition[] =>
   stale.flatMap(({ secretId, code, cause, since }): readonly Condition[] => {
     const secret = inspectSecret(state.secrets, secretId)
-    const endsAt = secret === null ? undefined : sourcedSecret(secret)?.lease?.endsAt
+    const endsAt = secret === null ? undefined : toSourcedSecret(secret)?.lease?.endsAt
     return [
-      { kind: 'secret-stale', ...named(state, secretId), code, reason: cause, since },
-      ...(endsAt === undefined ? [] : [{ kind: 'secret-expired', ...named(state, secretId), since: endsAt } as const]),
+      { kind: 'secret-stale', ...secretIdAndName(state, secretId), code, reason: cause, since },
+      ...(endsAt === undefined
+        ? []
+        : [{ kind: 'secret-expired', ...secretIdAndName(state, secretId), since: endsAt } as const]),
     ]
   })
 
@@ -63,7 +65,7 @@ export const staleSecrets = (state: ClusterState, stale: readonly StaleSecret[])
  * Returns conditions for the secrets whose current value has an expiry time, in the past or the future. Only an update
  * sets an expiry time.
  */
-export const expiringSecrets = (
+export const expiringSecretConditions = (
   state: ClusterState,
   ids: readonly string[] = changedSecrets(secretCatalogue.initial, state.secrets),
 ): readonly Condition[] =>
@@ -71,12 +73,12 @@ export const expiringSecrets = (
     const current = secretVersions(state.secrets, secretId).find((one) => one.state === 'current')
     if (current?.expiresAt === undefined) return []
     const { valueVersion: version, expiresAt: since } = current
-    return [{ kind: 'secret-expired', ...named(state, secretId), version, since }]
+    return [{ kind: 'secret-expired', ...secretIdAndName(state, secretId), version, since }]
   })
 
 /** Returns conditions for the active tasks whose node has refused a secret version that the task should have now. */
-export const heldBackTasks = (state: ClusterState): readonly Condition[] =>
-  [...valuesOf(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
+export const heldBackTaskConditions = (state: ClusterState): readonly Condition[] =>
+  [...mapValues(state.receipts.refusing)].flatMap(({ taskId, nodeId, secrets }) => {
     const granted = grantOf(state.secrets, taskId)?.secretIds ?? []
     return granted.flatMap((secretId): readonly Condition[] => {
       const refusals = Object.hasOwn(secrets, secretId) ? secrets[secretId]?.refusals : undefined
@@ -87,6 +89,6 @@ export const heldBackTasks = (state: ClusterState): readonly Condition[] =>
       const refusal = refusals.find(({ version }) => wanted.some(({ valueVersion }) => valueVersion === version))
       if (refusal === undefined) return []
       const { version, reason, at: since } = refusal
-      return [{ kind: 'task-held-back', ...named(state, secretId), version, taskId, nodeId, reason, since }]
+      return [{ kind: 'task-held-back', ...secretIdAndName(state, secretId), version, taskId, nodeId, reason, since }]
     })
   })

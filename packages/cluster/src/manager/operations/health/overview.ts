@@ -1,13 +1,13 @@
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
-import { lookUp, valuesOf } from '../../../storage/shared-map.ts'
+import { lookUpEntry, mapValues } from '../../../storage/shared-map.ts'
 import { VERSION } from '../../../system/version.ts'
-import { hasTwoHolders } from '../../nodes/two-holders.ts'
+import { hasDuplicatedIdentity } from '../../nodes/two-holders.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster, rootOf } from '../../state/founded-cluster.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
-import { nodeAnswer, nodeStateOf } from '../node-answer.ts'
+import { nodeStateOf, toNodeAnswer } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { rootStatus } from '../root-operations.ts'
 
@@ -15,64 +15,68 @@ import { rootStatus } from '../root-operations.ts'
  * The fraction of a certificate's lifetime that is left when its renewal is overdue. Nodes renew before four fifths of
  * the lifetime have passed.
  */
-const RENEWED_BY = 0.2
+const LIFETIME_FRACTION_LEFT_AT_RENEWAL = 0.2
 /**
  * A warning is given when the root expires within this many certificate lifetimes. Such a root soon shortens new
  * certificates.
  */
-const ROOT_LIVES = 2
-const SOME = 3
+const ROOT_EXPIRY_WARNING_LIFETIMES = 2
+const MAX_LISTED_ITEMS = 3
 
 /** Returns one warning about these items, or none if there are no items. */
-function warning(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
+function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
   if (all.length === 0) return []
-  return [{ kind, count: all.length, some: all.slice(0, SOME), ...(at === undefined ? {} : { at }) }]
+  return [{ kind, count: all.length, some: all.slice(0, MAX_LISTED_ITEMS), ...(at === undefined ? {} : { at }) }]
 }
 
 /**
  * Returns the secrets that are not in use. Ended tasks in the history count as users, so the secret of a nightly job is
  * in use.
  */
-function unusedSecrets({ secrets, tasks, grants }: ClusterState): readonly string[] {
+function findUnusedSecrets({ secrets, tasks, grants }: ClusterState): readonly string[] {
   const used = new Set<string>()
-  for (const task of valuesOf(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
+  for (const task of mapValues(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
   return listSecrets(secrets).flatMap(({ id, name }) =>
-    used.has(id) || lookUp(grants.grants, id) !== null ? [] : [name],
+    used.has(id) || lookUpEntry(grants.grants, id) !== null ? [] : [name],
   )
 }
 
 const isRotating = (secrets: ClusterState['secrets'], id: string): boolean =>
   secretVersions(secrets, id).some(({ state }) => state === 'next' || state === 'previous')
 
-function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: number): readonly Warning[] {
-  const { lifetimeMs } = foundedCluster(state)
-  const root = rootOf(state)
+function collectWarnings(state: ClusterState, nodes: readonly NodeRecord[], now: number): readonly Warning[] {
+  const { lifetimeMs } = requireFoundedAuthority(state)
+  const root = currentRootCertificate(state)
   const ending = nodes
     .flatMap(({ nodeId, notAfter, removeAfterMs }) =>
       // The certificate of a temporary node always has a short lifetime, and the node is expected to disappear.
-      removeAfterMs === undefined && notAfter !== null && notAfter < now + lifetimeMs * RENEWED_BY
+      removeAfterMs === undefined &&
+      notAfter !== null &&
+      notAfter < now + lifetimeMs * LIFETIME_FRACTION_LEFT_AT_RENEWAL
         ? [{ nodeId, notAfter }]
         : [],
     )
     .sort((a, b) => a.notAfter - b.notAfter)
   const undecided = listRecoveryClaims(state.recoveries).filter(({ approvedUntil }) => approvedUntil === null)
   const [duplicated, late] = [true, false].map((wanted) =>
-    undecided.flatMap(({ nodeId }) => (hasTwoHolders(state, nodeId) === wanted ? [nodeId] : [])),
+    undecided.flatMap(({ nodeId }) => (hasDuplicatedIdentity(state, nodeId) === wanted ? [nodeId] : [])),
   )
   return [
-    ...warning('nodes-duplicated', duplicated ?? []),
-    ...(root.notAfter < now + lifetimeMs * ROOT_LIVES ? warning('root-ending', [''], root.notAfter) : []),
-    ...warning(
+    ...createWarningIfAny('nodes-duplicated', duplicated ?? []),
+    ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_LIFETIMES
+      ? createWarningIfAny('root-ending', [''], root.notAfter)
+      : []),
+    ...createWarningIfAny(
       'certificates-ending',
       ending.map(({ nodeId }) => nodeId),
       ending[0]?.notAfter,
     ),
-    ...warning('nodes-waiting', late ?? []),
-    ...warning(
+    ...createWarningIfAny('nodes-waiting', late ?? []),
+    ...createWarningIfAny(
       'secrets-rotating',
       listSecrets(state.secrets).flatMap(({ id, name }) => (isRotating(state.secrets, id) ? [name] : [])),
     ),
-    ...warning('secrets-unused', unusedSecrets(state)),
+    ...createWarningIfAny('secrets-unused', findUnusedSecrets(state)),
   ]
 }
 
@@ -80,10 +84,12 @@ function warningsOf(state: ClusterState, nodes: readonly NodeRecord[], now: numb
  * Returns a warning if the log is unreachable. Commands of release 0.2 can show this problem only as a warning, and
  * cannot show other conditions.
  */
-async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
+async function unreachableLogWarning({
+  conditions,
+}: Pick<OperationContext, 'conditions'>): Promise<readonly Warning[]> {
   if (await conditions.checkLog()) return []
   const log = conditions.list().filter(({ kind }) => kind === 'log-unreachable')
-  return warning(
+  return createWarningIfAny(
     'log-unreachable',
     log.map(({ code, reason }) => code ?? reason ?? ''),
   )
@@ -91,31 +97,31 @@ async function logWarning({ conditions }: Pick<OperationContext, 'conditions'>):
 
 /** The current overview, with warnings if the log is unreachable or certificates cannot be signed. */
 export async function currentOverview(context: OperationContext): Promise<OverviewAnswer> {
-  const log = await logWarning(context)
+  const log = await unreachableLogWarning(context)
   const { requests: count, code } = context.issuing.putOff()
   const signing: readonly Warning[] =
     count === 0 ? [] : [{ kind: 'signing-delayed', count, some: code === null ? [] : [code] }]
-  const overview = overviewOf(context)
+  const overview = buildOverview(context)
   return { ...overview, warnings: [...log, ...signing, ...overview.warnings] }
 }
 
 function countTasks({ tasks }: ClusterState): NonNullable<OverviewAnswer['tasks']> {
   const counts = new Map(TASK_STATES.map((state) => [state, 0]))
-  for (const { state } of valuesOf(tasks.byId)) counts.set(state, (counts.get(state) ?? 0) + 1)
+  for (const { state } of mapValues(tasks.byId)) counts.set(state, (counts.get(state) ?? 0) + 1)
   return [...counts].flatMap(([state, count]) => (count === 0 ? [] : [{ state, count }]))
 }
 
 function describeManager(context: OperationContext, node: NodeRecord): OverviewAnswer['managers'][number] {
   const version = node.nodeId === context.nodeId ? VERSION : context.presence.versionOf(node.nodeId)
   return {
-    ...nodeAnswer(context, node),
+    ...toNodeAnswer(context, node),
     address: context.store.state().managers.get(node.nodeId)?.address ?? null,
     ...(version === null ? {} : { version }),
   }
 }
 
 /** An overview of the whole cluster, as this manager knows it. */
-export function overviewOf(context: OperationContext): OverviewAnswer {
+export function buildOverview(context: OperationContext): OverviewAnswer {
   const state = context.store.state()
   const now = context.now()
   const nodes = listNodes(state.membership)
@@ -130,7 +136,7 @@ export function overviewOf(context: OperationContext): OverviewAnswer {
   const rotation = rootStatus(context)
   return {
     at: now,
-    warnings: warningsOf(state, nodes, now),
+    warnings: collectWarnings(state, nodes, now),
     rotation: rotation.phase === 'idle' ? null : rotation,
     managers: nodes.filter(({ role }) => role === 'manager').map((node) => describeManager(context, node)),
     tasks: countTasks(state),

@@ -2,14 +2,14 @@ import type { NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
 import type { RadiusStep } from '../../../contract/answers.ts'
-import { originOf } from '../../../contract/rotation-stage.ts'
-import { valuesOf } from '../../../storage/shared-map.ts'
+import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
+import { mapValues } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { grantFor } from '../../state/parts/grant-book.ts'
-import { receiptsIn } from '../../state/parts/receipt-book.ts'
-import { hasEnded, tasksOn } from '../../state/parts/task-list.ts'
-import { readersOn, validVersionsSent } from '../../state/reader-commands.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { findGrantForNode } from '../../state/parts/grant-book.ts'
+import { listStoredReceipts } from '../../state/parts/receipt-book.ts'
+import { hasTaskEnded, tasksOnNode } from '../../state/parts/task-list.ts'
+import { readersOnNode, validVersionsSent } from '../../state/reader-commands.ts'
 
 // Table (theft of a worker):
 // - the running machine | the secrets of its tasks, in memory; new ones until you remove the node
@@ -20,7 +20,7 @@ import { readersOn, validVersionsSent } from '../../state/reader-commands.ts'
 // - a join token that was left in a file | as many nodes as the token still allows. `leastwise token ls` and `token
 //   revoke ID` end it
 
-interface ValidValues {
+interface ValidSecretVersions {
   readonly has: (version: number) => boolean
   /** When the oldest of the valid values was created. */
   readonly since: number
@@ -30,28 +30,31 @@ interface ValidValues {
  * Returns the versions whose values are valid now. During a rotation two values are valid, and a rollback makes an
  * earlier value valid again.
  */
-function validValues({ secrets }: ClusterState, id: string): ValidValues {
+function findValidVersions({ secrets }: ClusterState, id: string): ValidSecretVersions {
   const versions = secretVersions(secrets, id)
   const valid = new Set(
     versions.flatMap(({ state, valueVersion }) =>
-      state === 'retired' || state === 'former' ? [] : originOf(versions, valueVersion),
+      state === 'retired' || state === 'former' ? [] : findOriginalVersion(versions, valueVersion),
     ),
   )
   const createdAt = (version: number): number => versions.find((one) => one.valueVersion === version)?.createdAt ?? 0
-  return { has: (version) => valid.has(originOf(versions, version)), since: Math.min(...[...valid].map(createdAt)) }
+  return {
+    has: (version) => valid.has(findOriginalVersion(versions, version)),
+    since: Math.min(...[...valid].map(createdAt)),
+  }
 }
 
 /** Returns the ids of the secrets whose current value reached a node, each with the reason. */
-function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
+function secretsExposedToNode(state: ClusterState, nodeId: string): ReadonlyMap<string, string> {
   const reached = new Map<string, string>()
   const noted = new Set<string>()
-  const known = new Map<string, ValidValues>()
-  const validOf = (secretId: string): ValidValues => {
-    const valid = known.get(secretId) ?? validValues(state, secretId)
+  const known = new Map<string, ValidSecretVersions>()
+  const validOf = (secretId: string): ValidSecretVersions => {
+    const valid = known.get(secretId) ?? findValidVersions(state, secretId)
     known.set(secretId, valid)
     return valid
   }
-  for (const { taskId, secretId, version, ...receipt } of receiptsIn(state.receipts)) {
+  for (const { taskId, secretId, version, ...receipt } of listStoredReceipts(state.receipts)) {
     if (receipt.nodeId !== nodeId) continue
     // A node that refuses a value has received it. But the refusal does not show which value the task has.
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
@@ -59,13 +62,13 @@ function reachedBy(state: ClusterState, nodeId: string): ReadonlyMap<string, str
     if (validOf(secretId).has(version))
       reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
   }
-  for (const reader of readersOn(state, nodeId))
+  for (const reader of readersOnNode(state, nodeId))
     if (validVersionsSent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
-  for (const task of valuesOf(tasksOn(state.tasks, nodeId)))
+  for (const task of mapValues(tasksOnNode(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
-      if (!hasEnded(task)) reached.set(secretId, `task ${task.id} has it`)
+      if (!hasTaskEnded(task)) reached.set(secretId, `task ${task.id} has it`)
       // If a task is older than the stored receipts, the manager does not know which value it had.
       else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
     }
@@ -83,7 +86,7 @@ export function stepsAfterTheft(
   { node, locked, now }: { readonly node: NodeRecord | null; readonly locked: boolean; readonly now: number },
 ): readonly RadiusStep[] {
   const isManager = node?.role === 'manager'
-  const reached = reachedBy(state, nodeId)
+  const reached = secretsExposedToNode(state, nodeId)
   const steps: RadiusStep[] = []
   if (node !== null)
     steps.push({
@@ -93,7 +96,7 @@ export function stepsAfterTheft(
       command: ['node', 'rm', nodeId],
     })
   if (isManager) {
-    const [{ privateKey }] = foundedCluster(state).roots
+    const [{ privateKey }] = requireFoundedAuthority(state).roots
     if (privateKey !== null)
       steps.push({
         kind: 'root',
@@ -118,7 +121,7 @@ export function stepsAfterTheft(
         })
   }
   for (const { id, name } of listSecrets(state.secrets)) {
-    const isGranted = node !== null && grantFor(state.grants, id, node) !== null
+    const isGranted = node !== null && findGrantForNode(state.grants, id, node) !== null
     const why =
       reached.get(id) ??
       (isGranted ? 'a thief of its key can ask for it' : undefined) ??

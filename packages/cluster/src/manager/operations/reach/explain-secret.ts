@@ -1,10 +1,10 @@
 import { listNodes, listOperators } from '@leastwise/identity'
 import { inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
 import type { SecretReader } from '../../../contract/answers.ts'
-import { usesOf } from '../../secrets/secret-uses.ts'
+import { findSecretUses } from '../../secrets/secret-uses.ts'
 import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { granteesOf, readersOf as nodesReading } from '../../state/parts/grant-book.ts'
+import { granteesOf, activeReadersOf as nodesReading } from '../../state/parts/grant-book.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 
 /**
@@ -12,9 +12,9 @@ import { findTask } from '../../state/parts/task-list.ts'
  *
  * @param what - The secret's description, for messages.
  */
-function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): readonly SecretReader[] {
+function listTaskReaders({ secrets, tasks }: ClusterState, id: string, what: string): readonly SecretReader[] {
   return (inspectSecret(secrets, id)?.users ?? []).map(({ taskId, nodeId }) => {
-    const { files, templates, variables } = usesOf(findTask(tasks, taskId), id)
+    const { files, templates, variables } = findSecretUses(findTask(tasks, taskId), id)
     const uses = [
       `as file ${files.join(', ') || '-'}`,
       ...templates.map((name) => `in the template ${name}`),
@@ -25,7 +25,7 @@ function tasksWith({ secrets, tasks }: ClusterState, id: string, what: string): 
 }
 
 /** Lists the zones and nodes to which a secret is granted, and the nodes that read it. */
-function nodesWith({ grants, membership }: ClusterState, id: string, what: string): readonly SecretReader[] {
+function listNodeReaders({ grants, membership }: ClusterState, id: string, what: string): readonly SecretReader[] {
   const grantees = granteesOf(grants, id)
   if (grantees.length === 0) return []
   const counts = new Map<string | undefined, number>()
@@ -42,7 +42,11 @@ function nodesWith({ grants, membership }: ClusterState, id: string, what: strin
 }
 
 /** Lists, by zone, the workers on which a task could get a secret. */
-function workersFor(state: ClusterState, { zones, services }: SecretSummary, what: string): readonly SecretReader[] {
+function listWorkerReaders(
+  state: ClusterState,
+  { zones, services }: SecretSummary,
+  what: string,
+): readonly SecretReader[] {
   const task = services === undefined ? 'a task' : `a task of service ${services.join(' or ')}`
   const workers = new Map<string | null, number>()
   for (const { role, zone = null } of listNodes(state.membership))
@@ -61,7 +65,7 @@ function workersFor(state: ClusterState, { zones, services }: SecretSummary, wha
  *
  * @param copies - The other secrets that get their value from the same source path.
  */
-export function readersOf(
+export function listSecretReaders(
   state: ClusterState,
   secret: SecretDetails,
   copies: readonly SourcedSecret[],
@@ -74,12 +78,12 @@ export function readersOf(
         ? [{ kind: 'manager', id: nodeId, why: 'a manager reads every secret while it is unlocked' } as const]
         : [],
     ),
-    ...tasksWith(state, secret.id, 'the secret'),
-    ...copies.flatMap((copy) => tasksWith(state, copy.id, inWords(copy))),
-    ...nodesWith(state, secret.id, 'the secret'),
-    ...copies.flatMap((copy) => nodesWith(state, copy.id, inWords(copy))),
-    ...workersFor(state, secret, 'it'),
-    ...copies.flatMap((copy) => (copy.taskId === null ? workersFor(state, copy, inWords(copy)) : [])),
+    ...listTaskReaders(state, secret.id, 'the secret'),
+    ...copies.flatMap((copy) => listTaskReaders(state, copy.id, inWords(copy))),
+    ...listNodeReaders(state, secret.id, 'the secret'),
+    ...copies.flatMap((copy) => listNodeReaders(state, copy.id, inWords(copy))),
+    ...listWorkerReaders(state, secret, 'it'),
+    ...copies.flatMap((copy) => (copy.taskId === null ? listWorkerReaders(state, copy, inWords(copy)) : [])),
     ...listOperators(state.operators).map(({ name }) => ({
       ...({ kind: 'operator', id: name } as const),
       why: 'an operator may start a task that prints it',

@@ -1,41 +1,41 @@
-import { sourceFailed } from '../../../sources/source-failed.ts'
+import { sourceFailedError } from '../../../sources/source-failed.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
-import { keepLeases, type LeaseOptions } from './keep-leases.ts'
+import { keepLeasesAlive, type LeaseOptions } from './keep-leases.ts'
 import type { SourceClient } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { isOfEndedTask } from './sourced-secrets.ts'
-import type { StoredValues } from './stored-values.ts'
+import { belongsToEndedTask } from './sourced-secrets.ts'
+import type { StoredValueReader } from './stored-values.ts'
 
 // Limit (Secrets and tasks): time between two reads of a source of secrets | $ | a change waits for the next read
-const ROUND_MS = 30_000
+const SOURCE_POLL_INTERVAL_MS = 30_000
 /** At most this many secrets of ended tasks are removed in one log entry. */
 const REMOVALS_PER_COMMIT = 1_000
 
-export interface FollowingOptions extends LeaseOptions {
+export interface FollowSourcesOptions extends LeaseOptions {
   readonly clients: readonly SourceClient[]
   readonly index: SourcedIndex
-  readonly stored: StoredValues
+  readonly stored: StoredValueReader
 }
 
 /** Removes the secrets that were created for tasks which have ended. */
-async function removeEnded({ store, index, clientOf }: FollowingOptions): Promise<void> {
+async function removeSecretsOfEndedTasks({ store, index, clientOf }: FollowSourcesOptions): Promise<void> {
   const ended = [...index(store.state()).all.values()].filter(
-    (secret) => clientOf(secret.from) !== null && isOfEndedTask(store.state(), secret),
+    (secret) => clientOf(secret.from) !== null && belongsToEndedTask(store.state(), secret),
   )
   for (let at = 0; at < ended.length; at += REMOVALS_PER_COMMIT)
     await store.commit((state) =>
       ended
         .slice(at, at + REMOVALS_PER_COMMIT)
-        .filter((secret) => isOfEndedTask(state, secret))
+        .filter((secret) => belongsToEndedTask(state, secret))
         .map(({ id }): ClusterCommand => ({ part: 'secrets', command: { type: 'remove', id } })),
     )
 }
 
-async function reportMissingSources({ store, index, clientOf, staleness }: FollowingOptions): Promise<void> {
-  const error = sourceFailed('a manager was started without this source; start each manager with it')
+async function reportMissingSources({ store, index, clientOf, staleness }: FollowSourcesOptions): Promise<void> {
+  const error = sourceFailedError('a manager was started without this source; start each manager with it')
   await staleness.record(
     [...index(store.state()).all.values()]
-      .filter((secret) => clientOf(secret.from) === null && !isOfEndedTask(store.state(), secret))
+      .filter((secret) => clientOf(secret.from) === null && !belongsToEndedTask(store.state(), secret))
       .map(({ id }) => ({ id, error })),
   )
 }
@@ -47,13 +47,13 @@ async function reportMissingSources({ store, index, clientOf, staleness }: Follo
  *
  * @throws the reason of `signal`.
  */
-export async function followSources(options: FollowingOptions, signal: AbortSignal): Promise<void> {
+export async function followSources(options: FollowSourcesOptions, signal: AbortSignal): Promise<void> {
   const { clients, stored, limits, staleness, sleep } = options
   const eachRound = async (job: () => Promise<void>): Promise<void> => {
     for (;;) {
       // The next round tries again.
       const done = job().catch(() => undefined)
-      await Promise.all([sleep(ROUND_MS, { signal }), done])
+      await Promise.all([sleep(SOURCE_POLL_INTERVAL_MS, { signal }), done])
     }
   }
   const startReads = async (): Promise<void> => {
@@ -65,11 +65,11 @@ export async function followSources(options: FollowingOptions, signal: AbortSign
   await Promise.all([
     eachRound(startReads),
     eachRound(async () => {
-      await Promise.all([reportMissingSources(options), removeEnded(options)])
+      await Promise.all([reportMissingSources(options), removeSecretsOfEndedTasks(options)])
     }),
     ...clients.map(async (client) => {
       await client.keepAccess()
     }),
-    ...(clients.some(({ kind }) => kind === 'leasing') ? [keepLeases(options, signal)] : []),
+    ...(clients.some(({ kind }) => kind === 'leasing') ? [keepLeasesAlive(options, signal)] : []),
   ])
 }

@@ -1,24 +1,30 @@
 import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
-import { asError, codeOf } from '../../../errors.ts'
+import { asError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
-import { hasValue } from './commit-readings.ts'
+import { hasCurrentValue } from './commit-readings.ts'
 import type { LeasingClient, SourceClient } from './source-client.ts'
-import type { SourceLimits } from './source-limits.ts'
-import { type HeldLease, isOfEndedTask, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
-import type { Staleness } from './staleness.ts'
+import type { SourceRestrictions } from './source-limits.ts'
+import {
+  belongsToEndedTask,
+  findSourcedSecret,
+  type HeldLease,
+  relabelCommands,
+  type SourcedSecret,
+} from './sourced-secrets.ts'
+import type { StaleSecretTracker } from './staleness.ts'
 
 export interface LeaseOptions extends Pick<ManagerParts, 'now' | 'sleep' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
-  readonly limits: SourceLimits
-  readonly staleness: Staleness
+  readonly limits: SourceRestrictions
+  readonly staleness: StaleSecretTracker
 }
 
 const SHORTEST_PAUSE_MS = 100
 /** The longest sleep. The clock is read again after it, since the clock may have been adjusted. */
 const LONGEST_PAUSE_MS = 30_000
 /** The tolerance for comparing lifetimes. Sources round lifetimes to seconds. */
-const ROUNDING_MS = 1_000
+const LIFETIME_ROUNDING_MS = 1_000
 
 /**
  * Returns the pause before the next attempt. The pause gets shorter as the lease nears its expiry, and longer again
@@ -26,13 +32,13 @@ const ROUNDING_MS = 1_000
  */
 function pauseAfterFailure(lease: HeldLease | null, now: number): number {
   const leftMs = lease === null ? -Infinity : lease.endsAt - now
-  const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, ROUNDING_MS)
+  const ms = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_PAUSE_MS) : Math.max(-leftMs / 2, LIFETIME_ROUNDING_MS)
   return Math.min(ms, LONGEST_PAUSE_MS)
 }
 
 /** Whether a renewal has extended the lease. A lease at its maximum lifetime is not extended. */
-const isExtended = (before: HeldLease, after: HeldLease): boolean =>
-  after.endsAt - before.endsAt > Math.min(ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
+const wasLeaseExtended = (before: HeldLease, after: HeldLease): boolean =>
+  after.endsAt - before.endsAt > Math.min(LIFETIME_ROUNDING_MS, (before.endsAt - before.renewAt) / 2)
 
 /**
  * Gives a secret a new value with a new lease. The former lease is left to expire, since tasks may still use its value.
@@ -44,11 +50,11 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
   const { value, lease } = await client.lease(from)
   try {
     await store.commit((state): readonly ClusterCommand[] => {
-      const present = sourcedById(state, id)
+      const present = findSourcedSecret(state, id)
       // Another manager may have replaced the lease already.
       if (present === null || present.lease?.id !== secret.lease?.id) return []
-      const labels = relabel(present, { lease }, now())
-      if (hasValue(state, id, value)) return labels
+      const labels = relabelCommands(present, { lease }, now())
+      if (hasCurrentValue(state, id, value)) return labels
       return [
         ...labels,
         value.expose((bytes) => ({ part: 'secrets', command: { type: 'update', id, value: bytes, now: now() } })),
@@ -60,7 +66,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
     void store
       .upToDate()
       .then(async () => {
-        if (sourcedById(store.state(), id)?.lease?.id !== lease.id) await client.revoke(lease.id)
+        if (findSourcedSecret(store.state(), id)?.lease?.id !== lease.id) await client.revoke(lease.id)
       })
       .catch(() => undefined)
   }
@@ -71,7 +77,7 @@ async function replaceLease({ store, now, limits }: LeaseOptions, client: Leasin
  *
  * @param rest - Waits, at most until the secret changes.
  */
-async function keepLease(
+async function keepLeaseAlive(
   options: LeaseOptions,
   client: LeasingClient,
   { id, lease: first }: SourcedSecret,
@@ -92,9 +98,9 @@ async function keepLease(
     isWriting = true
     await store
       .commit((state) => {
-        const [secret, lease] = [sourcedById(state, id), held]
+        const [secret, lease] = [findSourcedSecret(state, id), held]
         if (secret === null || lease === null || secret.lease?.id !== lease.id) return []
-        return secret.lease.endsAt < lease.endsAt ? relabel(secret, { lease }, now()) : []
+        return secret.lease.endsAt < lease.endsAt ? relabelCommands(secret, { lease }, now()) : []
       })
       .catch(() => undefined)
     isWriting = false
@@ -104,16 +110,20 @@ async function keepLease(
     if (lease === null || lease.endsAt <= now()) return false
     const longer = await client.renew(lease.id).catch((error: unknown) => {
       // A source that refuses the renewal may still create a new lease.
-      if (codeOf(error) === 'SOURCE_FAILED') throw error
+      if (errorCodeOf(error) === 'SOURCE_FAILED') throw error
       return null
     })
-    if (longer === null || !isExtended(lease, longer)) return false
+    if (longer === null || !wasLeaseExtended(lease, longer)) return false
     held = longer
     void writeLease()
     return true
   }
 
-  for (let secret = sourcedById(store.state(), id); secret !== null; secret = sourcedById(store.state(), id)) {
+  for (
+    let secret = findSourcedSecret(store.state(), id);
+    secret !== null;
+    secret = findSourcedSecret(store.state(), id)
+  ) {
     const { lease } = secret
     if (held === null || lease?.id !== held.id || lease.endsAt > held.endsAt) held = lease
     const dueInMs = (held?.renewAt ?? -Infinity) - now()
@@ -122,7 +132,7 @@ async function keepLease(
     if (dueInMs > 0) hasFailed = false
     // A clock that was set back must not make the pause longer.
     if (notBefore - now() > LONGEST_PAUSE_MS) notBefore = now()
-    const waitMs = isOfEndedTask(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
+    const waitMs = belongsToEndedTask(store.state(), secret) ? Infinity : Math.max(dueInMs, notBefore - now())
     if (waitMs > 0) {
       await rest(Math.min(waitMs, LONGEST_PAUSE_MS))
       continue
@@ -152,7 +162,7 @@ async function keepLease(
  *
  * @throws the reason of `signal`.
  */
-export async function keepLeases(options: LeaseOptions, signal: AbortSignal): Promise<void> {
+export async function keepLeasesAlive(options: LeaseOptions, signal: AbortSignal): Promise<void> {
   const { store, sleep, clientOf } = options
   /** For each secret id, the controller that wakes its `keepLease` loop. */
   const alarms = new Map<string, AbortController>()
@@ -165,7 +175,7 @@ export async function keepLeases(options: LeaseOptions, signal: AbortSignal): Pr
       signal.throwIfAborted()
     }
     alarms.set(secret.id, new AbortController())
-    await keepLease(options, client, secret, rest).catch(() => undefined)
+    await keepLeaseAlive(options, client, secret, rest).catch(() => undefined)
     alarms.delete(secret.id)
   }
   let before = secretCatalogue.initial
@@ -173,7 +183,7 @@ export async function keepLeases(options: LeaseOptions, signal: AbortSignal): Pr
     for await (const state of store.watch({ signal })) {
       for (const id of touchedSecrets(before, state.secrets)) {
         alarms.get(id)?.abort()
-        const secret = alarms.has(id) ? null : sourcedById(state, id)
+        const secret = alarms.has(id) ? null : findSourcedSecret(state, id)
         const client = secret === null ? null : clientOf(secret.from)
         if (secret !== null && client?.kind === 'leasing') void start(client, secret)
       }

@@ -1,20 +1,20 @@
 import { setMaxListeners } from 'node:events'
 import type { SecretSource } from '../../../sources/secret-source.ts'
-import { checkMember } from '../../../system/options.ts'
+import { checkHasMember } from '../../../system/options.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import { followSources } from './follow-sources.ts'
 import { createSourceClient, type SourceClient } from './source-client.ts'
-import { createSourceLimits, type SourceLimits } from './source-limits.ts'
+import { createSourceRestrictions, type SourceRestrictions } from './source-limits.ts'
 import { createSourcedIndex } from './sourced-index.ts'
-import { createStaleness, type StaleSecret } from './staleness.ts'
-import { createStoredValues } from './stored-values.ts'
-import { createTaking, type Taking } from './take-values.ts'
+import { createStaleSecretTracker, type StaleSecret } from './staleness.ts'
+import { createStoredValueReader } from './stored-values.ts'
+import { createValueFetcher, type ValueFetcher } from './take-values.ts'
 
 /** The secret sources of a manager, by the names that the application gave them. */
-export type Sources = Readonly<Record<string, SecretSource>>
+export type SourcesByName = Readonly<Record<string, SecretSource>>
 
 /** The sources of secret values that are stored outside the cluster. A location is named `SOURCE:PATH`. */
-export interface Outside extends Taking, Pick<SourceLimits, 'copiesOf'> {
+export interface ExternalSources extends ValueFetcher, Pick<SourceRestrictions, 'copiesOf'> {
   /** Returns the secrets that currently cannot be updated from their source, sorted by name. */
   readonly stale: () => readonly StaleSecret[]
   /** Keeps secrets in sync with their sources until the manager stops. */
@@ -22,22 +22,22 @@ export interface Outside extends Taking, Pick<SourceLimits, 'copiesOf'> {
 }
 
 /** @throws TypeError for an invalid source or source name. */
-export function checkSources(sources: Sources): void {
+export function checkSources(sources: SourcesByName): void {
   for (const [name, source] of Object.entries(sources)) {
     if (!/^[a-z][a-z0-9-]{0,31}$/i.test(name))
       throw new TypeError('openManager: the name of a source is a letter, and then up to 31 letters, digits and dashes')
     const isLeasing = 'lease' in Object(source)
     for (const member of isLeasing ? ['renew', 'revoke'] : ['read'])
-      checkMember('openManager', 'as sources what vaultSource and the like return', source, member)
+      checkHasMember('openManager', 'as sources what vaultSource and the like return', source, member)
   }
 }
 
 /** @param stopped - Aborts every request. */
-export function createOutside(
-  sources: Sources,
+export function createExternalSources(
+  sources: SourcesByName,
   parts: Pick<ManagerParts, 'announce' | 'now' | 'sleep' | 'store'>,
   stopped: AbortSignal,
-): Outside {
+): ExternalSources {
   // Each running request listens to this signal.
   const stop = new AbortController()
   const { signal } = stop
@@ -60,10 +60,10 @@ export function createOutside(
     byName.get(from.slice(0, Math.max(from.indexOf(':'), 0))) ?? null
 
   const base = { ...parts, clientOf, index: createSourcedIndex() }
-  const shared = { ...base, limits: createSourceLimits(base), staleness: createStaleness(base) }
-  const options = { ...shared, stored: createStoredValues(shared, signal), clients: [...clients.values()] }
+  const shared = { ...base, limits: createSourceRestrictions(base), staleness: createStaleSecretTracker(base) }
+  const options = { ...shared, stored: createStoredValueReader(shared, signal), clients: [...clients.values()] }
   return {
-    ...createTaking(options),
+    ...createValueFetcher(options),
     copiesOf: shared.limits.copiesOf,
     stale: shared.staleness.list,
     follow: async () => {

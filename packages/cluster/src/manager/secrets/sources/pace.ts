@@ -1,49 +1,51 @@
 import type { Clock } from '@leastwise/secrets'
 import { asError } from '../../../errors.ts'
-import { retryAfterOf, sourceFailed } from '../../../sources/source-failed.ts'
-import { deadlineOf } from '../../../system/deadline.ts'
+import { readRetryAfterMs, sourceFailedError } from '../../../sources/source-failed.ts'
+import { createDeadline } from '../../../system/deadline.ts'
 import { sleepUntilWoken } from '../../../system/sleepers.ts'
 
 /** One request to a source. */
-export interface Request<Answer> {
+export interface SourceRequest<Answer> {
   readonly send: (signal: AbortSignal) => Promise<Answer>
   /** Receives an answer that arrives after the timeout. */
   readonly discard?: (answer: Answer) => void
 }
 
 /** Decides when the requests to one source are sent. */
-export interface Pace {
+export interface RequestScheduler {
   /**
    * Queues a request, and retries it if the source is busy for a short time.
    *
    * @param key - Identifies the requested item. The key with the oldest answer goes first, so a failing key goes last.
    * Null marks a request that a caller waits for, which goes before all others.
    */
-  readonly inTurn: <Answer>(key: string | null, request: Request<Answer>) => Promise<Answer>
+  readonly inTurn: <Answer>(key: string | null, request: SourceRequest<Answer>) => Promise<Answer>
   /** Sends a request once, bypassing the queue. */
-  readonly atOnce: <Answer>(request: Request<Answer>) => Promise<Answer>
+  readonly atOnce: <Answer>(request: SourceRequest<Answer>) => Promise<Answer>
   /** The remaining pause that the source has asked for; 0 or less if there is none. */
   readonly pauseMs: () => number
 }
 
 // Limit (Secrets and tasks): answer of a source of secrets | $ | `SOURCE_FAILED`
-const ANSWER_MS = 10_000
+const ANSWER_TIMEOUT_MS = 10_000
 /** How long a request waits for a busy source before it fails. */
-const PATIENCE_MS = 10_000
+const BUSY_SOURCE_TIMEOUT_MS = 10_000
 // Limit (Secrets and tasks): pause that a source asks for by `Retry-After` | $ | the source is asked again
 const LONGEST_PAUSE_MS = 3_600_000
-/** The pauses for a busy source that does not say how long to wait. The last is shorter than `PATIENCE_MS`. */
-const OWN_PAUSES_MS = [1_000, 2_000, 4_000] as const
+/**
+ * The pauses for a busy source that does not say how long to wait. The last is shorter than `BUSY_SOURCE_TIMEOUT_MS`.
+ */
+const DEFAULT_BUSY_PAUSES_MS = [1_000, 2_000, 4_000] as const
 /**
  * A request that takes longer than this no longer counts against the concurrency limit. So hanging requests do not
  * block the others.
  */
-const PLACE_MS = 1_000
+const SLOT_RELEASE_MS = 1_000
 /** The first request runs alone for this time, so that a busy source gets one request and not a burst. */
-const FIRST_MS = 200
-const MAX_KEYS = 100_000
+const FIRST_REQUEST_ALONE_MS = 200
+const MAX_TRACKED_KEYS = 100_000
 
-interface Turn {
+interface QueuedRequest {
   readonly key: string | null
   /** Sends the request, and then resolves it, rejects it, or puts it back into the queue. */
   readonly attempt: () => Promise<void>
@@ -52,13 +54,13 @@ interface Turn {
 }
 
 /** @param width - How many requests run at a time. */
-export function createPace(width: number, clock: Clock, signal: AbortSignal): Pace {
+export function createRequestScheduler(width: number, clock: Clock, signal: AbortSignal): RequestScheduler {
   /** Requests without a key, in the order of their arrival. */
-  let urgent: Turn[] = []
+  let urgent: QueuedRequest[] = []
   /** The queued requests, sorted so that the next one is at the end. */
-  let queue: Turn[] = []
+  let queue: QueuedRequest[] = []
   /** New requests that are not sorted into the queue yet. */
-  let arrived: Turn[] = []
+  let arrived: QueuedRequest[] = []
   let pause: { readonly from: number; readonly until: number; readonly error: Error } | null = null
   let busyCount = 0
   let running = 0
@@ -71,17 +73,20 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
   const pauseMs = (): number => (pause === null || clock.now() < pause.from ? 0 : pause.until - clock.now())
 
   const heed = (error: Error): void => {
-    const askedMs = retryAfterOf(error)
+    const askedMs = readRetryAfterMs(error)
     if (askedMs === null) return
     // Several "busy" answers to one burst of requests count as one.
     if (pauseMs() <= 0) busyCount += 1
-    const ms = askedMs > 0 ? Math.min(askedMs, LONGEST_PAUSE_MS) : (OWN_PAUSES_MS[busyCount - 1] ?? OWN_PAUSES_MS[2])
+    const ms =
+      askedMs > 0
+        ? Math.min(askedMs, LONGEST_PAUSE_MS)
+        : (DEFAULT_BUSY_PAUSES_MS[busyCount - 1] ?? DEFAULT_BUSY_PAUSES_MS[2])
     if (ms > pauseMs()) pause = { from: clock.now(), until: clock.now() + ms, error }
   }
 
-  const atOnce = async <Answer>({ send, discard }: Request<Answer>): Promise<Answer> => {
+  const atOnce = async <Answer>({ send, discard }: SourceRequest<Answer>): Promise<Answer> => {
     signal.throwIfAborted()
-    using deadline = deadlineOf(signal, ANSWER_MS, clock)
+    using deadline = createDeadline(signal, ANSWER_TIMEOUT_MS, clock)
     const over = new Promise<null>((resolve) => {
       deadline.signal.addEventListener('abort', () => {
         resolve(null)
@@ -96,25 +101,25 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
     if (first !== null) return first.answer
     sent.then(({ answer }) => discard?.(answer)).catch(() => undefined)
     signal.throwIfAborted()
-    throw sourceFailed(
-      `the source gave no answer within ${ANSWER_MS / 1000} seconds; check that it runs and can be reached`,
+    throw sourceFailedError(
+      `the source gave no answer within ${ANSWER_TIMEOUT_MS / 1000} seconds; check that it runs and can be reached`,
     )
   }
 
   /** Fails the request if the pause lasts longer than the request may wait. */
-  const canWait = (turn: Turn): boolean => {
+  const canWait = (turn: QueuedRequest): boolean => {
     if (pause === null || pauseMs() <= 0) return true
-    turn.giveUpAt ??= clock.now() + PATIENCE_MS
+    turn.giveUpAt ??= clock.now() + BUSY_SOURCE_TIMEOUT_MS
     if (pause.until <= turn.giveUpAt) return true
     turn.reject(pause.error)
     return false
   }
 
-  const rankOf = ({ key }: Turn): number => answeredAs.get(key ?? '') ?? 0
+  const rankOf = ({ key }: QueuedRequest): number => answeredAs.get(key ?? '') ?? 0
 
   const waiting = (): number => urgent.length + queue.length + arrived.length
 
-  const nextTurn = (): Turn | undefined => {
+  const nextTurn = (): QueuedRequest | undefined => {
     if (urgent.length > 0) return urgent.shift()
     if (queue.length === 0)
       queue = arrived
@@ -124,7 +129,7 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
     return queue.pop()
   }
 
-  const occupyPlace = async (turn: Turn, ms: number): Promise<void> => {
+  const occupyPlace = async (turn: QueuedRequest, ms: number): Promise<void> => {
     running += 1
     const done = new AbortController()
     await Promise.race([turn.attempt(), clock.sleep(ms, { signal: done.signal })])
@@ -148,15 +153,15 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
       } else if (running >= width) await sleepUntilWoken(sleepers, signal)
       else {
         const turn = nextTurn()
-        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_MS)
-        else if (turn !== undefined) void occupyPlace(turn, PLACE_MS)
+        if (turn !== undefined && isFirst) await occupyPlace(turn, FIRST_REQUEST_ALONE_MS)
+        else if (turn !== undefined) void occupyPlace(turn, SLOT_RELEASE_MS)
         isFirst = false
       }
     }
     isPumping = false
   }
 
-  const enqueue = (turn: Turn): void => {
+  const enqueue = (turn: QueuedRequest): void => {
     if (!canWait(turn)) return
     if (turn.key === null) urgent.push(turn)
     else arrived.push(turn)
@@ -165,22 +170,22 @@ export function createPace(width: number, clock: Clock, signal: AbortSignal): Pa
     void pump()
   }
 
-  const inTurn = async <Answer>(key: string | null, request: Request<Answer>): Promise<Answer> =>
+  const inTurn = async <Answer>(key: string | null, request: SourceRequest<Answer>): Promise<Answer> =>
     await new Promise<Answer>((resolve, reject) => {
       const attempt = async (): Promise<void> => {
         try {
           resolve(await atOnce(request))
           busyCount = 0
         } catch (error) {
-          turn.giveUpAt ??= clock.now() + PATIENCE_MS
-          if (retryAfterOf(error) === null || clock.now() >= turn.giveUpAt) reject(asError(error))
+          turn.giveUpAt ??= clock.now() + BUSY_SOURCE_TIMEOUT_MS
+          if (readRetryAfterMs(error) === null || clock.now() >= turn.giveUpAt) reject(asError(error))
           else enqueue(turn)
         }
-        if (answeredAs.size >= MAX_KEYS) answeredAs.clear()
+        if (answeredAs.size >= MAX_TRACKED_KEYS) answeredAs.clear()
         answers += 1
         if (key !== null) answeredAs.set(key, answers)
       }
-      const turn: Turn = { key, attempt, reject }
+      const turn: QueuedRequest = { key, attempt, reject }
       enqueue(turn)
     })
 

@@ -1,25 +1,25 @@
 import { posix } from 'node:path'
 import { isError } from '@leastwise/base'
 import { type Clock, MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
-import { asError, codeOf } from '../../../errors.ts'
+import { asError, errorCodeOf } from '../../../errors.ts'
 import { wipeAll } from '../../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../../sources/secret-source.ts'
-import { retryAfterOf, sourceFailed } from '../../../sources/source-failed.ts'
-import { createPace, type Pace } from './pace.ts'
-import { type HeldLease, heldLease } from './sourced-secrets.ts'
+import { readRetryAfterMs, sourceFailedError } from '../../../sources/source-failed.ts'
+import { createRequestScheduler, type RequestScheduler } from './pace.ts'
+import { createHeldLease, type HeldLease } from './sourced-secrets.ts'
 
 /** The value or the error of each `SOURCE:PATH` that was read. The receiver wipes the values. */
-export type Readings = ReadonlyMap<string, Error | Secret>
+export type SourceReadResults = ReadonlyMap<string, Error | Secret>
 
 /** A value from a source. */
-export interface OutsideValue {
+export interface SourceValue {
   /** The value. The receiver must dispose of it. */
   readonly value: Secret
   /** The value's lease; null for a value that does not expire. */
   readonly lease: HeldLease | null
 }
 
-interface Client {
+interface SourceClientBase {
   /** Returns the same string for all spellings of a path that differ only in slashes and dots. */
   readonly normalize: (from: string) => string
   readonly locate: (from: string) => Promise<string>
@@ -27,19 +27,19 @@ interface Client {
   readonly keepAccess: () => Promise<void>
 }
 
-export interface ReadingClient extends Client {
+export interface ReadingClient extends SourceClientBase {
   readonly kind: 'reading'
   /**
    * Returns the name of the path's group. Paths in one group change together. Different sources never share a group.
    */
   readonly groupOf: (from: string) => string
   /** Reads paths of one group, each once. An urgent read goes first. */
-  readonly read: (froms: readonly string[], options: { readonly isUrgent: boolean }) => Promise<Readings>
+  readonly read: (froms: readonly string[], options: { readonly isUrgent: boolean }) => Promise<SourceReadResults>
 }
 
-export interface LeasingClient extends Client {
+export interface LeasingClient extends SourceClientBase {
   readonly kind: 'leasing'
-  readonly lease: (from: string) => Promise<OutsideValue & { readonly lease: HeldLease }>
+  readonly lease: (from: string) => Promise<SourceValue & { readonly lease: HeldLease }>
   /** Renews a lease. Returns null if the lease has ended. */
   readonly renew: (id: string) => Promise<HeldLease | null>
   readonly revoke: (id: string) => Promise<void>
@@ -48,18 +48,18 @@ export interface LeasingClient extends Client {
 /** The manager's client for one source. Each call has a timeout, and fails with a coded error. */
 export type SourceClient = LeasingClient | ReadingClient
 
-const READS_AT_A_TIME = 32
+const MAX_CONCURRENT_READS = 32
 /**
  * The limit on concurrent lease requests. It is high because leases that were created together must be renewed
  * together.
  */
-const LEASES_AT_A_TIME = 256
+const MAX_CONCURRENT_LEASE_REQUESTS = 256
 /** Ten years. A longer lease is renewed as if it were this long. */
 const LONGEST_LEASE_MS: number = 3650 * 86_400_000
 /** The shortest and the longest pause after a failed renewal of a source's credential. */
-const ACCESS_PAUSES_MS = [250, 5_000] as const
+const CREDENTIAL_RETRY_PAUSES_MS = [250, 5_000] as const
 
-const PASSED_ON: ReadonlySet<string> = new Set([
+const FORWARDED_ERROR_CODES: ReadonlySet<string> = new Set([
   'SECRET_NOT_GRANTED',
   'SECRET_UNKNOWN',
   'SECRET_VALUE_SIZE',
@@ -71,21 +71,22 @@ const PASSED_ON: ReadonlySet<string> = new Set([
  * Converts an error of a source to a coded error. Only known errors keep their message, because other messages may
  * contain a secret value.
  */
-function coded(error: unknown): Error {
-  if (PASSED_ON.has(codeOf(error) ?? '')) return asError(error)
-  if (retryAfterOf(error) !== null) return sourceFailed('the source is busy and has asked for a pause; wait', error)
-  return sourceFailed('a source of secrets did not answer as it should; see whether it is well', error)
+function toCodedError(error: unknown): Error {
+  if (FORWARDED_ERROR_CODES.has(errorCodeOf(error) ?? '')) return asError(error)
+  if (readRetryAfterMs(error) !== null)
+    return sourceFailedError('the source is busy and has asked for a pause; wait', error)
+  return sourceFailedError('a source of secrets did not answer as it should; see whether it is well', error)
 }
 
-const rethrow = (error: unknown): never => {
-  throw coded(error)
+const throwCodedError = (error: unknown): never => {
+  throw toCodedError(error)
 }
 
 /** Wipes a value that is invalid for a secret, and returns an error instead. */
-function validated(result: Error | Secret | undefined): Error | Secret {
-  if (isError(result)) return coded(result)
-  if (typeof result?.expose !== 'function') return sourceFailed('the source gave no Secret; correct the source')
-  if (result.wiped) return sourceFailed('the source gave a wiped Secret; let it return a new one each time')
+function validateSourceValue(result: Error | Secret | undefined): Error | Secret {
+  if (isError(result)) return toCodedError(result)
+  if (typeof result?.expose !== 'function') return sourceFailedError('the source gave no Secret; correct the source')
+  if (result.wiped) return sourceFailedError('the source gave a wiped Secret; let it return a new one each time')
   const { sizeBytes } = result
   if (sizeBytes > 0 && sizeBytes <= MAX_SECRET_BYTES) return result
   result[Symbol.dispose]()
@@ -93,23 +94,27 @@ function validated(result: Error | Secret | undefined): Error | Secret {
   return new SecretsError('SECRET_VALUE_SIZE', `the value at the source ${size}; correct it there`)
 }
 
-const pathIn = (from: string): string => from.slice(from.indexOf(':') + 1)
+const pathWithoutSourceName = (from: string): string => from.slice(from.indexOf(':') + 1)
 
-function reading(name: string, source: ReadingSource, pace: Pace): Omit<ReadingClient, keyof Client> {
+function createReadingMethods(
+  name: string,
+  source: ReadingSource,
+  pace: RequestScheduler,
+): Omit<ReadingClient, keyof SourceClientBase> {
   const groupOf = (from: string): string => {
     try {
       if (source.readGroup !== undefined && source.groupOf !== undefined)
-        return `${name} ${source.groupOf(pathIn(from))}`
+        return `${name} ${source.groupOf(pathWithoutSourceName(from))}`
     } catch {
       // The path is then read separately, and that read reports the error.
     }
-    return `${name}:${pathIn(from)}`
+    return `${name}:${pathWithoutSourceName(from)}`
   }
   const readPaths = async (paths: readonly string[], signal: AbortSignal): Promise<readonly (Error | Secret)[]> => {
     const results = await (source.readGroup?.(paths, { signal }) ??
       Promise.all(paths.map(async (path) => await source.read(path, { signal }))))
-    const busy = results.find((result) => retryAfterOf(result) !== null)
-    const valid = paths.map((_, at) => validated(results[at]))
+    const busy = results.find((result) => readRetryAfterMs(result) !== null)
+    const valid = paths.map((_, at) => validateSourceValue(results[at]))
     if (busy === undefined) return valid
     wipeAll(valid)
     throw asError(busy)
@@ -119,24 +124,28 @@ function reading(name: string, source: ReadingSource, pace: Pace): Omit<ReadingC
     groupOf,
     read: async (given, { isUrgent }) => {
       const froms = [...new Set(given)]
-      const send = async (signal: AbortSignal) => await readPaths(froms.map(pathIn), signal)
+      const send = async (signal: AbortSignal) => await readPaths(froms.map(pathWithoutSourceName), signal)
       const results = await pace
         .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAll })
-        .catch(coded)
-      return new Map(froms.map((from, at) => [from, isError(results) ? results : validated(results[at])]))
+        .catch(toCodedError)
+      return new Map(froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]))
     },
   }
 }
 
-function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<LeasingClient, keyof Client> {
+function createLeasingMethods(
+  source: LeasingSource,
+  pace: RequestScheduler,
+  { now }: Clock,
+): Omit<LeasingClient, keyof SourceClientBase> {
   /** The lifetime is counted from the time of the request, since the answer may have been slow. */
   const held = (id: string, lifetimeMs: number, askedAt: number): HeldLease | null =>
-    lifetimeMs > 0 ? heldLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null
+    lifetimeMs > 0 ? createHeldLease(id, Math.min(lifetimeMs, LONGEST_LEASE_MS), askedAt) : null
   const revoke = async (id: string): Promise<void> => {
     const send = async (signal: AbortSignal): Promise<void> => {
       await source.revoke(id, { signal })
     }
-    await pace.inTurn(id, { send }).catch(rethrow)
+    await pace.inTurn(id, { send }).catch(throwCodedError)
   }
   const giveBack = ({ id, value }: { readonly id: string; readonly value: Error | Secret }): void => {
     wipeAll([value])
@@ -149,21 +158,21 @@ function leasing(source: LeasingSource, pace: Pace, { now }: Clock): Omit<Leasin
     lease: async (from) => {
       const send = async (signal: AbortSignal) => {
         const askedAt = now()
-        const { id, value, lifetimeMs } = await source.lease(pathIn(from), { signal })
-        return { id, value: validated(value), lease: held(id, lifetimeMs, askedAt) }
+        const { id, value, lifetimeMs } = await source.lease(pathWithoutSourceName(from), { signal })
+        return { id, value: validateSourceValue(value), lease: held(id, lifetimeMs, askedAt) }
       }
-      const made = await pace.inTurn(null, { send, discard: giveBack }).catch(rethrow)
+      const made = await pace.inTurn(null, { send, discard: giveBack }).catch(throwCodedError)
       const { value, lease } = made
       if (lease !== null && !isError(value)) return { value, lease }
       giveBack(made)
-      throw isError(value) ? value : sourceFailed('the source gave a lease without a lifetime; correct the source')
+      throw isError(value) ? value : sourceFailedError('the source gave a lease without a lifetime; correct the source')
     },
     renew: async (id) => {
       const send = async (signal: AbortSignal): Promise<HeldLease | null> => {
         const askedAt = now()
         return held(id, (await source.renew(id, { signal })) ?? 0, askedAt)
       }
-      return await pace.inTurn(null, { send }).catch(rethrow)
+      return await pace.inTurn(null, { send }).catch(throwCodedError)
     },
   }
 }
@@ -175,10 +184,14 @@ export function createSourceClient(
   clock: Clock,
   signal: AbortSignal,
 ): SourceClient {
-  const pace = createPace('lease' in source ? LEASES_AT_A_TIME : READS_AT_A_TIME, clock, signal)
-  const normalize = (from: string): string => `${name}:${posix.normalize(`/${pathIn(from)}/`)}`
+  const pace = createRequestScheduler(
+    'lease' in source ? MAX_CONCURRENT_LEASE_REQUESTS : MAX_CONCURRENT_READS,
+    clock,
+    signal,
+  )
+  const normalize = (from: string): string => `${name}:${posix.normalize(`/${pathWithoutSourceName(from)}/`)}`
   const keepAccess = async (): Promise<void> => {
-    const [shortestMs, longestMs] = ACCESS_PAUSES_MS
+    const [shortestMs, longestMs] = CREDENTIAL_RETRY_PAUSES_MS
     const send = async (until: AbortSignal) => await source.renewAccess?.({ signal: until, now: clock.now })
     for (let failures = 0; source.renewAccess !== undefined; ) {
       // A lost credential makes the next read fail, and that error names the cause.
@@ -192,13 +205,13 @@ export function createSourceClient(
   const locate = async (from: string): Promise<string> => {
     if (source.locate === undefined) return normalize(from)
     const send = async (until: AbortSignal) =>
-      (await source.locate?.(pathIn(from), { signal: until })) ?? normalize(from)
-    return await pace.atOnce({ send }).catch(rethrow)
+      (await source.locate?.(pathWithoutSourceName(from), { signal: until })) ?? normalize(from)
+    return await pace.atOnce({ send }).catch(throwCodedError)
   }
   return {
     normalize,
     locate,
     keepAccess,
-    ...('lease' in source ? leasing(source, pace, clock) : reading(name, source, pace)),
+    ...('lease' in source ? createLeasingMethods(source, pace, clock) : createReadingMethods(name, source, pace)),
   }
 }

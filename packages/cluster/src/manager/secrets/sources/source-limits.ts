@@ -9,7 +9,7 @@ import type { SourcedIndex } from './sourced-index.ts'
 import type { SourcedSecret } from './sourced-secrets.ts'
 
 /** A task that should get a value. */
-export interface Receiver {
+export interface ReceivingTask {
   readonly nodeId: string
   readonly service?: string | undefined
 }
@@ -18,7 +18,7 @@ export interface Receiver {
  * Restricts tasks that name a `SOURCE:PATH` directly. Such a task must match the zones and services of the secrets that
  * read the same location.
  */
-export interface SourceLimits {
+export interface SourceRestrictions {
   /** Resolves paths to their locations in the source. `reachFor` also needs the locations of the restricted secrets. */
   readonly locate: (froms: readonly string[], options: { readonly withLimited: boolean }) => Promise<void>
   /** Resolves the paths of all secrets again. Never rejects. */
@@ -30,7 +30,7 @@ export interface SourceLimits {
    * @throws SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no restricted secret at this location allows
    * the task.
    */
-  readonly reachFor: (state: ClusterState, from: string, receiver: Receiver) => Reach
+  readonly reachFor: (state: ClusterState, from: string, receiver: ReceivingTask) => Reach
   /**
    * Returns the error if a restriction that was added later forbids a new value for a task's own secret; otherwise
    * null.
@@ -40,22 +40,27 @@ export interface SourceLimits {
   readonly copiesOf: (state: ClusterState, id: string) => readonly SourcedSecret[]
 }
 
-export interface LimitsOptions extends Pick<ManagerParts, 'now' | 'store'> {
+export interface SourceRestrictionsOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly index: SourcedIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 
 /** A location is cached for this time, since many tasks may start at once. */
-const LOCATION_MS = 1_000
+const LOCATION_CACHE_MS = 1_000
 /** An unused location is kept for this time. That is longer than the creation of a secret waits for its source. */
-const UNUSED_MS = 60_000
+const UNUSED_LOCATION_TTL_MS = 60_000
 
-export function createSourceLimits({ store, now, index, clientOf }: LimitsOptions): SourceLimits {
+export function createSourceRestrictions({
+  store,
+  now,
+  index,
+  clientOf,
+}: SourceRestrictionsOptions): SourceRestrictions {
   const locations = new Map<string, { readonly location: string; readonly at: number }>()
 
   const locateOne = async (from: string): Promise<void> => {
     const [client, known, at] = [clientOf(from), locations.get(from), now()]
-    if (client === null || (known !== undefined && Math.abs(at - known.at) < LOCATION_MS)) return
+    if (client === null || (known !== undefined && Math.abs(at - known.at) < LOCATION_CACHE_MS)) return
     try {
       locations.set(from, { location: await client.locate(from), at })
     } catch (error) {
@@ -75,7 +80,7 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     return [...secrets].filter((secret) => spellingsOf(secret.from).some((spelling) => own.includes(spelling)))
   }
 
-  const reachFor: SourceLimits['reachFor'] = (state, from, { nodeId, service }) => {
+  const reachFor: SourceRestrictions['reachFor'] = (state, from, { nodeId, service }) => {
     const zone = nodeOf(state.membership, nodeId)?.zone
     const place = { ...(zone === undefined ? {} : { zone }), ...(service === undefined ? {} : { service }) }
     let refusal: SecretsError | null = null
@@ -105,7 +110,8 @@ export function createSourceLimits({ store, now, index, clientOf }: LimitsOption
     locateAll: async () => {
       const froms = new Set([...index(store.state()).all.values()].map(({ from }) => from))
       // A recent location may belong to a secret that is about to be committed.
-      for (const [from, { at }] of locations) if (!froms.has(from) && now() - at > UNUSED_MS) locations.delete(from)
+      for (const [from, { at }] of locations)
+        if (!froms.has(from) && now() - at > UNUSED_LOCATION_TTL_MS) locations.delete(from)
       await Promise.allSettled([...froms].map(locateOne))
     },
     refusalOf: (state, { id, from, taskId }) => {

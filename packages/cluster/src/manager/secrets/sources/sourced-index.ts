@@ -1,6 +1,6 @@
 import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import { findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 
 /** The secrets whose values come from a source, by id. The next call of the index modifies these maps. */
 export interface SourcedSecrets {
@@ -21,7 +21,7 @@ export function createSourcedIndex(): SourcedIndex {
   let before = secretCatalogue.initial
   return (state) => {
     for (const id of touchedSecrets(before, state.secrets)) {
-      const secret = sourcedById(state, id)
+      const secret = findSourcedSecret(state, id)
       if (secret === null) for (const secrets of [all, named, limited]) secrets.delete(id)
       else all.set(id, secret)
       if (secret?.taskId !== null) continue

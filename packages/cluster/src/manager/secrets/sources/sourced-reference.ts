@@ -8,15 +8,17 @@ export interface SourcedReference extends Reference {
   readonly from: string | null
 }
 
-const FROM = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
+const SOURCE_PATH_PATTERN = /(?<=^|,)(?:source|src)=([^,:]*:[^,]*)/
 /** A placeholder for `SOURCE:PATH` while the rest of the reference is parsed. */
-const NAME = parseSecretName('from-a-source')
+const PLACEHOLDER_SECRET_NAME = parseSecretName('from-a-source')
 
 /** @throws SecretsError `REFERENCE_INVALID` and the like, ClusterError `USAGE`. */
 export function parseSourcedReference(text: string): SourcedReference {
-  const from = FROM.exec(text)?.[1] ?? null
-  const reference = parseReference(from === null ? text : text.replace(FROM, `source=${NAME}`))
-  if (from !== null && reference.target === NAME)
+  const from = SOURCE_PATH_PATTERN.exec(text)?.[1] ?? null
+  const reference = parseReference(
+    from === null ? text : text.replace(SOURCE_PATH_PATTERN, `source=${PLACEHOLDER_SECRET_NAME}`),
+  )
+  if (from !== null && reference.target === PLACEHOLDER_SECRET_NAME)
     throw new ClusterError('USAGE', 'what comes from a source has no name of its own; add target=FILE')
   return { ...reference, from }
 }

@@ -12,12 +12,12 @@ const LEASE_LABEL = 'leastwise.lease'
  */
 const TASK_LABEL = 'leastwise.task'
 /**
- * The label that holds a {@link Failure} as JSON. A secret has it only while the secret cannot be updated from its
- * source.
+ * The label that holds a {@link SourceFailure} as JSON. A secret has it only while the secret cannot be updated from
+ * its source.
  */
 const STALE_LABEL = 'leastwise.stale'
 
-type Labels = Readonly<Record<string, string>>
+type SecretLabels = Readonly<Record<string, string>>
 
 /** A lease: the source's id for a value, and the time until which the value is valid at the source. */
 export interface HeldLease {
@@ -27,7 +27,7 @@ export interface HeldLease {
 }
 
 /** The reason why a secret cannot be updated from its source. */
-export interface Failure {
+export interface SourceFailure {
   readonly code: string
   /** A description of the cause. It never contains a secret value. */
   readonly cause: string
@@ -40,24 +40,24 @@ export interface SourcedSecret extends SecretSummary {
   readonly from: string
   readonly lease: HeldLease | null
   readonly taskId: string | null
-  readonly failure: Failure | null
+  readonly failure: SourceFailure | null
 }
 
 /**
  * Creates the record of a lease. The renewal is due at half the lifetime. The other half covers an outage of the
  * source.
  */
-export const heldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
+export const createHeldLease = (id: string, lifetimeMs: number, now: number): HeldLease => ({
   id,
   renewAt: now + Math.round(lifetimeMs / 2),
   endsAt: now + lifetimeMs,
 })
 
 /** Returns the labels of a secret whose value comes from a source. */
-export function labelsFrom(
-  labels: Labels,
-  facts: Pick<SourcedSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: Failure | null },
-): Labels {
+export function buildSourceLabels(
+  labels: SecretLabels,
+  facts: Pick<SourcedSecret, 'from' | 'lease' | 'taskId'> & { readonly failure?: SourceFailure | null },
+): SecretLabels {
   const { from, lease, taskId, failure = null } = facts
   const { [LEASE_LABEL]: _lease, [STALE_LABEL]: _stale, ...own } = labels
   return {
@@ -73,7 +73,7 @@ export function labelsFrom(
  * Parses a label as JSON. An operator may have written any string into the label, so invalid JSON gives an empty
  * object.
  */
-function fieldsIn(text = '{}'): Readonly<Record<string, unknown>> {
+function parseLabelJson(text = '{}'): Readonly<Record<string, unknown>> {
   try {
     return { ...(JSON.parse(text) as object) }
   } catch {
@@ -81,21 +81,21 @@ function fieldsIn(text = '{}'): Readonly<Record<string, unknown>> {
   }
 }
 
-const isInstant = (value: unknown): value is number =>
+const isTimestamp = (value: unknown): value is number =>
   typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 
-function leaseIn(text: string | undefined): HeldLease | null {
-  const { id, renewAt, endsAt } = fieldsIn(text)
-  return typeof id === 'string' && isInstant(renewAt) && isInstant(endsAt) ? { id, renewAt, endsAt } : null
+function parseLeaseLabel(text: string | undefined): HeldLease | null {
+  const { id, renewAt, endsAt } = parseLabelJson(text)
+  return typeof id === 'string' && isTimestamp(renewAt) && isTimestamp(endsAt) ? { id, renewAt, endsAt } : null
 }
 
-function failureIn(text: string | undefined): Failure | null {
-  const { code, cause, since } = fieldsIn(text)
-  return typeof code === 'string' && typeof cause === 'string' && isInstant(since) ? { code, cause, since } : null
+function parseFailureLabel(text: string | undefined): SourceFailure | null {
+  const { code, cause, since } = parseLabelJson(text)
+  return typeof code === 'string' && typeof cause === 'string' && isTimestamp(since) ? { code, cause, since } : null
 }
 
 /** Returns null if the argument is null, or if an operator supplied the secret's value. */
-export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
+export function toSourcedSecret(secret: SecretSummary | null): SourcedSecret | null {
   const from = secret?.labels[FROM_LABEL]
   if (secret === null || from === undefined) return null
   // The fields are copied one by one, because a spread would also compute the list of the secret's users.
@@ -112,23 +112,23 @@ export function sourcedSecret(secret: SecretSummary | null): SourcedSecret | nul
     ...reachOf(secret),
     from,
     taskId: labels[TASK_LABEL] ?? null,
-    lease: leaseIn(labels[LEASE_LABEL]),
-    failure: failureIn(labels[STALE_LABEL]),
+    lease: parseLeaseLabel(labels[LEASE_LABEL]),
+    failure: parseFailureLabel(labels[STALE_LABEL]),
   }
 }
 
-export const sourcedById = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): SourcedSecret | null =>
-  sourcedSecret(inspectSecret(secrets, id))
+export const findSourcedSecret = ({ secrets }: Pick<ClusterState, 'secrets'>, id: string): SourcedSecret | null =>
+  toSourcedSecret(inspectSecret(secrets, id))
 
 /**
  * Returns the command that updates a secret's lease or failure label. Returns no command if the labels are unchanged.
  */
-export function relabel(
+export function relabelCommands(
   secret: SourcedSecret,
   change: Partial<Pick<SourcedSecret, 'failure' | 'lease'>>,
   now: number,
 ): readonly ClusterCommand[] {
-  const labels = labelsFrom(secret.labels, { ...secret, ...change })
+  const labels = buildSourceLabels(secret.labels, { ...secret, ...change })
   if (isDeepStrictEqual(labels, { ...secret.labels })) return []
   return [{ part: 'secrets', command: { type: 'update-labels', id: secret.id, labels, version: secret.version, now } }]
 }
@@ -138,12 +138,12 @@ export function relabel(
  *
  * @throws ClusterError `USAGE`
  */
-export function checkOwnValue({ labels }: Pick<SecretSummary, 'labels'>): void {
+export function checkNotFromSource({ labels }: Pick<SecretSummary, 'labels'>): void {
   const from = labels[FROM_LABEL]
   if (from !== undefined)
     throw new ClusterError('USAGE', `the value of this secret comes from ${from}; change it there`)
 }
 
 /** Whether the secret was created for a task that has ended. */
-export const isOfEndedTask = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
+export const belongsToEndedTask = ({ secrets }: ClusterState, { id, taskId }: SourcedSecret): boolean =>
   taskId !== null && inspectSecret(secrets, id)?.users.length === 0

@@ -1,16 +1,22 @@
 import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
-import { ClusterError, codeOf } from '../../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../../errors.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { type Failure, isOfEndedTask, relabel, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import {
+  belongsToEndedTask,
+  findSourcedSecret,
+  relabelCommands,
+  type SourcedSecret,
+  type SourceFailure,
+} from './sourced-secrets.ts'
 
 /** A secret that currently cannot be updated from its source. */
-export interface StaleSecret extends Failure {
+export interface StaleSecret extends SourceFailure {
   readonly secretId: string
 }
 
 /** The result of one attempt to update a secret from its source. */
-export interface Outcome {
+export interface SyncOutcome {
   readonly id: string
   /** The error of the attempt; null if the secret has the value of its source. */
   readonly error: Error | null
@@ -21,16 +27,16 @@ export interface Outcome {
  * manager knows it, even after a restart. A manager writes the label only when its own result changes. So the log does
  * not fill up if one manager keeps failing while another succeeds.
  */
-export interface Staleness {
+export interface StaleSecretTracker {
   /** Records the results, and never rejects. A failure that cannot be written to the log stays in memory. */
-  readonly record: (outcomes: readonly Outcome[]) => Promise<void>
+  readonly record: (outcomes: readonly SyncOutcome[]) => Promise<void>
   readonly list: () => readonly StaleSecret[]
   /** Frees the records of secrets that were removed. */
   readonly forgetRemoved: () => void
 }
 
 /** A failure that this manager has seen itself. */
-interface OwnFailure extends Failure {
+interface LocalSourceFailure extends SourceFailure {
   /** The secret as it was at the last attempt. A later change shows that another manager can read the source. */
   readonly seen: SourcedSecret
   isWritten: boolean
@@ -41,26 +47,28 @@ const MAX_CAUSE_LENGTH = 500
 const LABELS_PER_COMMIT = 100
 
 /** Describes an error. The message of an unknown error is not used, because it may contain a secret value. */
-function causeOf(error: Error): string {
+function describeFailureCause(error: Error): string {
   const isOwn = error instanceof ClusterError || error instanceof SecretsError
-  const text = isOwn ? error.message : `the attempt to follow the source failed with ${codeOf(error) ?? 'an error'}`
+  const text = isOwn
+    ? error.message
+    : `the attempt to follow the source failed with ${errorCodeOf(error) ?? 'an error'}`
   return text.slice(0, MAX_CAUSE_LENGTH).replace(/[\p{Surrogate}\p{Cc}]/gu, ' ')
 }
 
-export function createStaleness(
+export function createStaleSecretTracker(
   options: Pick<ManagerParts, 'announce' | 'now' | 'store'> & { readonly index: SourcedIndex },
-): Staleness {
+): StaleSecretTracker {
   const { store, now, announce, index } = options
-  const own = new Map<string, OwnFailure>()
+  const own = new Map<string, LocalSourceFailure>()
 
   /** Keeps the outcome in memory, and says whether the label has to change. */
-  const remember = ({ id, error }: Outcome): boolean => {
-    const [seen, before] = [sourcedById(store.state(), id), own.get(id)]
+  const remember = ({ id, error }: SyncOutcome): boolean => {
+    const [seen, before] = [findSourcedSecret(store.state(), id), own.get(id)]
     if (seen === null || error === null) {
       own.delete(id)
       return seen !== null && seen.failure !== null
     }
-    const [code, cause] = [codeOf(error) ?? 'INTERNAL', causeOf(error)]
+    const [code, cause] = [errorCodeOf(error) ?? 'INTERNAL', describeFailureCause(error)]
     const isWritten = before?.code === code && before.cause === cause && before.isWritten
     own.set(id, { code, cause, since: seen.failure?.since ?? before?.since ?? now(), seen, isWritten })
     if (before?.code !== code) announce({ event: 'source-failed', secretId: id, code })
@@ -70,11 +78,11 @@ export function createStaleness(
   const write = async (ids: readonly string[]): Promise<void> => {
     await store.commit((state) =>
       ids.flatMap((id) => {
-        const [secret, mine] = [sourcedById(state, id), own.get(id)]
+        const [secret, mine] = [findSourcedSecret(state, id), own.get(id)]
         if (secret === null || (secret.failure === null && Object.keys(secret.labels).length >= MAX_LABELS)) return []
         const failure = mine && { code: mine.code, cause: mine.cause, since: secret.failure?.since ?? mine.since }
         // A failure does not count as an update of the secret, so the update time stays the same.
-        return relabel(secret, { failure: failure ?? null }, secret.updatedAt)
+        return relabelCommands(secret, { failure: failure ?? null }, secret.updatedAt)
       }),
     )
     for (const id of ids) {
@@ -83,7 +91,7 @@ export function createStaleness(
     }
   }
 
-  const failureOf = (secret: SourcedSecret): Failure | null => {
+  const failureOf = (secret: SourcedSecret): SourceFailure | null => {
     const { lease, failure, version, valueVersion } = secret
     const mine = own.get(secret.id)
     const isCurrent = mine?.seen.version === version && mine.seen.valueVersion === valueVersion
@@ -103,7 +111,7 @@ export function createStaleness(
       [...index(store.state()).all.values()]
         .flatMap((secret) => {
           const failure = failureOf(secret)
-          return failure === null || isOfEndedTask(store.state(), secret) ? [] : { secret, failure }
+          return failure === null || belongsToEndedTask(store.state(), secret) ? [] : { secret, failure }
         })
         .sort((a, b) => (a.secret.name < b.secret.name ? -1 : 1))
         .map(({ secret, failure: { code, cause, since } }) => ({ secretId: secret.id, code, cause, since })),

@@ -1,25 +1,25 @@
 import { once } from 'node:events'
 import type { Clock } from '@leastwise/secrets'
 import { wipeAll } from '../../../sources/grouped-source.ts'
-import { sourceFailed } from '../../../sources/source-failed.ts'
-import { deadlineOf } from '../../../system/deadline.ts'
+import { sourceFailedError } from '../../../sources/source-failed.ts'
+import { createDeadline } from '../../../system/deadline.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { type CommitOptions, createReadingsCommit, type GroupReading, hasValue } from './commit-readings.ts'
-import type { OutsideValue, ReadingClient, Readings, SourceClient } from './source-client.ts'
+import { type CommitOptions, createReadingsCommit, type GroupReading, hasCurrentValue } from './commit-readings.ts'
+import type { ReadingClient, SourceClient, SourceReadResults, SourceValue } from './source-client.ts'
 import type { SourcedIndex } from './sourced-index.ts'
-import { isOfEndedTask, type SourcedSecret, sourcedById } from './sourced-secrets.ts'
+import { belongsToEndedTask, findSourcedSecret, type SourcedSecret } from './sourced-secrets.ts'
 
 /** Values that were read at one instant. */
-export interface TakenGroup {
+export interface FetchedGroup {
   /** The values, in the order of the requested paths. */
-  readonly values: readonly OutsideValue[]
+  readonly values: readonly SourceValue[]
   /** Whether the other secrets of this read are still unchanged in `state`. */
   readonly fits: (state: ClusterState) => boolean
 }
 
 /** Reads values that a source stores. Leased values are handled elsewhere. */
-export interface StoredValues {
+export interface StoredValueReader {
   /** Reads each path that a secret uses once, and commits the changed values. Never rejects. */
   readonly follow: (client: ReadingClient) => Promise<void>
   /**
@@ -32,45 +32,46 @@ export interface StoredValues {
     client: ReadingClient,
     froms: readonly string[],
     options: { readonly beside: readonly SourcedSecret[]; readonly mayReuse: boolean },
-  ) => Promise<TakenGroup>
+  ) => Promise<FetchedGroup>
 }
 
-export interface StoredValuesOptions extends CommitOptions, Pick<ManagerParts, 'sleep'> {
+export interface StoredValueReaderOptions extends CommitOptions, Pick<ManagerParts, 'sleep'> {
   readonly index: SourcedIndex
   readonly clientOf: (from: string) => SourceClient | null
 }
 
 /** How long a polling round collects answers for one commit. A slower answer goes into a later commit. */
-const GATHER_MS = 1_000
+const COMMIT_BATCH_WINDOW_MS = 1_000
 /** A read is reused for this time, since many tasks may start at once. */
-const REUSE_MS = 1_000
+const READ_CACHE_MS = 1_000
 /** A group is read at most this often in one round, if concurrent changes keep making the result outdated. */
-const MAX_READS = 3
+const MAX_READS_PER_ROUND = 3
 
-const hasError = (readings: Readings): boolean => [...readings.values()].some((result) => result instanceof Error)
+const hasError = (readings: SourceReadResults): boolean =>
+  [...readings.values()].some((result) => result instanceof Error)
 
 /** Returns copies of the values, in the order of the paths. Throws if any value is missing. */
-function valuesOf(readings: Readings, froms: readonly string[]): readonly OutsideValue[] {
+function copyReadValues(readings: SourceReadResults, froms: readonly string[]): readonly SourceValue[] {
   const values = froms.map((from) => {
-    const result = readings.get(from) ?? sourceFailed('the source gave no result')
+    const result = readings.get(from) ?? sourceFailedError('the source gave no result')
     if (result instanceof Error) throw result
     return result
   })
   return values.map((value) => ({ value: value.clone(), lease: null }))
 }
 
-export function createStoredValues(options: StoredValuesOptions, signal: AbortSignal): StoredValues {
+export function createStoredValueReader(options: StoredValueReaderOptions, signal: AbortSignal): StoredValueReader {
   const { store, now, sleep, index, clientOf } = options
   const clock: Clock = { now, sleep }
   const commitReadings = createReadingsCommit(options)
   /** The groups that are still being read or committed. */
   const underWay = new Set<string>()
-  const recent = new Map<string, { readonly readings: Promise<Readings>; readonly at: number }>()
+  const recent = new Map<string, { readonly readings: Promise<SourceReadResults>; readonly at: number }>()
 
   const groupsOf = (client: ReadingClient): ReadonlyMap<string, readonly SourcedSecret[]> => {
     const [state, groups] = [store.state(), new Map<string, SourcedSecret[]>()]
     for (const secret of index(state).all.values()) {
-      if (clientOf(secret.from) !== client || isOfEndedTask(state, secret)) continue
+      if (clientOf(secret.from) !== client || belongsToEndedTask(state, secret)) continue
       const name = client.groupOf(secret.from)
       const group = groups.get(name) ?? []
       groups.set(name, group)
@@ -92,7 +93,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
     let open = groups.length
     const allAnswered = new AbortController()
     const flush = async (): Promise<void> => {
-      using gathering = deadlineOf(allAnswered.signal, GATHER_MS, clock)
+      using gathering = createDeadline(allAnswered.signal, COMMIT_BATCH_WINDOW_MS, clock)
       if (!gathering.signal.aborted) await once(gathering.signal, 'abort')
       const batch = new Map(answered)
       answered.clear()
@@ -102,7 +103,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
         underWay.delete(name)
         if (!overtaken.has(group)) batch.delete(name)
       }
-      if (batch.size > 0 && read < MAX_READS) await followGroups(client, (name) => batch.has(name), read + 1)
+      if (batch.size > 0 && read < MAX_READS_PER_ROUND) await followGroups(client, (name) => batch.has(name), read + 1)
     }
     await Promise.all(
       groups.map(async ([name, secrets]) => {
@@ -116,10 +117,10 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
     )
   }
 
-  const readRecent = async (client: ReadingClient, froms: readonly string[]): Promise<Readings> => {
+  const readRecent = async (client: ReadingClient, froms: readonly string[]): Promise<SourceReadResults> => {
     const key = JSON.stringify([...new Set(froms)].sort())
     const known = recent.get(key)
-    if (known !== undefined && Math.abs(now() - known.at) < REUSE_MS) return await known.readings
+    if (known !== undefined && Math.abs(now() - known.at) < READ_CACHE_MS) return await known.readings
     const entry = { readings: client.read(froms, { isUrgent: true }), at: now() }
     const forget = (): void => {
       if (recent.get(key) === entry) recent.delete(key)
@@ -127,7 +128,7 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
     recent.set(key, entry)
     const readings = await entry.readings
     if (hasError(readings)) forget()
-    void sleep(REUSE_MS, { signal })
+    void sleep(READ_CACHE_MS, { signal })
       .catch(() => undefined)
       .then(() => {
         forget()
@@ -137,29 +138,32 @@ export function createStoredValues(options: StoredValuesOptions, signal: AbortSi
   }
 
   /** Records now which secrets match the values that were read, because those values are wiped later. */
-  const fitOf = (readings: Readings, beside: readonly SourcedSecret[]): TakenGroup['fits'] => {
+  const fitOf = (readings: SourceReadResults, beside: readonly SourcedSecret[]): FetchedGroup['fits'] => {
     const versions = beside.flatMap(({ id, from }) => {
       const value = readings.get(from)
       if (value === undefined || value instanceof Error) return []
-      return { id, version: hasValue(store.state(), id, value) ? sourcedById(store.state(), id)?.valueVersion : null }
+      return {
+        id,
+        version: hasCurrentValue(store.state(), id, value) ? findSourcedSecret(store.state(), id)?.valueVersion : null,
+      }
     })
-    return (state) => versions.every(({ id, version }) => sourcedById(state, id)?.valueVersion === version)
+    return (state) => versions.every(({ id, version }) => findSourcedSecret(state, id)?.valueVersion === version)
   }
 
-  const take: StoredValues['take'] = async (client, froms, { beside, mayReuse }) => {
+  const take: StoredValueReader['take'] = async (client, froms, { beside, mayReuse }) => {
     const all = [...froms, ...beside.map(({ from }) => from)]
     const first = mayReuse ? await readRecent(client, all) : await client.read(all, { isUrgent: true })
     try {
       signal.throwIfAborted()
       const fits = fitOf(first, beside)
-      if (fits(store.state())) return { values: valuesOf(first, froms), fits }
+      if (fits(store.state())) return { values: copyReadValues(first, froms), fits }
     } finally {
       if (!mayReuse) wipeAll(first.values())
     }
     const group = await readGroup(client, groupsOf(client).get(client.groupOf(froms[0] ?? '')) ?? [], froms)
     try {
       await commitReadings([group])
-      return { values: valuesOf(group.readings, froms), fits: fitOf(group.readings, beside) }
+      return { values: copyReadValues(group.readings, froms), fits: fitOf(group.readings, beside) }
     } finally {
       wipeAll(group.readings.values())
     }

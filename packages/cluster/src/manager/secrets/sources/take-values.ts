@@ -2,35 +2,35 @@ import { inspectSecret, secretByName } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { asError, ClusterError } from '../../../errors.ts'
-import { sourceFailed } from '../../../sources/source-failed.ts'
+import { sourceFailedError } from '../../../sources/source-failed.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
-import type { OutsideValue, SourceClient } from './source-client.ts'
-import type { Receiver, SourceLimits } from './source-limits.ts'
+import type { SourceClient, SourceValue } from './source-client.ts'
+import type { ReceivingTask, SourceRestrictions } from './source-limits.ts'
 import type { SourcedIndex } from './sourced-index.ts'
 import type { SourcedReference } from './sourced-reference.ts'
-import { labelsFrom, type SourcedSecret, sourcedSecret } from './sourced-secrets.ts'
-import type { StoredValues, TakenGroup } from './stored-values.ts'
+import { buildSourceLabels, type SourcedSecret, toSourcedSecret } from './sourced-secrets.ts'
+import type { FetchedGroup, StoredValueReader } from './stored-values.ts'
 
-type Labels = Readonly<Record<string, string>>
+type SecretLabels = Readonly<Record<string, string>>
 
 /** The data for a secret whose value comes from a source. */
-export interface TakenValue {
+export interface FetchedValue {
   readonly from: string
   /** The value. `settle` wipes it. */
   readonly value: Uint8Array
-  readonly labels: Labels
+  readonly labels: SecretLabels
 }
 
 /** Values that were read from their sources and are not committed yet. */
-export interface TakenValues {
-  readonly values: readonly TakenValue[]
+export interface FetchedValues {
+  readonly values: readonly FetchedValue[]
   /** Waits for the commit of the values. If it fails, their leases are revoked. */
   readonly settle: (committed: Promise<unknown>) => Promise<void>
 }
 
 /** The secrets that are created from sources for one task. */
-export interface TaskValues {
+export interface FetchedTaskSecrets {
   /**
    * Returns the commands that create the secrets for the task on this node. Throws if a zone or service restriction
    * refuses the task.
@@ -45,9 +45,9 @@ export interface TaskValues {
  *
  * Both functions throw `SECRET_UNKNOWN`, `SECRET_NOT_GRANTED`, `SECRET_VALUE_SIZE`, `SOURCE_FAILED` or `USAGE`.
  */
-export interface Taking {
+export interface ValueFetcher {
   /** Fetches the value for a new secret. Fetches nothing if `from` is null. */
-  readonly takeForSecret: (from: string | null, labels: Labels) => Promise<TakenValues>
+  readonly takeForSecret: (from: string | null, labels: SecretLabels) => Promise<FetchedValues>
   /**
    * Fetches the values for a new task. No source is contacted if no node can take the task, or if a restriction refuses
    * it.
@@ -58,29 +58,29 @@ export interface Taking {
   readonly takeForTask: (
     references: readonly SourcedReference[],
     task: NewTask,
-    commit: (own: TaskValues) => Promise<unknown>,
+    commit: (own: FetchedTaskSecrets) => Promise<unknown>,
   ) => Promise<void>
 }
 
-interface NewTask extends Pick<Receiver, 'service'> {
+interface NewTask extends Pick<ReceivingTask, 'service'> {
   readonly id: string
   /** Chooses the node for the task, and returns the node's id. */
   readonly place: (state: ClusterState) => string
 }
 
-export interface TakingOptions extends Pick<ManagerParts, 'now' | 'store'> {
+export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'> {
   readonly clientOf: (from: string) => SourceClient | null
   readonly index: SourcedIndex
-  readonly limits: SourceLimits
-  readonly stored: StoredValues
+  readonly limits: SourceRestrictions
+  readonly stored: StoredValueReader
 }
 
 /** A new secret is read together with this many of the newest secrets of its group. Reading all would cost too much. */
-const MAX_BESIDE = 8
+const MAX_SECRETS_READ_TOGETHER = 8
 /** A task's values are read at most this often while its other secrets keep changing. */
 const MAX_ATTEMPTS = 8
 
-export function createTaking({ store, now, clientOf, index, limits, stored }: TakingOptions): Taking {
+export function createValueFetcher({ store, now, clientOf, index, limits, stored }: ValueFetcherOptions): ValueFetcher {
   const clientFor = (from: string): SourceClient => {
     const client = clientOf(from)
     if (client !== null) return client
@@ -95,7 +95,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
     return client?.kind === 'reading' ? client.groupOf(from) : null
   }
 
-  const revokeUnused = async (taken: readonly (Pick<OutsideValue, 'lease'> & { readonly from: string })[]) => {
+  const revokeUnused = async (taken: readonly (Pick<SourceValue, 'lease'> & { readonly from: string })[]) => {
     if (taken.every(({ lease }) => lease === null)) return
     // A commit that failed may still be in the log.
     await store.upToDate()
@@ -111,12 +111,12 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
 
   const takeValues = async (
     froms: readonly string[],
-    facts: Pick<SourcedSecret, 'labels' | 'taskId'> & Parameters<StoredValues['take']>[2],
-  ): Promise<TakenValues & Pick<TakenGroup, 'fits'>> => {
+    facts: Pick<SourcedSecret, 'labels' | 'taskId'> & Parameters<StoredValueReader['take']>[2],
+  ): Promise<FetchedValues & Pick<FetchedGroup, 'fits'>> => {
     const { labels, taskId, mayReuse } = facts
-    const checks: TakenGroup['fits'][] = []
+    const checks: FetchedGroup['fits'][] = []
     const wanted = froms.map((from, at) => ({ from, at, client: clientFor(from), group: groupOf(from) ?? at }))
-    const taken: (TakenValue & Pick<OutsideValue, 'lease'> & { readonly at: number })[] = []
+    const taken: (FetchedValue & Pick<SourceValue, 'lease'> & { readonly at: number })[] = []
     const takeGroup = async ({ from, client, group }: (typeof wanted)[number]): Promise<void> => {
       const members = wanted.filter((one) => one.group === group)
       const paths = members.map((one) => one.from)
@@ -133,7 +133,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
           at: member.at,
           lease,
           value: value.expose((bytes) => Uint8Array.from(bytes)),
-          labels: labelsFrom(labels, { from: member.from, lease, taskId }),
+          labels: buildSourceLabels(labels, { from: member.from, lease, taskId }),
         })
         value[Symbol.dispose]()
       }
@@ -163,11 +163,11 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
     return references.flatMap(({ source, from, version }) =>
       from !== null || version !== undefined
         ? []
-        : (sourcedSecret(inspectSecret(secrets, source) ?? secretByName(secrets, source)) ?? []),
+        : (toSourcedSecret(inspectSecret(secrets, source) ?? secretByName(secrets, source)) ?? []),
     )
   }
 
-  const takeForTask: Taking['takeForTask'] = async (references, { id: taskId, service, place }, commit) => {
+  const takeForTask: ValueFetcher['takeForTask'] = async (references, { id: taskId, service, place }, commit) => {
     const own = references.filter(({ from }) => from !== null)
     const froms = own.flatMap(({ from }) => from ?? [])
     if (froms.length === 0) {
@@ -177,12 +177,12 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
     const chosen = place(store.state())
     await limits.locate(froms, { withLimited: true })
     for (const from of froms) limits.reachFor(store.state(), from, { nodeId: chosen, service })
-    const unfit = sourceFailed('the source differs from the secrets of the task that follow it; try again later')
+    const unfit = sourceFailedError('the source differs from the secrets of the task that follow it; try again later')
     for (let attempt = 1; ; attempt += 1) {
       const facts = { labels: {}, taskId, beside: namedIn(references), mayReuse: attempt === 1 }
       const { values, settle, fits } = await takeValues(froms, facts)
       const secrets = values.map((each, at) => ({ ...each, id: createId(systemRandom), name: `${taskId}.${at + 1}` }))
-      const creations: TaskValues['creations'] = (state, nodeId) => {
+      const creations: FetchedTaskSecrets['creations'] = (state, nodeId) => {
         if (!fits(state)) throw unfit
         return secrets.map(({ id, name, value, labels, from }) => {
           // The new secret inherits the zone and service restrictions, because another task could refer to it by name.
@@ -190,7 +190,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
           return { part: 'secrets', command: { type: 'create', id, name, value, labels, ...reach, now: now() } }
         })
       }
-      const secretOf: TaskValues['secretOf'] = (reference) => {
+      const secretOf: FetchedTaskSecrets['secretOf'] = (reference) => {
         const secret = secrets[own.indexOf(reference)]
         return secret === undefined ? null : { id: secret.id, name: secret.from }
       }
@@ -211,7 +211,7 @@ export function createTaking({ store, now, clientOf, index, limits, stored }: Ta
       const group = groupOf(from)
       const beside = [...index(store.state()).named.values()].filter((secret) => groupOf(secret.from) === group)
       await limits.locate([from], { withLimited: false })
-      return await takeValues([from], { ...facts, beside: beside.slice(-MAX_BESIDE) })
+      return await takeValues([from], { ...facts, beside: beside.slice(-MAX_SECRETS_READ_TOGETHER) })
     },
   }
 }

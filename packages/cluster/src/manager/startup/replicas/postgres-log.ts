@@ -1,7 +1,7 @@
 import type { RollbackAnchor } from '@leastwise/raftlog'
 import type { PostgresPool } from '../../../storage/postgres/database.ts'
-import { postgresClient } from '../../../storage/postgres/postgres-client.ts'
-import { checkArgument, knownOptions, noneUndefined } from '../../../system/options.ts'
+import { createPostgresClient } from '../../../storage/postgres/postgres-client.ts'
+import { checkArgument, refuseUndefinedOptions, validateOptions } from '../../../system/options.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
 /** Options of {@link postgresLog}. Give either `connectionString` or `pool`. */
@@ -48,14 +48,14 @@ export interface PostgresLogOptions {
  * ```
  */
 export function postgresLog(options: PostgresLogOptions): ReplicaLog {
-  const { connectionString, pool, clusterId, anchor, acceptRollback } = knownOptions('postgresLog', options, {
+  const { connectionString, pool, clusterId, anchor, acceptRollback } = validateOptions('postgresLog', options, {
     acceptRollback: 'a whole number from 1 up?',
     anchor: 'an object?',
     clusterId: 'an id?',
     connectionString: 'a string?',
     pool: 'an object?',
   })
-  noneUndefined('postgresLog', options)
+  refuseUndefinedOptions('postgresLog', options)
   const target = connectionString ?? pool
   // With an empty string, `pg` would connect to a default database.
   if (target === undefined || target === '' || (connectionString !== undefined && pool !== undefined))
@@ -64,7 +64,7 @@ export function postgresLog(options: PostgresLogOptions): ReplicaLog {
   if (anchor !== undefined) checkArgument('postgresLog', 'anchor.advance', anchor.advance, 'a function')
   return {
     kind: 'replicas',
-    connect: () => postgresClient(target),
+    connect: () => createPostgresClient(target),
     clusterId: clusterId ?? null,
     rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,

@@ -1,6 +1,6 @@
 import { RaftLogError } from '@leastwise/raftlog'
 import { ClusterError } from '../../../errors.ts'
-import { typedCredential } from '../../../system/typed-text.ts'
+import { extractCredential } from '../../../system/typed-text.ts'
 import type { AnyManagerOptions } from '../manager-options.ts'
 import { isReplicaLog, type ReplicaLog } from './replica-log.ts'
 
@@ -32,7 +32,7 @@ export function resolveReplicaOptions(options: AnyManagerOptions): ReplicaSettin
       'REPLICAS_UNSUPPORTED',
       `replicas without a disk do not support the option ${refused}; leave it out`,
     )
-  const [first, ...others] = [unlockKey].flat().map((key) => typedCredential('unlock key', key))
+  const [first, ...others] = [unlockKey].flat().map((key) => extractCredential('unlock key', key))
   if (first === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'replicas need an unlock key; give each the same one from createUnlockKey')
   return { log, unlockKeys: [first, ...others], isVisitor: false }

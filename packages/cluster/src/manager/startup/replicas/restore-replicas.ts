@@ -3,43 +3,46 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { ClusterError } from '../../../errors.ts'
-import { wrapperOf } from '../../../storage/lock-wrapper.ts'
+import { wrapperFromUnlockKey } from '../../../storage/lock-wrapper.ts'
 import { syncDirectory } from '../../../system/own-file.ts'
-import { claimDatabase, isClaimed, type NewClaim, readClaim } from '../../log/replicas/claim.ts'
+import { type ClusterToStore, claimDatabase, isClaimed, readClaim } from '../../log/replicas/claim.ts'
 import { deriveReplicaKey } from '../../log/replicas/replica-key.ts'
-import { unsupported } from '../../log/replicas/replica-keys.ts'
+import { replicasUnsupportedError } from '../../log/replicas/replica-keys.ts'
 import { removeStopMark } from '../../log/replicas/stop-mark.ts'
-import { foundedCluster } from '../../state/founded-cluster.ts'
-import { isFounded, statePlaces } from '../found.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { isFounded, statePaths } from '../found.ts'
 import { isLocked, openManager } from '../unlocking.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
 /** The database into which a manager is restored, and the unlock key of its replicas. */
-export interface Destination {
+export interface RestoreDestination {
   readonly log: ReplicaLog
   readonly unlockKey: string
   readonly signal: AbortSignal
 }
 
-const clusterExists = (): ClusterError =>
+const clusterExistsError = (): ClusterError =>
   new ClusterError('CLUSTER_EXISTS', 'there is a cluster in this database already; use an empty database')
 
-async function refuseClaimed(client: EtcdClient, signal: AbortSignal): Promise<void> {
-  if (isClaimed(await readClaim(client, signal))) throw clusterExists()
+async function refuseDatabaseWithCluster(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  if (isClaimed(await readClaim(client, signal))) throw clusterExistsError()
 }
 
 /** Reads the state and the identity of a manager that does not run. */
-async function readManager(directory: string, { log, unlockKey, signal }: Destination): Promise<NewClaim> {
-  const wrapper = (await isLocked(directory)) ? wrapperOf(Buffer.from(unlockKey)) : null
+async function readStoppedManager(
+  directory: string,
+  { log, unlockKey, signal }: RestoreDestination,
+): Promise<ClusterToStore> {
+  const wrapper = (await isLocked(directory)) ? wrapperFromUnlockKey(Buffer.from(unlockKey)) : null
   const options = { wrapper, shared: null, anchoring: null, now: Date.now, signal }
   const { engine, keys, clusterId, nodeId } = await openManager(directory, options)
   try {
     const state = (await engine.openStore({ signal, fail: () => undefined })).state()
     if (log.clusterId !== null && log.clusterId !== clusterId)
       throw new ClusterError('USAGE', 'the manager belongs to another cluster than clusterId; check both')
-    const { roots, rotation } = foundedCluster(state)
+    const { roots, rotation } = requireFoundedAuthority(state)
     if (roots[0].privateKey === null || rotation?.target?.root.privateKey === null)
-      throw unsupported('a root key outside the log', 'rotate the root into the log first')
+      throw replicasUnsupportedError('a root key outside the log', 'rotate the root into the log first')
     return { clusterId, nodeId, state, index: engine.source.lastIndex, identity: keys.identity() }
   } finally {
     await engine.close()
@@ -47,7 +50,11 @@ async function readManager(directory: string, { log, unlockKey, signal }: Destin
 }
 
 /** @returns false if the database has a cluster. */
-async function store(client: EtcdClient, cluster: NewClaim, { unlockKey, signal }: Destination): Promise<boolean> {
+async function storeClusterInDatabase(
+  client: EtcdClient,
+  cluster: ClusterToStore,
+  { unlockKey, signal }: RestoreDestination,
+): Promise<boolean> {
   // Replicas have written a stop mark if the database was emptied while they ran. The restore resolves that, so the
   // mark is removed.
   if (!isClaimed(await readClaim(client, signal))) await removeStopMark(client, signal)
@@ -61,15 +68,15 @@ async function store(client: EtcdClient, cluster: NewClaim, { unlockKey, signal 
  */
 export async function restoreIntoDatabase(
   unpack: (directory: string) => Promise<unknown>,
-  destination: Destination,
-): Promise<NewClaim> {
+  destination: RestoreDestination,
+): Promise<ClusterToStore> {
   await using client = destination.log.connect()
-  await refuseClaimed(client, destination.signal)
+  await refuseDatabaseWithCluster(client, destination.signal)
   const directory = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
     await unpack(directory)
-    const cluster = await readManager(directory, destination)
-    if (!(await store(client, cluster, destination))) throw clusterExists()
+    const cluster = await readStoppedManager(directory, destination)
+    if (!(await storeClusterInDatabase(client, cluster, destination))) throw clusterExistsError()
     return cluster
   } finally {
     rmSync(directory, { recursive: true, force: true })
@@ -80,24 +87,24 @@ export async function restoreIntoDatabase(
  * Moves a stopped manager into an empty database. Its log is renamed first, so that no manager of any release can start
  * in the directory while the replicas run. An interrupted move can be repeated.
  */
-export async function moveIntoDatabase(directory: string, destination: Destination): Promise<NewClaim> {
+export async function moveIntoDatabase(directory: string, destination: RestoreDestination): Promise<ClusterToStore> {
   if (!isFounded(directory))
     throw new ClusterError('USAGE', 'the directory holds no manager; name the one that should move, or give a backup')
   await using client = destination.log.connect()
-  await refuseClaimed(client, destination.signal)
-  const { state, log, movedLog } = statePlaces(directory)
+  await refuseDatabaseWithCluster(client, destination.signal)
+  const { state, log, movedLog } = statePaths(directory)
   const rename = (from: string, to: string): void => {
     renameSync(from, to)
     syncDirectory(state)
   }
   const wasMoved = existsSync(movedLog)
   if (wasMoved) rename(movedLog, log)
-  const cluster = await readManager(directory, destination).catch((error: unknown) => {
+  const cluster = await readStoppedManager(directory, destination).catch((error: unknown) => {
     if (wasMoved) rename(log, movedLog)
     throw error
   })
   rename(log, movedLog)
-  if (await store(client, cluster, destination)) return cluster
+  if (await storeClusterInDatabase(client, cluster, destination)) return cluster
   if (!wasMoved) rename(movedLog, log)
-  throw clusterExists()
+  throw clusterExistsError()
 }

@@ -1,8 +1,8 @@
 import {
   emptySharedMap,
-  lookUp,
+  lookUpEntry,
+  mapValues,
   type SharedMap,
-  valuesOf,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
@@ -36,18 +36,18 @@ export type AbsenceEvent =
   | { readonly type: 'time-passed'; readonly past: number }
 
 /** The first generation (format version) of events that supports temporary nodes. */
-export const TEMPORARY_GENERATION = 3
+export const TEMPORARY_NODES_GENERATION = 3
 
 /**
  * Returns the event generation that a token or a join requires. An older manager would ignore `removeAfterMs`, and
  * would never remove the node.
  */
 export const generationOfJoin = ({ removeAfterMs }: { readonly removeAfterMs?: number }): number =>
-  removeAfterMs === undefined ? 1 : TEMPORARY_GENERATION
+  removeAfterMs === undefined ? 1 : TEMPORARY_NODES_GENERATION
 
-export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUp(nodes, nodeId)
+export const absenceOf = ({ nodes }: Absences, nodeId: string): Absence | null => lookUpEntry(nodes, nodeId)
 
-export const absenceBook: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
+export const absencesPart: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
   initial: { nodes: emptySharedMap(), past: null },
 
   decide(state: Absences, command: AbsenceCommand): readonly AbsenceEvent[] {
@@ -76,12 +76,12 @@ export const absenceBook: StatePart<Absences, AbsenceCommand, AbsenceEvent> = {
 
   *history({ nodes, past }) {
     if (past !== null) yield { type: 'time-passed', past }
-    if (nodes.size > 0) yield { type: 'absences-noted', absences: [...valuesOf(nodes)] }
+    if (nodes.size > 0) yield { type: 'absences-noted', absences: [...mapValues(nodes)] }
   },
 
   kinds: {
-    'absences-noted': { effect: 'gives', generation: TEMPORARY_GENERATION },
-    'absence-ended': { effect: 'gives', generation: TEMPORARY_GENERATION },
-    'time-passed': { effect: 'gives', generation: TEMPORARY_GENERATION },
+    'absences-noted': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
+    'absence-ended': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
+    'time-passed': { effect: 'gives', generation: TEMPORARY_NODES_GENERATION },
   },
 }

@@ -1,17 +1,17 @@
 import { MAX_STOP_GRACE_MS } from '../../../contract/stop-grace.ts'
-import { cutMessage, WORKER_STOPS } from '../../../contract/task-message.ts'
+import { truncateTaskMessage, WORKER_STOPPING_MESSAGE } from '../../../contract/task-message.ts'
 import { ClusterError } from '../../../errors.ts'
-import { endedIds } from './ended-tasks.ts'
+import { endedTaskIds } from './ended-tasks.ts'
 import {
+  ACTIVE_TASK_STATES,
   findTask,
-  hasEnded,
+  hasTaskEnded,
   isBeingStopped,
-  LIVING_STATES,
   type TaskEvent,
   type TaskList,
   type TaskRecord,
   type TaskReport,
-  tasksOn,
+  tasksOnNode,
 } from './task-records.ts'
 
 export type TaskCommand =
@@ -44,7 +44,7 @@ const MAX_COMMAND_BYTES = 64 * 1024
 // Limit (Secrets and tasks): tasks of a node, ended ones included | $ | `NODE_FULL`
 const MAX_TASKS_OF_NODE = 50_000
 // Limit (Secrets and tasks): ended tasks that are remembered | 10,000, or `cluster update --task-history` up to $ | the first to have ended is forgotten
-const MAX_HISTORY = 100_000
+const MAX_TASK_HISTORY = 100_000
 /**
  * After the history limit was lowered, each task that ends removes at most this many ended tasks. So the size of a log
  * entry does not grow with the history.
@@ -52,18 +52,18 @@ const MAX_HISTORY = 100_000
 const MAX_FORGOTTEN_PER_ENTRY = 100
 
 /** Returns the ended tasks that exceed the history limit when `more` tasks end. */
-function idsBeyondHistory({ ended, history }: TaskList, more: number): readonly string[] {
+function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): readonly string[] {
   const ids: string[] = []
   const surplus = Math.min(ended.places.size + more - history, MAX_FORGOTTEN_PER_ENTRY)
   if (surplus <= 0) return ids
-  for (const id of endedIds(ended)) if (ids.push(id) === surplus) break
+  for (const id of endedTaskIds(ended)) if (ids.push(id) === surplus) break
   return ids
 }
 
 function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' }>): readonly TaskEvent[] {
   if (findTask(tasks, command.id) !== null)
     throw new ClusterError('TASK_INVALID', 'a task with this id exists; use a fresh id')
-  if (tasksOn(tasks, command.nodeId).size >= MAX_TASKS_OF_NODE)
+  if (tasksOnNode(tasks, command.nodeId).size >= MAX_TASKS_OF_NODE)
     throw new ClusterError(
       'NODE_FULL',
       `a node has at most ${MAX_TASKS_OF_NODE} tasks, ended ones included; remove some, or choose another node`,
@@ -119,18 +119,18 @@ function decideReport(
 ): readonly TaskEvent[] {
   const task = findTask(tasks, id)
   // A node may report only on its own tasks, and an ended task never changes its state again.
-  if (task?.nodeId !== nodeId || hasEnded(task)) return []
+  if (task?.nodeId !== nodeId || hasTaskEnded(task)) return []
   // An active task never returns to an earlier state, which limits how many reports a node can add. As an exception, a
   // node can report once that its worker is stopping.
-  const isFirstStopReport = state === task.state && message === WORKER_STOPS && !isBeingStopped(task)
+  const isFirstStopReport = state === task.state && message === WORKER_STOPPING_MESSAGE && !isBeingStopped(task)
   if (
-    LIVING_STATES.includes(state) &&
-    LIVING_STATES.indexOf(state) <= LIVING_STATES.indexOf(task.state) &&
+    ACTIVE_TASK_STATES.includes(state) &&
+    ACTIVE_TASK_STATES.indexOf(state) <= ACTIVE_TASK_STATES.indexOf(task.state) &&
     !isFirstStopReport
   )
     return []
-  const reported = { type: 'task-reported', id, state, exitCode, message: cutMessage(message), at } as const
-  const ids = LIVING_STATES.includes(state) ? [] : idsBeyondHistory(tasks, 1)
+  const reported = { type: 'task-reported', id, state, exitCode, message: truncateTaskMessage(message), at } as const
+  const ids = ACTIVE_TASK_STATES.includes(state) ? [] : taskIdsOverHistoryLimit(tasks, 1)
   return ids.length === 0 ? [reported] : [reported, { type: 'ended-forgotten', ids }]
 }
 
@@ -147,15 +147,18 @@ export function decideTasks(tasks: TaskList, command: TaskCommand): readonly Tas
       return [{ type: 'task-removed', id: command.id }]
     case 'forget-node': {
       const { nodeId, now: orphanedAt } = command
-      return tasksOn(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
+      return tasksOnNode(tasks, nodeId).size === 0 ? [] : [{ type: 'node-forgotten', nodeId, orphanedAt }]
     }
     case 'trim-history': {
-      const ids = idsBeyondHistory(tasks, 0)
+      const ids = taskIdsOverHistoryLimit(tasks, 0)
       return ids.length === 0 ? [] : [{ type: 'ended-forgotten', ids }]
     }
     case 'set-history':
-      if (!Number.isSafeInteger(command.limit) || command.limit < 1 || command.limit > MAX_HISTORY)
-        throw new ClusterError('USAGE', `the task history has 1 to ${MAX_HISTORY} tasks; choose a number in this range`)
+      if (!Number.isSafeInteger(command.limit) || command.limit < 1 || command.limit > MAX_TASK_HISTORY)
+        throw new ClusterError(
+          'USAGE',
+          `the task history has 1 to ${MAX_TASK_HISTORY} tasks; choose a number in this range`,
+        )
       return command.limit === tasks.history ? [] : [{ type: 'history-set', limit: command.limit }]
   }
 }

@@ -1,4 +1,4 @@
-import { emptySharedMap, lookUp, type SharedMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
+import { emptySharedMap, lookUpEntry, type SharedMap, withEntry, withoutEntry } from '../../../storage/shared-map.ts'
 
 /** The ended tasks, in the order in which they ended. The oldest can be found without a scan of the others. */
 export interface EndedTasks {
@@ -12,28 +12,28 @@ export interface EndedTasks {
 export const noEndedTasks: EndedTasks = { places: emptySharedMap(), ids: emptySharedMap(), first: 0, next: 0 }
 
 /** Adds a task. Returns the same object if the task is in the list already. */
-export function withEnded(ended: EndedTasks, id: string): EndedTasks {
+export function withEndedTask(ended: EndedTasks, id: string): EndedTasks {
   const { places, ids, first, next } = ended
-  if (lookUp(places, id) !== null) return ended
+  if (lookUpEntry(places, id) !== null) return ended
   return { places: withEntry(places, id, next), ids: withEntry(ids, String(next), id), first, next: next + 1 }
 }
 
 /** Removes a task. Returns the same object if the task is not in the list. */
-export function withoutEnded(ended: EndedTasks, id: string): EndedTasks {
-  const place = lookUp(ended.places, id)
+export function withoutEndedTask(ended: EndedTasks, id: string): EndedTasks {
+  const place = lookUpEntry(ended.places, id)
   if (place === null) return ended
   const places = withoutEntry(ended.places, id)
   if (places.size === 0) return noEndedTasks
   const ids = withoutEntry(ended.ids, String(place))
   let { first } = ended
-  while (lookUp(ids, String(first)) === null) first += 1
+  while (lookUpEntry(ids, String(first)) === null) first += 1
   return { ...ended, places, ids, first }
 }
 
 /** Yields the ids in the order in which the tasks ended. */
-export function* endedIds({ ids, first, next }: EndedTasks): Generator<string, void, void> {
+export function* endedTaskIds({ ids, first, next }: EndedTasks): Generator<string, void, void> {
   for (let place = first; place < next; place += 1) {
-    const id = lookUp(ids, String(place))
+    const id = lookUpEntry(ids, String(place))
     if (id !== null) yield id
   }
 }

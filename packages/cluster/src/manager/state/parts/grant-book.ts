@@ -1,17 +1,17 @@
 import type { Grantee } from '../../../contract/grantee.ts'
 import {
   emptySharedMap,
-  lookUp,
+  lookUpEntry,
+  mapValues,
   type SharedMap,
-  valuesOf,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
-import type { Holding } from './holdings.ts'
+import type { HeldSecretState } from './holdings.ts'
 
 /** The right of a zone or a node to read a secret without a task. */
-export interface Grant {
+export interface SecretGrant {
   readonly secretId: string
   readonly to: Grantee
 }
@@ -30,24 +30,24 @@ export interface NodeReader {
   /** The newest version at the time when the node stopped reading. Null while the node gets each new value. */
   readonly last: number | null
   /** The versions that the node has reported. */
-  readonly holding: Holding
+  readonly holding: HeldSecretState
 }
 
 /** A map whose entries are found by two keys. */
-type Index<Entry> = SharedMap<SharedMap<Entry>>
+type TwoLevelIndex<Entry> = SharedMap<SharedMap<Entry>>
 
 /** The grants to zones and nodes, and the nodes that use them. */
-export interface GrantBook {
-  readonly grants: Index<Grant>
+export interface GrantsState {
+  readonly grants: TwoLevelIndex<SecretGrant>
   /** Only the grants to single nodes. */
-  readonly grantsByNode: Index<Grant>
-  readonly readers: Index<NodeReader>
-  readonly readersByNode: Index<NodeReader>
+  readonly grantsByNode: TwoLevelIndex<SecretGrant>
+  readonly readers: TwoLevelIndex<NodeReader>
+  readonly readersByNode: TwoLevelIndex<NodeReader>
 }
 
 /** An event of this part. Each command is stored unchanged as an event, unless it changes nothing. */
 export type GrantEvent =
-  | ({ readonly type: 'secret-granted' } & Grant)
+  | ({ readonly type: 'secret-granted' } & SecretGrant)
   /** Without `to`, all grants of the secret end. `newest` is the newest version at that time. */
   | { readonly type: 'secret-revoked'; readonly secretId: string; readonly to?: Grantee; readonly newest: number }
   | { readonly type: 'reader-noted'; readonly reader: NodeReader }
@@ -56,62 +56,74 @@ export type GrantEvent =
   /** The node was removed. */
   | { readonly type: 'grantee-forgotten'; readonly nodeId: string }
 
-const NONE = emptySharedMap<never>()
+const EMPTY_MAP = emptySharedMap<never>()
 
 /** Returns all entries with this first key. */
-export const entriesOf = <Entry>(index: Index<Entry>, key: string): SharedMap<Entry> => lookUp(index, key) ?? NONE
+export const indexEntriesOf = <Entry>(index: TwoLevelIndex<Entry>, key: string): SharedMap<Entry> =>
+  lookUpEntry(index, key) ?? EMPTY_MAP
 
 /** Sets an entry, or removes it if `entry` is null. */
-function put<Entry>(index: Index<Entry>, key: string, inner: string, entry: Entry | null): Index<Entry> {
-  const before = entriesOf(index, key)
+function setIndexEntry<Entry>(
+  index: TwoLevelIndex<Entry>,
+  key: string,
+  inner: string,
+  entry: Entry | null,
+): TwoLevelIndex<Entry> {
+  const before = indexEntriesOf(index, key)
   const after = entry === null ? withoutEntry(before, inner) : withEntry(before, inner, entry)
   return after.size === 0 ? withoutEntry(index, key) : withEntry(index, key, after)
 }
 
-const keyOf = (to: Grantee): string => (to.zone === undefined ? `node ${to.nodeId}` : `zone ${to.zone}`)
+const granteeKey = (to: Grantee): string => (to.zone === undefined ? `node ${to.nodeId}` : `zone ${to.zone}`)
 
-export const findGrant = (book: GrantBook, secretId: string, to: Grantee): Grant | null =>
-  lookUp(entriesOf(book.grants, secretId), keyOf(to))
+export const findGrant = (book: GrantsState, secretId: string, to: Grantee): SecretGrant | null =>
+  lookUpEntry(indexEntriesOf(book.grants, secretId), granteeKey(to))
 
-export const findReader = (book: GrantBook, secretId: string, nodeId: string): NodeReader | null =>
-  lookUp(entriesOf(book.readers, secretId), nodeId)
+export const findReader = (book: GrantsState, secretId: string, nodeId: string): NodeReader | null =>
+  lookUpEntry(indexEntriesOf(book.readers, secretId), nodeId)
 
 /** Returns a grant by which the node may read the secret, or null. */
-export const grantFor = (
-  book: GrantBook,
+export const findGrantForNode = (
+  book: GrantsState,
   secretId: string,
   { nodeId, zone }: { readonly nodeId: string; readonly zone?: string | undefined },
-): Grant | null =>
+): SecretGrant | null =>
   (zone === undefined ? null : findGrant(book, secretId, { zone })) ?? findGrant(book, secretId, { nodeId })
 
 /** The grantees of a secret: the zones first, and then the nodes, each sorted. */
-export const granteesOf = (book: GrantBook, secretId: string): readonly Grantee[] =>
-  [...valuesOf(entriesOf(book.grants, secretId))]
+export const granteesOf = (book: GrantsState, secretId: string): readonly Grantee[] =>
+  [...mapValues(indexEntriesOf(book.grants, secretId))]
     .map(({ to }) => ({ to, order: to.zone ?? `~${to.nodeId}` }))
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ to }) => to)
 
-export const isReading = ({ last }: NodeReader): boolean => last === null
+export const isReaderActive = ({ last }: NodeReader): boolean => last === null
 
 /** The nodes that get each new value of a secret. */
-export const readersOf = (book: GrantBook, secretId: string): readonly NodeReader[] =>
-  [...valuesOf(entriesOf(book.readers, secretId))].filter(isReading)
+export const activeReadersOf = (book: GrantsState, secretId: string): readonly NodeReader[] =>
+  [...mapValues(indexEntriesOf(book.readers, secretId))].filter(isReaderActive)
 
-const setGrant = (book: GrantBook, { secretId, to }: Grant, grant: Grant | null): GrantBook => ({
+const setGrant = (book: GrantsState, { secretId, to }: SecretGrant, grant: SecretGrant | null): GrantsState => ({
   ...book,
-  grants: put(book.grants, secretId, keyOf(to), grant),
-  grantsByNode: to.nodeId === undefined ? book.grantsByNode : put(book.grantsByNode, to.nodeId, secretId, grant),
+  grants: setIndexEntry(book.grants, secretId, granteeKey(to), grant),
+  grantsByNode:
+    to.nodeId === undefined ? book.grantsByNode : setIndexEntry(book.grantsByNode, to.nodeId, secretId, grant),
 })
 
-const setReader = (book: GrantBook, { secretId, nodeId }: NodeReader, reader: NodeReader | null): GrantBook => ({
+const setReader = (book: GrantsState, { secretId, nodeId }: NodeReader, reader: NodeReader | null): GrantsState => ({
   ...book,
-  readers: put(book.readers, secretId, nodeId, reader),
-  readersByNode: put(book.readersByNode, nodeId, secretId, reader),
+  readers: setIndexEntry(book.readers, secretId, nodeId, reader),
+  readersByNode: setIndexEntry(book.readersByNode, nodeId, secretId, reader),
 })
 
 /** The grants and readers that an event removes. */
-function removedBy(book: GrantBook, event: GrantEvent): readonly [readonly Grant[], readonly NodeReader[]] {
-  const all = <Entry>(index: Index<Entry>, key: string): readonly Entry[] => [...valuesOf(entriesOf(index, key))]
+function findEntriesRemovedBy(
+  book: GrantsState,
+  event: GrantEvent,
+): readonly [readonly SecretGrant[], readonly NodeReader[]] {
+  const all = <Entry>(index: TwoLevelIndex<Entry>, key: string): readonly Entry[] => [
+    ...mapValues(indexEntriesOf(index, key)),
+  ]
   if (event.type === 'grantee-forgotten')
     return [all(book.grantsByNode, event.nodeId), all(book.readersByNode, event.nodeId)]
   if (event.type === 'readers-forgotten') return [[], all(book.readers, event.secretId)]
@@ -121,43 +133,48 @@ function removedBy(book: GrantBook, event: GrantEvent): readonly [readonly Grant
 }
 
 /** Stops sending the secret to the nodes that have no grant left. One event does that for a zone of any size. */
-function afterRevoke(book: GrantBook, { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' }): GrantBook {
+function applyRevocation(
+  book: GrantsState,
+  { secretId, to, newest }: GrantEvent & { type: 'secret-revoked' },
+): GrantsState {
   const readers =
-    to?.nodeId === undefined ? readersOf(book, secretId) : [findReader(book, secretId, to.nodeId) ?? []].flat()
+    to?.nodeId === undefined ? activeReadersOf(book, secretId) : [findReader(book, secretId, to.nodeId) ?? []].flat()
   return readers
-    .filter((reader) => isReading(reader) && grantFor(book, secretId, reader) === null)
+    .filter((reader) => isReaderActive(reader) && findGrantForNode(book, secretId, reader) === null)
     .reduce((rest, reader) => setReader(rest, reader, { ...reader, last: newest }), book)
 }
 
-function isNew(book: GrantBook, event: GrantEvent): boolean {
+function changesGrantsState(book: GrantsState, event: GrantEvent): boolean {
   if (event.type === 'secret-granted') return findGrant(book, event.secretId, event.to) === null
-  return event.type === 'reader-noted' || removedBy(book, event).some(({ length }) => length > 0)
+  return event.type === 'reader-noted' || findEntriesRemovedBy(book, event).some(({ length }) => length > 0)
 }
 
 /**
  * The largest sizes of a grant and of a reader in a snapshot. A reader's size is bounded because its reports store no
  * reasons.
  */
-const GRANT_BYTES = 256
-const READER_BYTES = 768
+const GRANT_SIZE_BYTES = 256
+const READER_SIZE_BYTES = 768
 
-export const grantBook: StatePart<GrantBook, GrantEvent, GrantEvent> = {
-  initial: { grants: NONE, grantsByNode: NONE, readers: NONE, readersByNode: NONE },
+export const grantsPart: StatePart<GrantsState, GrantEvent, GrantEvent> = {
+  initial: { grants: EMPTY_MAP, grantsByNode: EMPTY_MAP, readers: EMPTY_MAP, readersByNode: EMPTY_MAP },
 
-  decide: (book: GrantBook, command: GrantEvent): readonly GrantEvent[] => (isNew(book, command) ? [command] : []),
+  decide: (book: GrantsState, command: GrantEvent): readonly GrantEvent[] =>
+    changesGrantsState(book, command) ? [command] : [],
 
-  evolve(book: GrantBook, event: GrantEvent): GrantBook {
+  evolve(book: GrantsState, event: GrantEvent): GrantsState {
     if (event.type === 'secret-granted') return setGrant(book, event, { secretId: event.secretId, to: event.to })
     if (event.type === 'reader-noted') return setReader(book, event.reader, event.reader)
-    const [grants, readers] = removedBy(book, event)
+    const [grants, readers] = findEntriesRemovedBy(book, event)
     const withoutGrants = grants.reduce((rest, grant) => setGrant(rest, grant, null), book)
-    if (event.type === 'secret-revoked') return afterRevoke(withoutGrants, event)
+    if (event.type === 'secret-revoked') return applyRevocation(withoutGrants, event)
     return readers.reduce((rest, reader) => setReader(rest, reader, null), withoutGrants)
   },
 
   *history({ grants, readers }) {
-    for (const some of valuesOf(grants)) for (const grant of valuesOf(some)) yield { type: 'secret-granted', ...grant }
-    for (const some of valuesOf(readers)) for (const reader of valuesOf(some)) yield { type: 'reader-noted', reader }
+    for (const some of mapValues(grants))
+      for (const grant of mapValues(some)) yield { type: 'secret-granted', ...grant }
+    for (const some of mapValues(readers)) for (const reader of mapValues(some)) yield { type: 'reader-noted', reader }
   },
 
   kinds: {
@@ -171,10 +188,10 @@ export const grantBook: StatePart<GrantBook, GrantEvent, GrantEvent> = {
   },
 
   sizeChange(book, event) {
-    if (event.type === 'secret-granted') return isNew(book, event) ? GRANT_BYTES : 0
+    if (event.type === 'secret-granted') return changesGrantsState(book, event) ? GRANT_SIZE_BYTES : 0
     if (event.type === 'reader-noted')
-      return findReader(book, event.reader.secretId, event.reader.nodeId) === null ? READER_BYTES : 0
-    const [grants, readers] = removedBy(book, event)
-    return -grants.length * GRANT_BYTES - readers.length * READER_BYTES
+      return findReader(book, event.reader.secretId, event.reader.nodeId) === null ? READER_SIZE_BYTES : 0
+    const [grants, readers] = findEntriesRemovedBy(book, event)
+    return -grants.length * GRANT_SIZE_BYTES - readers.length * READER_SIZE_BYTES
   },
 }

@@ -22,7 +22,7 @@ export interface Refusal {
  * The versions of one secret that a task holds or has refused. The version numbers only increase, which limits how many
  * reports a node can add.
  */
-export interface Holding {
+export interface HeldSecretState {
   /** The highest version reported so far. An earlier version cannot be added any more. */
   readonly last: number
   /** The newest version that was refused. */
@@ -33,65 +33,66 @@ export interface Holding {
 }
 
 /** The versions that one task has, by secret, as its node reports them. */
-export interface TaskHoldings {
+export interface TaskSecretVersions {
   readonly taskId: string
   readonly nodeId: string
-  readonly secrets: Readonly<Record<string, Holding>>
+  readonly secrets: Readonly<Record<string, HeldSecretState>>
 }
 
 /**
  * A task holds at most three versions: the former one, the current one, and one that arrives while the former one is
  * being wiped.
  */
-const MAX_HELD = 3
+const MAX_HELD_VERSIONS = 3
 
 /** At most two refusals are kept: for the current version, and for the next version of a rotation. */
 const MAX_REFUSALS = 2
 
-export const EMPTY_HOLDING: Holding = { last: 0, refused: 0, held: [] }
+export const EMPTY_SECRET_STATE: HeldSecretState = { last: 0, refused: 0, held: [] }
 
-export const holdingOf = (task: TaskHoldings | null, key: string): Holding =>
-  task !== null && Object.hasOwn(task.secrets, key) ? (task.secrets[key] ?? EMPTY_HOLDING) : EMPTY_HOLDING
+export const heldSecretStateOf = (task: TaskSecretVersions | null, key: string): HeldSecretState =>
+  task !== null && Object.hasOwn(task.secrets, key) ? (task.secrets[key] ?? EMPTY_SECRET_STATE) : EMPTY_SECRET_STATE
 
-export const holdsAnything = ({ secrets }: TaskHoldings): boolean =>
+export const holdsAnyVersion = ({ secrets }: TaskSecretVersions): boolean =>
   Object.values(secrets).some(({ held }) => held.length > 0)
 
-export const refusesAnything = ({ secrets }: TaskHoldings): boolean =>
+export const hasAnyRefusal = ({ secrets }: TaskSecretVersions): boolean =>
   Object.values(secrets).some(({ refusals }) => refusals !== undefined)
 
 /**
  * Whether a report clears a refusal. That is the case when the task gets the refused version, or starts to use a later
  * version.
  */
-const clears = (state: SecretReportState, version: number, refusal: Refusal): boolean =>
+const reportClearsRefusal = (state: SecretReportState, version: number, refusal: Refusal): boolean =>
   state === 'taken' ? version >= refusal.version : state === 'held' && version === refusal.version
 
 /** Whether a report has new information. */
 export function isNewReport(
-  { last, refused, held, refusals = [] }: Holding,
+  { last, refused, held, refusals = [] }: HeldSecretState,
   state: SecretReportState,
   version: number,
 ): boolean {
   if (state === 'refused') return version > refused
-  if (version > last || refusals.some((one) => one.version === version && clears(state, version, one))) return true
+  if (version > last || refusals.some((one) => one.version === version && reportClearsRefusal(state, version, one)))
+    return true
   const heldVersion = held.find((one) => one.version === version)
   return heldVersion !== undefined && state !== 'held' && (state === 'wiped' || heldVersion.takenAt === undefined)
 }
 
 /** Applies a report for which {@link isNewReport} is true, and returns the new record. */
-export function afterReport(
-  { refusals = [], ...rest }: Holding,
+export function applySecretReport(
+  { refusals = [], ...rest }: HeldSecretState,
   state: SecretReportState,
   { version, at, reason = '' }: Pick<Receipt, 'at' | 'reason' | 'version'>,
-): Holding {
+): HeldSecretState {
   if (state === 'refused')
     return { ...rest, refused: version, refusals: [...refusals, { version, reason, at }].slice(-MAX_REFUSALS) }
-  const left = refusals.filter((one) => !clears(state, version, one))
+  const left = refusals.filter((one) => !reportClearsRefusal(state, version, one))
   const holding = left.length === 0 ? rest : { ...rest, refusals: left }
   const others = holding.held.filter((one) => one.version !== version)
   const last = Math.max(holding.last, version)
   if (state === 'wiped') return { ...holding, last, held: others }
   const before = holding.held.find((one) => one.version === version) ?? { version, heldAt: at }
   const now = state === 'taken' ? { ...before, takenAt: at } : before
-  return { ...holding, last, held: [...others, now].slice(-MAX_HELD) }
+  return { ...holding, last, held: [...others, now].slice(-MAX_HELD_VERSIONS) }
 }

@@ -1,33 +1,33 @@
 import { ClusterError } from '../../../errors.ts'
-import { History, type OwnRecord } from '../../../storage/own-state/history.ts'
+import { type HostStateRecord, StateHistory } from '../../../storage/own-state/history.ts'
 import type { StatePart } from '../state-part.ts'
 
-export type HostEvent = OwnRecord & { readonly name: string }
+export type HostEvent = HostStateRecord & { readonly name: string }
 
 /** A command that holds events which the application's decider has already produced. */
 export interface HostCommand {
   readonly name: string
-  readonly records: readonly OwnRecord[]
+  readonly records: readonly HostStateRecord[]
 }
 
 /** The application's own states in the cluster's log, by name. No code of the application runs in this module. */
-export type HostStates = ReadonlyMap<string, History>
+export type HostStates = ReadonlyMap<string, StateHistory>
 
-const NAME = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
+const STATE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9._-]{0,63}$/
 
-export const historyIn = (states: HostStates, name: string): History => states.get(name) ?? History.EMPTY
+export const historyOfState = (states: HostStates, name: string): StateHistory => states.get(name) ?? StateHistory.EMPTY
 
-export const hostStates: StatePart<HostStates, HostCommand, HostEvent> = {
+export const hostStatesPart: StatePart<HostStates, HostCommand, HostEvent> = {
   initial: new Map(),
 
   decide(_states: HostStates, { name, records }: HostCommand): readonly HostEvent[] {
-    if (!NAME.test(name))
+    if (!STATE_NAME_PATTERN.test(name))
       throw new ClusterError('USAGE', 'the name of a state has 1 to 64 letters, digits, dots, dashes or underscores')
     return records.map((record) => ({ ...record, name }))
   },
 
   evolve(states: HostStates, event: HostEvent): HostStates {
-    return new Map(states).set(event.name, historyIn(states, event.name).after(event))
+    return new Map(states).set(event.name, historyOfState(states, event.name).after(event))
   },
 
   *history(states) {

@@ -14,7 +14,7 @@ export interface IssuedIntermediate {
 /** A manager's request for an intermediate, with a signature that proves which manager sent it. */
 export interface PendingIntermediate {
   readonly csr: string
-  readonly proof: Signed
+  readonly proof: SignedStatement
   /** The time of the request, in epoch milliseconds. */
   readonly at: number
 }
@@ -55,24 +55,27 @@ export type IssuerEvent =
 // Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
 export const MAX_LIVE_INTERMEDIATES = 64
 
-const EMPTY_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
+const EMPTY_ISSUER_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }
 
 /** Returns the managers that currently issue from their own intermediate. */
-export const issuersIn = (list: IssuerList): readonly IssuerRecord[] =>
+export const listActiveIssuers = (list: IssuerList): readonly IssuerRecord[] =>
   [...list.values()].filter(({ isGone }) => !isGone)
 
-const withRecord = (list: IssuerList, managerId: string, change: (record: IssuerRecord) => IssuerRecord): IssuerList =>
-  new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_RECORD }))
+const updateIssuerRecord = (
+  list: IssuerList,
+  managerId: string,
+  change: (record: IssuerRecord) => IssuerRecord,
+): IssuerList => new Map(list).set(managerId, change(list.get(managerId) ?? { managerId, ...EMPTY_ISSUER_RECORD }))
 
 /** The managers that issue from an intermediate of their own, and the intermediates issued to them. */
-export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
+export const issuersPart: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
   initial: new Map<string, IssuerRecord>(),
 
   decide(list: IssuerList, command: IssuerCommand): readonly IssuerEvent[] {
     switch (command.type) {
       case 'request': {
         const { managerId, csr, proof, now } = command
-        const { issued } = list.get(managerId) ?? EMPTY_RECORD
+        const { issued } = list.get(managerId) ?? EMPTY_ISSUER_RECORD
         if (issued.some((each) => each.csr === csr)) return []
         if (issued.length >= MAX_LIVE_INTERMEDIATES)
           throw new ClusterError(
@@ -103,11 +106,15 @@ export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
     switch (event.type) {
       case 'intermediate-requested': {
         const { managerId, csr, proof, at } = event
-        return withRecord(list, managerId, (record) => ({ ...record, pending: { csr, proof, at }, isGone: false }))
+        return updateIssuerRecord(list, managerId, (record) => ({
+          ...record,
+          pending: { csr, proof, at },
+          isGone: false,
+        }))
       }
       case 'intermediate-recorded': {
         const { managerId, csr, certificate, serial, notAfter } = event
-        return withRecord(list, managerId, ({ issued, pending }) => ({
+        return updateIssuerRecord(list, managerId, ({ issued, pending }) => ({
           managerId,
           pending: pending?.csr === csr ? null : pending,
           issued: [...issued, { csr, certificate, serial, notAfter }],
@@ -149,7 +156,7 @@ export const issuerList: StatePart<IssuerList, IssuerCommand, IssuerEvent> = {
 }
 
 /** A statement with its signature and the signer's certificates. */
-export interface Signed {
+export interface SignedStatement {
   readonly statement: Uint8Array
   readonly signature: Uint8Array
   /** The signing manager's certificate chain in PEM, with its own certificate first. */

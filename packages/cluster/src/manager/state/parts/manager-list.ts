@@ -15,7 +15,7 @@ export interface ListedManager {
 }
 
 /** The managers by node id. */
-export type Managers = ReadonlyMap<string, ListedManager>
+export type ManagersById = ReadonlyMap<string, ListedManager>
 
 export type ManagerListCommand =
   | {
@@ -42,11 +42,11 @@ export type ManagerListEvent =
 export const MAX_MANAGERS = 64
 
 /** The first generation of events whose managers do not send URLs to nodes that cannot parse them. */
-const URL_GENERATION = 3
+const MANAGER_URL_GENERATION = 3
 
-function checkUrlIsUnderstood(managers: Managers, announcing: string): void {
+function checkManagersSupportUrls(managers: ManagersById, announcing: string): void {
   for (const [nodeId, { address, reads }] of managers)
-    if (nodeId !== announcing && reads < URL_GENERATION)
+    if (nodeId !== announcing && reads < MANAGER_URL_GENERATION)
       throw new ClusterError(
         'MANAGER_TOO_OLD',
         `the manager ${nodeId} at ${address} runs an older release, which does not know URLs; update it, or give this manager the option listen`,
@@ -54,10 +54,10 @@ function checkUrlIsUnderstood(managers: Managers, announcing: string): void {
 }
 
 /** The managers of the cluster and their addresses. */
-export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEvent> = {
+export const managersPart: StatePart<ManagersById, ManagerListCommand, ManagerListEvent> = {
   initial: new Map<string, ListedManager>(),
 
-  decide(managers: Managers, command: ManagerListCommand): readonly ManagerListEvent[] {
+  decide(managers: ManagersById, command: ManagerListCommand): readonly ManagerListEvent[] {
     switch (command.type) {
       case 'announce': {
         const { nodeId, address, again = false } = command
@@ -65,7 +65,7 @@ export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEve
         if (before?.address === address && before.reads === EVENT_GENERATION && !again) return []
         if (before === undefined && managers.size >= MAX_MANAGERS)
           throw new ClusterError('TOO_MANY_MANAGERS', `a cluster has at most ${MAX_MANAGERS} managers; remove one`)
-        if (isUrl(address) && before?.address !== address) checkUrlIsUnderstood(managers, nodeId)
+        if (isUrl(address) && before?.address !== address) checkManagersSupportUrls(managers, nodeId)
         return [{ type: 'manager-announced', nodeId, address, reads: EVENT_GENERATION }]
       }
       case 'withdraw':
@@ -73,7 +73,7 @@ export const managerList: StatePart<Managers, ManagerListCommand, ManagerListEve
     }
   },
 
-  evolve(managers: Managers, event: ManagerListEvent): Managers {
+  evolve(managers: ManagersById, event: ManagerListEvent): ManagersById {
     const next = new Map(managers)
     if (event.type === 'manager-announced') next.set(event.nodeId, { address: event.address, reads: event.reads ?? 1 })
     else next.delete(event.nodeId)

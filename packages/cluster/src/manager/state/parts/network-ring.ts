@@ -3,19 +3,19 @@ import type { NetworkKey } from '@leastwise/swarm'
 import type { StatePart } from '../state-part.ts'
 
 /** The interval between two key rotations. Docker's managers use the same interval. */
-const CHANGE_AFTER_MS = 12 * 60 * 60 * 1000
+const KEY_ROTATION_INTERVAL_MS = 12 * 60 * 60 * 1000
 /** The interval between key rotations after an eviction. Connected nodes receive the next key in much less time. */
-const AFTER_EVICTION_MS = 60_000
+const ROTATION_AFTER_EVICTION_MS = 60_000
 
 /**
  * The size of a network key. Its first half is the key for Docker's control plane, and its second half is the key for
  * the data plane.
  */
 export const NETWORK_KEY_BYTES = 32
-const HALF = NETWORK_KEY_BYTES / 2
+const HALF_KEY_BYTES = NETWORK_KEY_BYTES / 2
 
 /** The key ring has three keys: the former key, the current key and the next key. */
-const RING_SIZE = 3
+const KEY_RING_SIZE = 3
 
 interface KeyMetadata {
   /** The keys are numbered in sequence, from 1. */
@@ -25,7 +25,7 @@ interface KeyMetadata {
 }
 
 /** The shared keys with which nodes encrypt their traffic, the oldest first. */
-export interface NetworkRing {
+export interface NetworkKeyRing {
   readonly keys: readonly (KeyMetadata & { readonly value: Secret })[]
   readonly changedAt: number
 }
@@ -45,34 +45,36 @@ export interface NetworkKeysEvent {
   readonly at: number
 }
 
-const bytesOf = (value: Secret): Uint8Array => value.expose((bytes) => Uint8Array.from(bytes))
+const copySecretBytes = (value: Secret): Uint8Array => value.expose((bytes) => Uint8Array.from(bytes))
 
 /** Whether it is time to replace the oldest key with a new one. */
-export function isChangeDue(
-  ring: NetworkRing | null,
+export function isKeyRotationDue(
+  ring: NetworkKeyRing | null,
   { evictions, now }: Pick<NetworkKeysCommand, 'evictions' | 'now'>,
 ): boolean {
   if (ring === null) return true
   // A clock that was set back must not keep the keys in use for years.
   const age = Math.abs(now - ring.changedAt)
   const isKnownToEvictedNode = ring.keys.some((key) => key.evictions < evictions)
-  return age >= (isKnownToEvictedNode ? AFTER_EVICTION_MS : CHANGE_AFTER_MS)
+  return age >= (isKnownToEvictedNode ? ROTATION_AFTER_EVICTION_MS : KEY_ROTATION_INTERVAL_MS)
 }
 
 /** The state is null if the application has not enabled network keys. */
-export const networkRing: StatePart<NetworkRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
+export const networkKeysPart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
   initial: null,
 
-  decide(ring: NetworkRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
-    if (!isChangeDue(ring, command)) return []
+  decide(ring: NetworkKeyRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
+    if (!isKeyRotationDue(ring, command)) return []
     const { fresh, evictions, now } = command
-    const kept = (ring?.keys ?? []).slice(1).map((key) => ({ ...key, value: bytesOf(key.value) }))
+    const kept = (ring?.keys ?? []).slice(1).map((key) => ({ ...key, value: copySecretBytes(key.value) }))
     const first = (kept.at(-1)?.number ?? 0) + 1
-    const added = fresh.slice(0, RING_SIZE - kept.length).map((value, at) => ({ number: first + at, evictions, value }))
+    const added = fresh
+      .slice(0, KEY_RING_SIZE - kept.length)
+      .map((value, at) => ({ number: first + at, evictions, value }))
     return [{ type: 'network-keys-changed', keys: [...kept, ...added], at: now }]
   },
 
-  evolve: (_ring: NetworkRing | null, { keys, at }: NetworkKeysEvent): NetworkRing | null => ({
+  evolve: (_ring: NetworkKeyRing | null, { keys, at }: NetworkKeysEvent): NetworkKeyRing | null => ({
     keys: keys.map((key) => ({ ...key, value: Secret.copyOf(key.value) })),
     changedAt: at,
   }),
@@ -83,7 +85,7 @@ export const networkRing: StatePart<NetworkRing | null, NetworkKeysCommand, Netw
       : [
           {
             type: 'network-keys-changed',
-            keys: ring.keys.map((key) => ({ ...key, value: bytesOf(key.value) })),
+            keys: ring.keys.map((key) => ({ ...key, value: copySecretBytes(key.value) })),
             at: ring.changedAt,
           },
         ],
@@ -97,11 +99,11 @@ export const networkRing: StatePart<NetworkRing | null, NetworkKeysCommand, Netw
  * Converts the keys to the form that nodes receive. Docker engines identify a key by its Lamport time alone, regardless
  * of its subsystem.
  */
-export const wireKeys = ({ keys }: NetworkRing): readonly NetworkKey[] =>
+export const toWireKeys = ({ keys }: NetworkKeyRing): readonly NetworkKey[] =>
   keys.flatMap(({ number, value }) => {
-    const bytes = bytesOf(value)
+    const bytes = copySecretBytes(value)
     return [
-      { subsystem: 'networking:gossip', key: bytes.subarray(0, HALF), lamportTime: BigInt(2 * number - 1) },
-      { subsystem: 'networking:ipsec', key: bytes.subarray(HALF), lamportTime: BigInt(2 * number) },
+      { subsystem: 'networking:gossip', key: bytes.subarray(0, HALF_KEY_BYTES), lamportTime: BigInt(2 * number - 1) },
+      { subsystem: 'networking:ipsec', key: bytes.subarray(HALF_KEY_BYTES), lamportTime: BigInt(2 * number) },
     ]
   })

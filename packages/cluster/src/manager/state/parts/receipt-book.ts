@@ -1,20 +1,27 @@
 import type { SecretReportState } from '@leastwise/swarm'
-import { chainedHash, NO_CHAIN, type Receipt } from '../../../contract/receipt.ts'
+import { INITIAL_CHAIN_HASH, nextChainHash, type Receipt } from '../../../contract/receipt.ts'
 import {
   emptySharedMap,
-  lookUp,
+  lookUpEntry,
+  mapValues,
   type SharedMap,
-  valuesOf,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
-import { type EndedTasks, endedIds, noEndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
-import { afterReport, holdingOf, holdsAnything, isNewReport, refusesAnything, type TaskHoldings } from './holdings.ts'
+import { type EndedTasks, endedTaskIds, noEndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
+import {
+  applySecretReport,
+  hasAnyRefusal,
+  heldSecretStateOf,
+  holdsAnyVersion,
+  isNewReport,
+  type TaskSecretVersions,
+} from './holdings.ts'
 import type { TaskEvent } from './task-records.ts'
 
 /** The record of which task got which version of a secret, and of the versions that each task has now. */
-export interface ReceiptBook {
+export interface ReceiptsState {
   /** The receipts by sequence number. */
   readonly receipts: SharedMap<Receipt>
   /** The numbers of the oldest stored receipt and of the next receipt. */
@@ -22,15 +29,15 @@ export interface ReceiptBook {
   readonly next: number
   /** The value of the hash chain before the oldest stored receipt. */
   readonly before: string
-  readonly tasks: SharedMap<TaskHoldings>
+  readonly tasks: SharedMap<TaskSecretVersions>
   /** The entries of `tasks` that have a refusal. */
-  readonly refusing: SharedMap<TaskHoldings>
+  readonly refusing: SharedMap<TaskSecretVersions>
   /** Tasks that are no longer in the task list but still hold a version of a secret. */
   readonly gone: EndedTasks
 }
 
 /** A version of a secret is granted to one task, or to all tasks that have the secret. */
-interface Granted {
+interface GrantReceiptCommand {
   readonly type: 'grant'
   readonly secretId: string
   readonly secret: string
@@ -43,7 +50,8 @@ interface Granted {
 }
 
 /** A node's report about a secret that its task references. */
-export interface Reported extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
+export interface ReportReceiptCommand
+  extends Required<Pick<Receipt, 'nodeId' | 'secret' | 'secretId' | 'taskId' | 'version'>> {
   readonly type: 'report'
   readonly state: SecretReportState
   readonly pinned: boolean
@@ -55,12 +63,12 @@ export interface Reported extends Required<Pick<Receipt, 'nodeId' | 'secret' | '
 }
 
 /** A receipt about a node that reads a secret without a task. The caller has checked that it is new. */
-interface Noted {
+interface NodeReceiptCommand {
   readonly type: 'note'
   readonly receipt: Omit<Receipt, 'number' | 'taskId'>
 }
 
-export type ReceiptCommand = Granted | Noted | Reported
+export type ReceiptCommand = GrantReceiptCommand | NodeReceiptCommand | ReportReceiptCommand
 
 export type ReceiptEvent =
   | { readonly type: 'receipt-noted'; readonly receipt: Omit<Receipt, 'number'> }
@@ -71,7 +79,7 @@ export type ReceiptEvent =
       readonly before: string
       readonly receipts: readonly Receipt[]
     }
-  | { readonly type: 'holdings-kept'; readonly holdings: TaskHoldings; readonly isGone: boolean }
+  | { readonly type: 'holdings-kept'; readonly holdings: TaskSecretVersions; readonly isGone: boolean }
 
 /** The first generation (format version) of events that supports receipts. */
 export const RECEIPTS_GENERATION = 2
@@ -89,47 +97,47 @@ const RECEIPTS_PER_EVENT = 1000
  * Returns the key of a secret in a task's record. A task may have a secret twice: as a pinned version, and as the
  * current version.
  */
-export const keyOf = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
+export const heldSecretKey = (secretId: string, pinned: boolean): string => (pinned ? `${secretId}.pinned` : secretId)
 
-function withReceipt(book: ReceiptBook, receipt: Receipt): ReceiptBook {
+function withReceipt(book: ReceiptsState, receipt: Receipt): ReceiptsState {
   const { next, first } = book
   const longer = { ...book, receipts: withEntry(book.receipts, String(next), receipt), next: next + 1 }
-  const oldest = lookUp(longer.receipts, String(first))
+  const oldest = lookUpEntry(longer.receipts, String(first))
   if (next - first < MAX_RECEIPTS || oldest === null) return longer
   return {
     ...longer,
     receipts: withoutEntry(longer.receipts, String(first)),
     first: first + 1,
-    before: chainedHash(book.before, JSON.stringify(oldest)),
+    before: nextChainHash(book.before, JSON.stringify(oldest)),
   }
 }
 
-const isGone = ({ gone }: ReceiptBook, taskId: string): boolean => lookUp(gone.places, taskId) !== null
+const isRemovedTask = ({ gone }: ReceiptsState, taskId: string): boolean => lookUpEntry(gone.places, taskId) !== null
 
-function withoutTask(book: ReceiptBook, taskId: string): ReceiptBook {
+function withoutTask(book: ReceiptsState, taskId: string): ReceiptsState {
   const [tasks, refusing] = [withoutEntry(book.tasks, taskId), withoutEntry(book.refusing, taskId)]
-  return { ...book, tasks, refusing, gone: withoutEnded(book.gone, taskId) }
+  return { ...book, tasks, refusing, gone: withoutEndedTask(book.gone, taskId) }
 }
 
-const withTask = (book: ReceiptBook, task: TaskHoldings): ReceiptBook => ({
+const withTask = (book: ReceiptsState, task: TaskSecretVersions): ReceiptsState => ({
   ...book,
   tasks: withEntry(book.tasks, task.taskId, task),
-  refusing: refusesAnything(task)
+  refusing: hasAnyRefusal(task)
     ? withEntry(book.refusing, task.taskId, task)
     : withoutEntry(book.refusing, task.taskId),
 })
 
-function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): ReceiptBook {
+function updateHeldVersions(book: ReceiptsState, receipt: Omit<Receipt, 'number'>): ReceiptsState {
   const { taskId, nodeId, state } = receipt
   if (state === 'granted' || taskId === undefined || nodeId === undefined) return book
-  const before = lookUp(book.tasks, taskId)
+  const before = lookUpEntry(book.tasks, taskId)
   const [holdings, key] = [
     before?.nodeId === nodeId ? before : { taskId, nodeId, secrets: {} },
-    keyOf(receipt.secretId, receipt.pinned === true),
+    heldSecretKey(receipt.secretId, receipt.pinned === true),
   ]
-  const holding = afterReport(holdingOf(holdings, key), state, receipt)
+  const holding = applySecretReport(heldSecretStateOf(holdings, key), state, receipt)
   const task = { ...holdings, secrets: { ...holdings.secrets, [key]: holding } }
-  if (isGone(book, taskId) && !holdsAnything(task)) return withoutTask(book, taskId)
+  if (isRemovedTask(book, taskId) && !holdsAnyVersion(task)) return withoutTask(book, taskId)
   return withTask(book, task)
 }
 
@@ -137,28 +145,28 @@ function withHoldings(book: ReceiptBook, receipt: Omit<Receipt, 'number'>): Rece
  * Handles a task that was removed from the task list. The record of its secret versions is kept until its node reports
  * that they were wiped.
  */
-function afterTaskRemoved(book: ReceiptBook, taskId: string): ReceiptBook {
-  const holdings = lookUp(book.tasks, taskId)
+function afterTaskRemoved(book: ReceiptsState, taskId: string): ReceiptsState {
+  const holdings = lookUpEntry(book.tasks, taskId)
   if (holdings === null) return book
-  if (!holdsAnything(holdings)) return withoutTask(book, taskId)
-  const gone = withEnded(book.gone, taskId)
-  const [oldest] = gone.places.size > MAX_REMOVED_TASKS ? endedIds(gone) : []
+  if (!holdsAnyVersion(holdings)) return withoutTask(book, taskId)
+  const gone = withEndedTask(book.gone, taskId)
+  const [oldest] = gone.places.size > MAX_REMOVED_TASKS ? endedTaskIds(gone) : []
   return oldest === undefined ? { ...book, gone } : withoutTask({ ...book, gone }, oldest)
 }
 
 /** Updates the receipts state when tasks are removed from the task list, or when their node is removed. */
 export function afterTaskEvent(
-  book: ReceiptBook,
+  book: ReceiptsState,
   event: TaskEvent,
   taskIdsOfNode: () => Iterable<string>,
-): ReceiptBook {
+): ReceiptsState {
   switch (event.type) {
     case 'task-removed':
       return afterTaskRemoved(book, event.id)
     case 'ended-forgotten':
       return event.ids.reduce(afterTaskRemoved, book)
     case 'node-forgotten': {
-      const left = [...endedIds(book.gone)].filter((id) => lookUp(book.tasks, id)?.nodeId === event.nodeId)
+      const left = [...endedTaskIds(book.gone)].filter((id) => lookUpEntry(book.tasks, id)?.nodeId === event.nodeId)
       return [...taskIdsOfNode(), ...left].reduce(withoutTask, book)
     }
     case 'history-set':
@@ -168,26 +176,26 @@ export function afterTaskEvent(
   }
 }
 
-export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> = {
+export const receiptsPart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent> = {
   initial: {
     receipts: emptySharedMap(),
     first: 1,
     next: 1,
-    before: NO_CHAIN,
+    before: INITIAL_CHAIN_HASH,
     tasks: emptySharedMap(),
     refusing: emptySharedMap(),
     gone: noEndedTasks,
   },
 
-  decide(book: ReceiptBook, command: ReceiptCommand): readonly ReceiptEvent[] {
+  decide(book: ReceiptsState, command: ReceiptCommand): readonly ReceiptEvent[] {
     if (command.type === 'note') return [{ type: 'receipt-noted', receipt: command.receipt }]
     const { type, now: at, secretId, secret, version, pinned, taskId, nodeId } = command
     const what = { secretId, secret, version, ...(pinned ? { pinned } : {}) }
     const who = { ...(taskId === undefined ? {} : { taskId }), ...(nodeId === undefined ? {} : { nodeId }) }
     if (type === 'grant') return [{ type: 'receipt-noted', receipt: { at, state: 'granted', ...what, ...who } }]
     const { state, nodeAt, reason } = command
-    const holdings = lookUp(book.tasks, command.taskId)
-    const holding = holdingOf(holdings?.nodeId === nodeId ? holdings : null, keyOf(secretId, pinned))
+    const holdings = lookUpEntry(book.tasks, command.taskId)
+    const holding = heldSecretStateOf(holdings?.nodeId === nodeId ? holdings : null, heldSecretKey(secretId, pinned))
     // For a removed task, only the wiping of a version that it holds is recorded.
     if (command.isRemoved && !(state === 'wiped' && holding.held.some((one) => one.version === version))) return []
     if (!isNewReport(holding, state, version)) return []
@@ -195,17 +203,17 @@ export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> =
     return [{ type: 'receipt-noted', receipt: { at, state, ...what, ...who, nodeAt, ...why } }]
   },
 
-  evolve(book: ReceiptBook, event: ReceiptEvent): ReceiptBook {
+  evolve(book: ReceiptsState, event: ReceiptEvent): ReceiptsState {
     switch (event.type) {
       case 'receipt-noted':
-        return withHoldings(withReceipt(book, { number: book.next, ...event.receipt }), event.receipt)
+        return updateHeldVersions(withReceipt(book, { number: book.next, ...event.receipt }), event.receipt)
       case 'receipts-kept': {
         const { first, before, receipts } = event
         const from = book.next === 1 ? { ...book, first, before, next: first } : book
         return receipts.reduce(withReceipt, from)
       }
       case 'holdings-kept': {
-        const gone = event.isGone ? withEnded(book.gone, event.holdings.taskId) : book.gone
+        const gone = event.isGone ? withEndedTask(book.gone, event.holdings.taskId) : book.gone
         return { ...withTask(book, event.holdings), gone }
       }
     }
@@ -214,17 +222,17 @@ export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> =
   *history(book) {
     const { first, before } = book
     let receipts: Receipt[] = []
-    for (const receipt of receiptsIn(book)) {
+    for (const receipt of listStoredReceipts(book)) {
       receipts.push(receipt)
       if (receipts.length < RECEIPTS_PER_EVENT && receipt.number < book.next - 1) continue
       // Only the first of these events sets the start of the hash chain.
       yield { type: 'receipts-kept', first, before, receipts }
       receipts = []
     }
-    for (const holdings of valuesOf(book.tasks))
-      if (!isGone(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
-    for (const id of endedIds(book.gone)) {
-      const holdings = lookUp(book.tasks, id)
+    for (const holdings of mapValues(book.tasks))
+      if (!isRemovedTask(book, holdings.taskId)) yield { type: 'holdings-kept', holdings, isGone: false }
+    for (const id of endedTaskIds(book.gone)) {
+      const holdings = lookUpEntry(book.tasks, id)
       if (holdings !== null) yield { type: 'holdings-kept', holdings, isGone: true }
     }
   },
@@ -237,9 +245,9 @@ export const receiptBook: StatePart<ReceiptBook, ReceiptCommand, ReceiptEvent> =
 }
 
 /** Yields the receipts, the oldest first. */
-export function* receiptsIn({ receipts, first, next }: ReceiptBook): Generator<Receipt, void, void> {
+export function* listStoredReceipts({ receipts, first, next }: ReceiptsState): Generator<Receipt, void, void> {
   for (let number = first; number < next; number += 1) {
-    const receipt = lookUp(receipts, String(number))
+    const receipt = lookUpEntry(receipts, String(number))
     if (receipt !== null) yield receipt
   }
 }

@@ -13,7 +13,7 @@ export interface ReplicaIdentityEvent {
 }
 
 /** The identity of the replicas. It is null in a cluster whose managers have key files. */
-export const replicaIdentity: StatePart<ReplicaIdentity | null, ReplicaIdentity | null, ReplicaIdentityEvent> = {
+export const replicaIdentityPart: StatePart<ReplicaIdentity | null, ReplicaIdentity | null, ReplicaIdentityEvent> = {
   initial: null,
 
   decide: (state, identity) =>

@@ -11,33 +11,37 @@ import {
   secretVersions,
 } from '@leastwise/secrets'
 import type { StatePart } from '../state-part.ts'
-import { jsonBytes } from '../stored-size.ts'
+import { jsonByteLength } from '../stored-size.ts'
 
 /** The estimated size of a secret's names, ids and timestamps in a snapshot. */
-const SECRET_BYTES = 512
+const SECRET_OVERHEAD_BYTES = 512
 /** The estimated size of the number and timestamps of one version in a snapshot. */
-const VERSION_BYTES = 512
+const VERSION_OVERHEAD_BYTES = 512
 
 const sizeOfValue = (sizeBytes: number): number => 4 * Math.ceil(sizeBytes / 3)
 
-type Named = Pick<SecretDetails, 'labels' | 'services' | 'zones'>
+type SecretMetadata = Pick<SecretDetails, 'labels' | 'services' | 'zones'>
 
 /** A snapshot can hold the labels twice: in `secret-created` and in `secret-labelled`. */
-const sizeOfLabels = (labels: Named['labels']): number => 2 * jsonBytes(labels)
+const sizeOfLabels = (labels: SecretMetadata['labels']): number => 2 * jsonByteLength(labels)
 
-const sizeOfNames = ({ labels, zones = [], services = [] }: Named): number =>
-  sizeOfLabels(labels) + jsonBytes([zones, services])
+const sizeOfMetadata = ({ labels, zones = [], services = [] }: SecretMetadata): number =>
+  sizeOfLabels(labels) + jsonByteLength([zones, services])
 
-type Version = Pick<SecretVersion, 'retiredAt' | 'sizeBytes'>
+type VersionSizeFields = Pick<SecretVersion, 'retiredAt' | 'sizeBytes'>
 
-const sizeOfVersion = ({ retiredAt, sizeBytes }: Version): number =>
-  VERSION_BYTES + (retiredAt === undefined ? sizeOfValue(sizeBytes) : 0)
+const sizeOfVersion = ({ retiredAt, sizeBytes }: VersionSizeFields): number =>
+  VERSION_OVERHEAD_BYTES + (retiredAt === undefined ? sizeOfValue(sizeBytes) : 0)
 
-const sizeOfVersions = (versions: readonly Version[], secret: Named): number =>
-  versions.reduce((sum, one) => sum + sizeOfVersion(one), SECRET_BYTES - VERSION_BYTES + sizeOfNames(secret))
+const sizeOfVersions = (versions: readonly VersionSizeFields[], secret: SecretMetadata): number =>
+  versions.reduce(
+    (sum, one) => sum + sizeOfVersion(one),
+    SECRET_OVERHEAD_BYTES - VERSION_OVERHEAD_BYTES + sizeOfMetadata(secret),
+  )
 
 function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent): number {
-  if (event.type === 'secret-created') return SECRET_BYTES + sizeOfValue(event.value.length) + sizeOfNames(event)
+  if (event.type === 'secret-created')
+    return SECRET_OVERHEAD_BYTES + sizeOfValue(event.value.length) + sizeOfMetadata(event)
   if (event.type === 'secret-restored') return sizeOfVersions(event.versions, event)
   const secret = 'id' in event ? inspectSecret(secrets, event.id) : null
   if (secret === null) return 0
@@ -51,7 +55,7 @@ function sizeChange(secrets: SecretCatalogueState, event: SecretCatalogueEvent):
       return -sizeOfVersions(versions, secret)
     case 'value-updated': {
       // When the list is full, the oldest version without a value is dropped.
-      const row = versions.length < MAX_VERSIONS ? VERSION_BYTES : 0
+      const row = versions.length < MAX_VERSIONS ? VERSION_OVERHEAD_BYTES : 0
       return row + (event.value === undefined ? sizeOf(event.from) : sizeOfValue(event.value.length))
     }
     case 'version-retired':

@@ -1,18 +1,18 @@
-import { emptySharedMap, valuesOf } from '../../../storage/shared-map.ts'
+import { emptySharedMap, mapValues } from '../../../storage/shared-map.ts'
 import type { StatePart } from '../state-part.ts'
-import { jsonBytes } from '../stored-size.ts'
+import { jsonByteLength } from '../stored-size.ts'
 import { decideTasks, type TaskCommand } from './decide-tasks.ts'
-import { endedIds, noEndedTasks } from './ended-tasks.ts'
+import { endedTaskIds, noEndedTasks } from './ended-tasks.ts'
 import {
-  byAge,
+  compareByAge,
   findTask,
-  hasBegun,
-  hasEnded,
+  hasTaskEnded,
+  hasTaskStarted,
   listTasks,
   type TaskEvent,
   type TaskList,
   type TaskRecord,
-  tasksOn,
+  tasksOnNode,
   withoutTasks,
   withTask,
 } from './task-records.ts'
@@ -21,7 +21,7 @@ export type { TaskCommand } from './decide-tasks.ts'
 export * from './task-records.ts'
 
 /** The number of ended tasks that are kept, unless the operator sets another number. */
-const DEFAULT_HISTORY = 10_000
+const DEFAULT_TASK_HISTORY = 10_000
 
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
@@ -30,12 +30,13 @@ const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templ
  * The space that is reserved for each task in a snapshot. It covers the reported fields with the longest message, and
  * the overhead of the task's events.
  */
-const TASK_BYTES = 4096
+const TASK_OVERHEAD_BYTES = 4096
 
 /**
- * The fields that a node's reports change. `TASK_BYTES` reserves space for them, so a full cluster refuses no report.
+ * The fields that a node's reports change. `TASK_OVERHEAD_BYTES` reserves space for them, so a full cluster refuses no
+ * report.
  */
-const REPORTED = {
+const CLEARED_REPORT_FIELDS = {
   state: undefined,
   exitCode: undefined,
   message: undefined,
@@ -48,9 +49,9 @@ const REPORTED = {
  * releases add. Secrets and service count twice, because the task's grant also stores them.
  */
 const sizeOfTask = (task: TaskRecord): number =>
-  TASK_BYTES + jsonBytes([{ ...task, ...REPORTED }, task.secrets, task.service])
+  TASK_OVERHEAD_BYTES + jsonByteLength([{ ...task, ...CLEARED_REPORT_FIELDS }, task.secrets, task.service])
 
-const sizeOfAll = (tasks: Iterable<TaskRecord | null>): number => {
+const sizeOfTasks = (tasks: Iterable<TaskRecord | null>): number => {
   let size = 0
   for (const task of tasks) if (task !== null) size += sizeOfTask(task)
   return size
@@ -61,11 +62,11 @@ function sizeChange(tasks: TaskList, event: TaskEvent): number {
     case 'task-created':
       return sizeOfTask(event.task)
     case 'task-removed':
-      return -sizeOfAll([findTask(tasks, event.id)])
+      return -sizeOfTasks([findTask(tasks, event.id)])
     case 'ended-forgotten':
-      return -sizeOfAll(event.ids.map((id) => findTask(tasks, id)))
+      return -sizeOfTasks(event.ids.map((id) => findTask(tasks, id)))
     case 'node-forgotten':
-      return event.orphanedAt === undefined ? -sizeOfAll(valuesOf(tasksOn(tasks, event.nodeId))) : 0
+      return event.orphanedAt === undefined ? -sizeOfTasks(mapValues(tasksOnNode(tasks, event.nodeId))) : 0
     case 'history-set':
     case 'task-reported':
       return 0
@@ -73,23 +74,23 @@ function sizeChange(tasks: TaskList, event: TaskEvent): number {
 }
 
 /** Marks the active tasks of a removed node as orphaned. Every manager ends them in the same order. */
-function withOrphans(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
-  const living = [...valuesOf(tasksOn(tasks, nodeId))].filter((task) => !hasEnded(task)).sort(byAge)
+function orphanTasksOfNode(tasks: TaskList, nodeId: string, endedAt: number): TaskList {
+  const living = [...mapValues(tasksOnNode(tasks, nodeId))].filter((task) => !hasTaskEnded(task)).sort(compareByAge)
   return living.reduce((list, task) => {
-    const when = hasBegun(task) ? 'while it ran' : 'before it had reported a start'
+    const when = hasTaskStarted(task) ? 'while it ran' : 'before it had reported a start'
     const message = `unknown end: its node was removed ${when}; start a new task if the work has to be done`
     return withTask(list, { ...task, state: 'orphaned', message, endedAt })
   }, tasks)
 }
 
 /** The cluster's tasks, with the last report about each. */
-export const taskList: StatePart<TaskList, TaskCommand, TaskEvent> = {
+export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   initial: {
     byId: emptySharedMap(),
     byNode: emptySharedMap(),
     living: emptySharedMap(),
     ended: noEndedTasks,
-    history: DEFAULT_HISTORY,
+    history: DEFAULT_TASK_HISTORY,
   },
 
   decide: decideTasks,
@@ -104,8 +105,11 @@ export const taskList: StatePart<TaskList, TaskCommand, TaskEvent> = {
         const { state, exitCode, message, at } = event
         const reported = { ...task, state, exitCode, message }
         if (at === undefined) return withTask(tasks, reported)
-        if (hasEnded(reported)) return withTask(tasks, { ...reported, endedAt: at })
-        return withTask(tasks, hasBegun(reported) && !hasBegun(task) ? { ...reported, startedAt: at } : reported)
+        if (hasTaskEnded(reported)) return withTask(tasks, { ...reported, endedAt: at })
+        return withTask(
+          tasks,
+          hasTaskStarted(reported) && !hasTaskStarted(task) ? { ...reported, startedAt: at } : reported,
+        )
       }
       case 'task-removed':
         return withoutTasks(tasks, [findTask(tasks, event.id)])
@@ -116,8 +120,8 @@ export const taskList: StatePart<TaskList, TaskCommand, TaskEvent> = {
         )
       case 'node-forgotten':
         return event.orphanedAt === undefined
-          ? withoutTasks(tasks, valuesOf(tasksOn(tasks, event.nodeId)))
-          : withOrphans(tasks, event.nodeId, event.orphanedAt)
+          ? withoutTasks(tasks, mapValues(tasksOnNode(tasks, event.nodeId)))
+          : orphanTasksOfNode(tasks, event.nodeId, event.orphanedAt)
       case 'history-set':
         return { ...tasks, history: event.limit }
     }
@@ -125,9 +129,9 @@ export const taskList: StatePart<TaskList, TaskCommand, TaskEvent> = {
 
   // Active tasks come first, then the ended tasks in the order in which they ended.
   *history(tasks) {
-    if (tasks.history !== DEFAULT_HISTORY) yield { type: 'history-set', limit: tasks.history }
-    for (const task of listTasks(tasks)) if (!hasEnded(task)) yield { type: 'task-created', task }
-    for (const id of endedIds(tasks.ended)) {
+    if (tasks.history !== DEFAULT_TASK_HISTORY) yield { type: 'history-set', limit: tasks.history }
+    for (const task of listTasks(tasks)) if (!hasTaskEnded(task)) yield { type: 'task-created', task }
+    for (const id of endedTaskIds(tasks.ended)) {
       const task = findTask(tasks, id)
       if (task !== null) yield { type: 'task-created', task }
     }

@@ -1,15 +1,15 @@
 import type { GrantReference, Template } from '@leastwise/secrets'
 import type { TaskState } from '@leastwise/swarm'
-import { WORKER_STOPS } from '../../../contract/task-message.ts'
+import { WORKER_STOPPING_MESSAGE } from '../../../contract/task-message.ts'
 import {
   emptySharedMap,
-  lookUp,
+  lookUpEntry,
+  mapValues,
   type SharedMap,
-  valuesOf,
   withEntry,
   withoutEntry,
 } from '../../../storage/shared-map.ts'
-import { type EndedTasks, withEnded, withoutEnded } from './ended-tasks.ts'
+import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
 
 /** A task's reference to one secret. `uid` and `gid` are null if the worker may choose the file's owner. */
 export interface TaskSecret extends GrantReference {
@@ -71,52 +71,54 @@ export interface TaskList {
   readonly history: number
 }
 
-export const findTask = (tasks: TaskList, id: string): TaskRecord | null => lookUp(tasks.byId, id)
+export const findTask = (tasks: TaskList, id: string): TaskRecord | null => lookUpEntry(tasks.byId, id)
 
 const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
 
 /** Returns the tasks of one node. The result is the same object for as long as none of these tasks changes. */
-export const tasksOn = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
-  lookUp(tasks.byNode, nodeId) ?? NO_TASKS
+export const tasksOnNode = (tasks: TaskList, nodeId: string): SharedMap<TaskRecord> =>
+  lookUpEntry(tasks.byNode, nodeId) ?? NO_TASKS
 
 /** Returns the number of a node's tasks that have not ended. */
-export const livingOn = (tasks: TaskList, nodeId: string): number => lookUp(tasks.living, nodeId) ?? 0
+export const countActiveTasksOnNode = (tasks: TaskList, nodeId: string): number =>
+  lookUpEntry(tasks.living, nodeId) ?? 0
 
 /** Sorts tasks with the oldest first. */
-export const byAge = (a: TaskRecord, b: TaskRecord): number => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
+export const compareByAge = (a: TaskRecord, b: TaskRecord): number =>
+  a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1)
 
-export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...valuesOf(tasks.byId)].sort(byAge)
+export const listTasks = (tasks: TaskList): readonly TaskRecord[] => [...mapValues(tasks.byId)].sort(compareByAge)
 
 /** Returns the numbers of active tasks after a task of the node is changed, added or removed. */
-function livingAfter(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
-  const isLiving = (task: TaskRecord | null): number => (task === null || hasEnded(task) ? 0 : 1)
+function updateActiveTaskCounts(tasks: TaskList, nodeId: string, before: TaskRecord | null, after: TaskRecord | null) {
+  const isLiving = (task: TaskRecord | null): number => (task === null || hasTaskEnded(task) ? 0 : 1)
   const change = isLiving(after) - isLiving(before)
   if (change === 0) return tasks.living
-  const count = livingOn(tasks, nodeId) + change
+  const count = countActiveTasksOnNode(tasks, nodeId) + change
   return count === 0 ? withoutEntry(tasks.living, nodeId) : withEntry(tasks.living, nodeId, count)
 }
 
 export function withTask(tasks: TaskList, task: TaskRecord): TaskList {
   const { id, nodeId } = task
-  const ofNode = withEntry(tasksOn(tasks, nodeId), id, task)
+  const ofNode = withEntry(tasksOnNode(tasks, nodeId), id, task)
   return {
     ...tasks,
     byId: withEntry(tasks.byId, id, task),
     byNode: withEntry(tasks.byNode, nodeId, ofNode),
-    living: livingAfter(tasks, nodeId, findTask(tasks, id), task),
-    ended: hasEnded(task) ? withEnded(tasks.ended, id) : tasks.ended,
+    living: updateActiveTaskCounts(tasks, nodeId, findTask(tasks, id), task),
+    ended: hasTaskEnded(task) ? withEndedTask(tasks.ended, id) : tasks.ended,
   }
 }
 
 function withoutTask(tasks: TaskList, task: TaskRecord): TaskList {
   const { id, nodeId } = task
-  const ofNode = withoutEntry(tasksOn(tasks, nodeId), id)
+  const ofNode = withoutEntry(tasksOnNode(tasks, nodeId), id)
   return {
     ...tasks,
     byId: withoutEntry(tasks.byId, id),
     byNode: ofNode.size === 0 ? withoutEntry(tasks.byNode, nodeId) : withEntry(tasks.byNode, nodeId, ofNode),
-    living: livingAfter(tasks, nodeId, task, null),
-    ended: withoutEnded(tasks.ended, id),
+    living: updateActiveTaskCounts(tasks, nodeId, task, null),
+    ended: withoutEndedTask(tasks.ended, id),
   }
 }
 
@@ -127,7 +129,7 @@ export const withoutTasks = (tasks: TaskList, gone: Iterable<TaskRecord | null>)
 }
 
 /** The states of a task that has not ended, in the order in which they may occur. */
-export const LIVING_STATES: readonly TaskState[] = [
+export const ACTIVE_TASK_STATES: readonly TaskState[] = [
   'new',
   'pending',
   'assigned',
@@ -139,7 +141,7 @@ export const LIVING_STATES: readonly TaskState[] = [
 ]
 
 export const TASK_STATES: readonly TaskState[] = [
-  ...LIVING_STATES,
+  ...ACTIVE_TASK_STATES,
   'complete',
   'shutdown',
   'failed',
@@ -149,12 +151,12 @@ export const TASK_STATES: readonly TaskState[] = [
 ]
 
 /** Whether a task has ended. An ended task has no process and needs no secret. */
-export const hasEnded = (task: TaskRecord): boolean => !LIVING_STATES.includes(task.state)
+export const hasTaskEnded = (task: TaskRecord): boolean => !ACTIVE_TASK_STATES.includes(task.state)
 
 /** Whether the node has reported the state `starting` or a later one, including the ended states. */
-export const hasBegun = ({ state }: TaskRecord): boolean =>
-  LIVING_STATES.indexOf(state) >= LIVING_STATES.indexOf('starting') || !LIVING_STATES.includes(state)
+export const hasTaskStarted = ({ state }: TaskRecord): boolean =>
+  ACTIVE_TASK_STATES.indexOf(state) >= ACTIVE_TASK_STATES.indexOf('starting') || !ACTIVE_TASK_STATES.includes(state)
 
 /** Whether the task is in its grace period because its worker stops. */
 export const isBeingStopped = (task: Pick<TaskRecord, 'message' | 'state'>): boolean =>
-  LIVING_STATES.includes(task.state) && task.message === WORKER_STOPS
+  ACTIVE_TASK_STATES.includes(task.state) && task.message === WORKER_STOPPING_MESSAGE

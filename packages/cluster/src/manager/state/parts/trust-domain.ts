@@ -22,7 +22,7 @@ export interface TrustDomainEvent {
 }
 
 /** The trust domain is set only once, because peers trust the cluster's workloads by that name. */
-export const clusterTrustDomain: StatePart<ClusterTrustDomain, TrustDomainCommand, TrustDomainEvent> = {
+export const trustDomainPart: StatePart<ClusterTrustDomain, TrustDomainCommand, TrustDomainEvent> = {
   initial: null,
 
   decide(state: ClusterTrustDomain, { trustDomain }: TrustDomainCommand): readonly TrustDomainEvent[] {
@@ -49,6 +49,6 @@ export const spiffeIdOfNode = (trustDomain: TrustDomain, nodeId: NodeId): Spiffe
   parseSpiffeId(`${spiffeIdOf(trustDomain)}/node/${nodeId}`)
 
 /** Whether the issuer's name constraints allow SPIFFE IDs of the trust domain. */
-export const mayGiveIdsOf = (trustDomain: TrustDomain, { nameConstraints }: Certificate): boolean =>
+export const allowsSpiffeIdsOf = (trustDomain: TrustDomain, { nameConstraints }: Certificate): boolean =>
   nameConstraints === null ||
   nameConstraints.permitted.some((subtree) => subtree.kind === 'uri' && subtree.value === trustDomain)

@@ -4,34 +4,34 @@ import { createEventStream } from '../../events/event-stream.ts'
 import { parseHostAndPort } from '../../system/address.ts'
 import { resolveNodeOptions } from '../../worker/node-settings.ts'
 import { evictedError, runNode } from '../../worker/run-node.ts'
-import { type Given, misfit, textOf } from '../flags/command.ts'
-import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
+import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
+import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
 import { workerFlags } from '../flags/process-flags.ts'
-import { sharedDirectories } from '../flags/shared-directories.ts'
-import { tokenFrom } from '../flags/token-flags.ts'
-import { trustGiven } from '../flags/trust-flags.ts'
-import { announcer } from '../output/announce.ts'
-import type { Profile } from '../profile.ts'
+import { readSharedDirectories } from '../flags/shared-directories.ts'
+import { readJoinToken } from '../flags/token-flags.ts'
+import { readTrustFlags } from '../flags/trust-flags.ts'
+import { createEventPrinter } from '../output/announce.ts'
+import type { CommandProfile } from '../profile.ts'
 
-export const workerOptions = parserOptionsOf(workerFlags)
+export const workerOptions = toParserOptions(workerFlags)
 
 /** Runs a worker until it is told to stop or is evicted. */
-export async function runWorker(given: Given, profile: Profile): Promise<number> {
-  const data = textOf(given, 'data')
-  const address = textOf(given, 'join')
+export async function runWorker(given: ParsedArguments, profile: CommandProfile): Promise<number> {
+  const data = readStringOption(given, 'data')
+  const address = readStringOption(given, 'join')
   if (data === undefined || address === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
-      `${misfit(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
+      `${describeUsageProblem(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
     )
   }
-  const serveText = textOf(given, 'serve')
+  const serveText = readStringOption(given, 'serve')
   const serveAt = serveText === undefined ? null : parseHostAndPort(serveText)
-  const share = sharedDirectories(given)
-  const print = announcer(given.options['json'] === true, profile)
+  const share = readSharedDirectories(given)
+  const print = createEventPrinter(given.options['json'] === true, profile)
   const { announce } = createEventStream<NodeAnnouncement>('node', print)
   const stop = new AbortController()
-  const trust = trustGiven(given, stop.signal, { hasManagers: true })
+  const trust = readTrustFlags(given, stop.signal, { hasManagers: true })
   const halt = (): void => {
     stop.abort(new ClusterError('INTERNAL', 'stopping'))
   }
@@ -41,9 +41,9 @@ export async function runWorker(given: Given, profile: Profile): Promise<number>
   process.on('SIGINT', halt)
   const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
   const end = await runNode({
-    ...resolveNodeOptions({ ...optionsFrom(workerFlags, given), directory: data, managers: [address], share }),
-    token: (need) => tokenFrom(given, need),
-    secrets: textOf(given, 'secrets') ?? null,
+    ...resolveNodeOptions({ ...readOptionsFromFlags(workerFlags, given), directory: data, managers: [address], share }),
+    token: (need) => readJoinToken(given, need),
+    secrets: readStringOption(given, 'secrets') ?? null,
     serveAt,
     ...(trust === null ? {} : { trust }),
     echo: process.stderr,

@@ -1,36 +1,36 @@
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
-import { ROOT_KEY_FILE } from '../../manager/ca/root/root-key-file.ts'
+import { ROOT_KEY_FILE_FLAG } from '../../manager/ca/root/root-key-file.ts'
 import { fileRoot, hsmRoot, type RootPlace } from '../../manager/ca/root/root-place.ts'
-import { usingEtcd } from '../../manager/log/etcd/etcd-client.ts'
+import { connectOrThrowUsage } from '../../manager/log/etcd/etcd-client.ts'
 import { etcdLog } from '../../manager/startup/etcd-log.ts'
 import { isFounded } from '../../manager/startup/found.ts'
 import { type ManagerSettings, resolveManagerOptions } from '../../manager/startup/manager-settings.ts'
 import { startManager } from '../../manager/startup/start-manager.ts'
 import { parseHostAndPort } from '../../system/address.ts'
-import { anchorSettings } from '../flags/anchor-flags.ts'
-import { type Given, listOf, misfit, textOf } from '../flags/command.ts'
-import { etcdSettings } from '../flags/etcd-flags.ts'
-import { externalCaSettings } from '../flags/external-ca-flags.ts'
-import { optionsFrom, parserOptionsOf } from '../flags/flag-table.ts'
-import { hsmSettings } from '../flags/hsm-flags.ts'
-import { issueFromIn, trustDomainIn } from '../flags/issuing-flags.ts'
-import { ownCaOf } from '../flags/own-ca-flags.ts'
-import { postgresOptions } from '../flags/postgres-flags.ts'
+import { readAnchorFlags } from '../flags/anchor-flags.ts'
+import { describeUsageProblem, type ParsedArguments, readListOption, readStringOption } from '../flags/command.ts'
+import { readEtcdFlags } from '../flags/etcd-flags.ts'
+import { readExternalCaFlags } from '../flags/external-ca-flags.ts'
+import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
+import { readHsmFlags } from '../flags/hsm-flags.ts'
+import { readIssueFromFlag, readTrustDomainFlag } from '../flags/issuing-flags.ts'
+import { readOwnCaFlags } from '../flags/own-ca-flags.ts'
+import { readPostgresFlags } from '../flags/postgres-flags.ts'
 import { managerFlags } from '../flags/process-flags.ts'
-import { sourcesIn } from '../flags/source-flags.ts'
-import { tokenFrom } from '../flags/token-flags.ts'
-import { afterFounding, whileLocked } from '../help/next-steps.ts'
-import { announcer } from '../output/announce.ts'
-import type { CommandName, Profile } from '../profile.ts'
+import { readSourceFlags } from '../flags/source-flags.ts'
+import { readJoinToken } from '../flags/token-flags.ts'
+import { hintAfterFounding, hintWhileLocked } from '../help/next-steps.ts'
+import { createEventPrinter } from '../output/announce.ts'
+import type { CommandName, CommandProfile } from '../profile.ts'
 
-export const managerOptions = parserOptionsOf(managerFlags)
+export const managerOptions = toParserOptions(managerFlags)
 
 /** Reads from the flags where the root key is stored. Null means that the key is in the managers' log. */
-function rootPlaceIn(given: Given): RootPlace | null {
-  const externalCa = externalCaSettings(given)
-  const hsm = hsmSettings(given)
-  const file = textOf(given, ROOT_KEY_FILE) ?? null
+function readRootPlaceFlags(given: ParsedArguments): RootPlace | null {
+  const externalCa = readExternalCaFlags(given)
+  const hsm = readHsmFlags(given)
+  const file = readStringOption(given, ROOT_KEY_FILE_FLAG) ?? null
   if ([hsm, externalCa, file].filter((place) => place !== null).length > 1)
     throw new ClusterError(
       'USAGE',
@@ -42,31 +42,31 @@ function rootPlaceIn(given: Given): RootPlace | null {
 }
 
 /** Turns the flags into the options of `openManager`, and resolves them as `openManager` does. */
-function settingsFrom(given: Given, command: CommandName): ManagerSettings {
-  const directory = textOf(given, 'data')
-  const listen = textOf(given, 'listen')
+function readManagerSettings(given: ParsedArguments, command: CommandName): ManagerSettings {
+  const directory = readStringOption(given, 'data')
+  const listen = readStringOption(given, 'listen')
   if (directory === undefined || listen === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
-      `${misfit(given, ['data', 'listen'])}usage: ${command} manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see ${command} help`,
+      `${describeUsageProblem(given, ['data', 'listen'])}usage: ${command} manager --data DIR --listen HOST:PORT [--advertise HOST:PORT] [--engine etcd ...]; see ${command} help`,
     )
   }
   // A wrong address is reported before any file is read.
-  for (const address of [listen, ...listOf(given, 'operator-listen')]) parseHostAndPort(address)
-  const etcd = etcdSettings(given, command)
-  const replica = given.options['postgres'] === true ? postgresOptions(given) : null
-  const anchoring = replica === null ? anchorSettings(given) : null
-  const issueFrom = issueFromIn(given)
-  const trustDomain = trustDomainIn(given)
-  const root = rootPlaceIn(given)
-  const sources = sourcesIn(given)
+  for (const address of [listen, ...readListOption(given, 'operator-listen')]) parseHostAndPort(address)
+  const etcd = readEtcdFlags(given, command)
+  const replica = given.options['postgres'] === true ? readPostgresFlags(given) : null
+  const anchoring = replica === null ? readAnchorFlags(given) : null
+  const issueFrom = readIssueFromFlag(given)
+  const trustDomain = readTrustDomainFlag(given)
+  const root = readRootPlaceFlags(given)
+  const sources = readSourceFlags(given)
   if (issueFrom === 'intermediate' && root?.kind === 'external-ca')
     throw new ClusterError(
       'USAGE',
       'an external CA cannot make the intermediate of a manager; leave --issue-from out, or keep the key of the root in an HSM or a file',
     )
-  const plain = optionsFrom(managerFlags, given)
-  const join = textOf(given, 'join')
+  const plain = readOptionsFromFlags(managerFlags, given)
+  const join = readStringOption(given, 'join')
   // Without `--join` the manager would ignore the token and found its own cluster.
   if (
     join === undefined &&
@@ -74,14 +74,14 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
     (given.options['token'] ?? given.options['token-file']) !== undefined
   )
     throw new ClusterError('USAGE', '--join is missing; give the address of a manager, or leave the join token out')
-  const ownCa = ownCaOf(given)
+  const ownCa = readOwnCaFlags(given)
   const isElsewhere = root !== null && !(root.kind === 'external-ca' && root.settings.forNextRoot === true)
   if (ownCa !== null && (isElsewhere || isFounded(directory) || join !== undefined))
     throw new ClusterError(
       'USAGE',
       '--ca-cert and --ca-key are for a new cluster that keeps its key in the log; for this one, give them to root rotate',
     )
-  const log = etcd === null ? anchoring : usingEtcd(() => etcdLog(etcd))
+  const log = etcd === null ? anchoring : connectOrThrowUsage(() => etcdLog(etcd))
   const [first, ...others] = join?.split(',') ?? []
   const isExposed = given.options['dangerously-expose-manager-to-the-internet'] === true
   const settings = resolveManagerOptions({
@@ -99,15 +99,19 @@ function settingsFrom(given: Given, command: CommandName): ManagerSettings {
   })
   // The token's file is read only when the token is needed. A missing `--ca-key` is reported when the cluster is
   // founded.
-  return { ...settings, ownCa, join: settings.join && { ...settings.join, token: (need) => tokenFrom(given, need) } }
+  return {
+    ...settings,
+    ownCa,
+    join: settings.join && { ...settings.join, token: (need) => readJoinToken(given, need) },
+  }
 }
 
 /** Runs a manager until it is told to stop. */
-export async function runManager(given: Given, profile: Profile): Promise<number> {
+export async function runManager(given: ParsedArguments, profile: CommandProfile): Promise<number> {
   const { command } = profile
-  const settings = settingsFrom(given, command)
+  const settings = readManagerSettings(given, command)
   const { directory = '' } = settings
-  const print = announcer(given.options['json'] === true, profile)
+  const print = createEventPrinter(given.options['json'] === true, profile)
   const stop = new AbortController()
   const halt = (): void => {
     stop.abort()
@@ -131,8 +135,8 @@ export async function runManager(given: Given, profile: Profile): Promise<number
     throw error
   })
   if (manager !== null && profile.givesHints && given.options['json'] !== true) {
-    if (manager.serving() === null) process.stdout.write(whileLocked(directory))
-    else if (isNew && settings.join === null) process.stdout.write(afterFounding(directory))
+    if (manager.serving() === null) process.stdout.write(hintWhileLocked(directory))
+    else if (isNew && settings.join === null) process.stdout.write(hintAfterFounding(directory))
   }
   const failure = (await manager?.ended) ?? null
   if (failure !== null) throw failure
