@@ -144,7 +144,13 @@ it('a program backs a manager up, restores it, and unlocks it through a client',
   await expect(restoreManager({ file, directory, unlockKey, digest: undefined as never })).rejects.toThrow(
     'digest is undefined',
   )
-  expect(await restoreManager({ file, directory, unlockKey, digest })).toMatchObject({ nodeId: manager.id })
+  const twice = await Promise.allSettled(
+    [1, 2].map(async () => await restoreManager({ file, directory, unlockKey, digest })),
+  )
+  expect(twice.toSorted((a, b) => a.status.localeCompare(b.status))).toMatchObject([
+    { value: { nodeId: manager.id } },
+    { reason: { code: 'ALREADY_FOUNDED' } },
+  ])
   await expect(restoreManager({ file, directory, unlockKey })).rejects.toThrowCode('ALREADY_FOUNDED')
 
   const locked = await startManager({ ...resolveManagerOptions({ directory, listen }), unlockKey: () => 'wait' })

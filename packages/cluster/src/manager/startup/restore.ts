@@ -3,10 +3,12 @@ import { join } from 'node:path'
 import { openKeyFile } from '@leastwise/identity/node'
 import { type KeyStore, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
-import { ClusterError } from '../../errors.ts'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'
 import { prepareDataDirectory } from '../../system/data-directory.ts'
+import { acquireSocketLock } from '../../system/listen-alone.ts'
 import { checkHasMember, refuseUndefinedOptions, validateOptions } from '../../system/options.ts'
+import { operatorSocketPath } from '../../system/socket-paths.ts'
 import { extractCredential } from '../../system/typed-text.ts'
 import { resolveDataDirectory } from '../../system/volumes/adopt-directory.ts'
 import { LOG_KEYRING_NAME } from '../keys/manager-keys.ts'
@@ -83,6 +85,17 @@ function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
   return options
 }
 
+/** Keeps a second restore out, which would delete this one's files. Returns null if another process has the lock. */
+async function lockDirectory(dataDirectory: string): Promise<(() => void) | null> {
+  try {
+    return await acquireSocketLock(operatorSocketPath(dataDirectory))
+  } catch (error) {
+    // A restore into such a path works without the lock. The operator moves the directory before its first start.
+    if (errorCodeOf(error) === 'SOCKET_PATH_TOO_LONG') return () => undefined
+    throw error
+  }
+}
+
 /**
  * Restores a manager from a backup into a data directory that holds no manager. The manager is locked with the unlock
  * key of the backup. Its log goes into the directory or into an etcd that holds no cluster, wherever the original log
@@ -104,10 +117,12 @@ async function restoreDirectory(
   const dataDirectory = resolveDataDirectory(directory)
   const removeNewDirectory = prepareDataDirectory(dataDirectory)
   try {
-    if (isFounded(dataDirectory))
+    const release = isFounded(dataDirectory) ? null : await lockDirectory(dataDirectory)
+    using _lock = release === null ? null : { [Symbol.dispose]: release }
+    if (release === null || isFounded(dataDirectory))
       throw new ClusterError(
         'ALREADY_FOUNDED',
-        'there is a manager in the data directory already; restore into another directory',
+        'the data directory holds a manager, or another process is making one there; restore into another directory',
       )
     await using etcd = shared === undefined ? null : connectOrThrowUsage(shared.connect)
     if (etcd !== null) await refuseSecondCluster(etcd, { signal })
