@@ -3,7 +3,6 @@ import type { OperatorCall } from '../../contract/wire-form.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ListCall, StreamingCall } from '../../operator/client.ts'
 import type { RemoteManager } from '../../operator/remote-manager.ts'
-import { parseDuration } from '../../system/duration.ts'
 import type { CommandProfile } from '../profile.ts'
 
 /** The functions that format answers for human readers. */
@@ -80,12 +79,6 @@ export interface OperatorCommand {
 export const readStringOption = (given: ParsedArguments, option: string): string | undefined => {
   const value = given.options[option]
   return typeof value === 'string' ? value : undefined
-}
-
-/** Parses an option as a duration; null if it was not given. */
-export const readDurationOption = (given: ParsedArguments, option: string): number | null => {
-  const text = readStringOption(given, option)
-  return text === undefined ? null : parseDuration(text, `--${option}`)
 }
 
 /** Parses an option as a positive whole number; null if it was not given. */
