@@ -262,6 +262,15 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       await expect(open()).rejects.toThrowCode('LOG_ROLLED_BACK')
     })
 
+    it('create the tables again if only the functions are left', async () => {
+      const { open, log, database } = await replicasOn(postgres)
+      await (await open()).close()
+      await database.query('DROP TABLE leastwise_counter, leastwise_keys, leastwise_leases CASCADE')
+      // A new server process has compiled none of the functions, and so reports another error than a pooled one.
+      const manager = await open({ log: log({ connectionString: database.url }) })
+      expect(manager.secrets.list()).toEqual([])
+    })
+
     it('refuse a changed bit in the head, the roster, the snapshot and the row of the unlock key', async () => {
       const { open, database } = await replicasOn(postgres)
       await (await open()).close()

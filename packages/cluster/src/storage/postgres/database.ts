@@ -53,8 +53,8 @@ async function openPools(connectionString: string): Promise<ConnectionPools> {
 const databaseUnreachableError = (what: string): EtcdLogError =>
   new EtcdLogError('ETCD_UNREACHABLE', `${what}; check the address of the primary database, and try again`)
 
-/** The SQLSTATEs of a missing function, table, and row of the counter. */
-const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', 'P0002']
+/** The SQLSTATEs of a missing function, table, row type of a table, and row of the counter. */
+const MISSING_SCHEMA_SQLSTATES = ['42883', '42P01', '42704', 'P0002']
 
 /** Translates an error of the driver. The result has no cause, because that may hold the connection string. */
 function translateDriverError(error: unknown): Error {
