@@ -54,8 +54,11 @@ const createSecretRequester =
     using both = linkSignals(signal, options.signal)
     const request = { sessionId, readerId, names: [...names] }
     try {
-      return (await runUnaryCall(both.signal, async (within) => await calls().secretReports.ask(request, within)))
-        .refusals
+      const answer = await runUnaryCall(
+        both.signal,
+        async (within) => await calls().secretReports.ask?.(request, within),
+      )
+      return answer?.refusals ?? null
     } catch (error) {
       if (isUnimplemented(error)) return null
       throw error

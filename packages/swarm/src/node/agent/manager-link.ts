@@ -105,7 +105,8 @@ export interface ManagerLink extends Disposable {
   readonly logBroker: Client<typeof LogBroker>
   readonly logs: Client<typeof Logs>
   readonly metadata: Client<typeof Metadata>
-  readonly secretReports: Client<typeof SecretReports>
+  /** A link that was written for release 0.2 has no `ask`. */
+  readonly secretReports: Pick<Client<typeof SecretReports>, 'report'> & Partial<Client<typeof SecretReports>>
 }
 
 const toManagerTrust = (
