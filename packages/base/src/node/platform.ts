@@ -1,5 +1,4 @@
 // What differs between operating systems and runtimes. Other files ask here.
-import { randomBytes } from 'node:crypto'
 import { closeSync, constants, existsSync, fsync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
@@ -85,6 +84,9 @@ export function isFileLocked(path: string): boolean {
 
 const PIPE_PREFIX = '\\\\.\\pipe\\leastwise-'
 
+/** Uses the global `crypto`, which loads on demand. Every command loads this file. */
+const randomPipeName = (): string => Buffer.from(crypto.getRandomValues(new Uint8Array(16))).toString('hex')
+
 /**
  * Windows only: listens on a named pipe in place of a socket at `path`. All users share the names of pipes. So the name
  * is random, and a file at `path` holds it for as long as the server listens. Every user may read from
@@ -96,7 +98,7 @@ export async function listenOnPipe(server: Server, path: string): Promise<boolea
   const unlock = lockFile(`${path}.lock`)
   if (unlock === null) return false
   try {
-    const name = randomBytes(16).toString('hex')
+    const name = randomPipeName()
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject).listen({ path: PIPE_PREFIX + name, exclusive: true }, resolve)
     })
@@ -125,5 +127,5 @@ export function socketAddress(path: string): string {
   // A power failure can leave the name behind, and another user could then open a pipe of that name.
   const name = isFileLocked(`${path}.lock`) && existsSync(path) ? readFileSync(path, 'utf8') : ''
   // Without a listener, the connection fails with `ENOENT`, as it does on other systems.
-  return PIPE_PREFIX + (/^[0-9a-f]{32}$/.test(name) ? name : randomBytes(16).toString('hex'))
+  return PIPE_PREFIX + (/^[0-9a-f]{32}$/.test(name) ? name : randomPipeName())
 }
