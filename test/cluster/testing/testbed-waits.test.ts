@@ -33,7 +33,8 @@ describe('testbed.advance ends', () => {
     await bed.advance(HOUR_MS - 2 * MINUTE_MS)
     expect(created()).toBe('waits')
     await bed.advance(2 * MINUTE_MS)
-    expect(created()).toMatchObject({ code: 'NO_NODE_READY' })
+    // The wait ends in the last step of the clock, and one more attempt follows it.
+    await expect.poll(created).toMatchObject({ code: 'NO_NODE_READY' })
   })
 
   it('the grace period of a task that is removed', async () => {

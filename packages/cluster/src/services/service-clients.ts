@@ -13,9 +13,9 @@ import {
   hotDispatcher,
   hotGrpcChannel,
 } from '@leastwise/identity/node'
-import { LRUCache } from 'lru-cache'
 import { ClusterError } from '../errors.ts'
 import { checkArgument, checkHasMember, validateOptions } from '../system/options.ts'
+import { LRUCache } from './bounded-cache.ts'
 import type { PeerCheck } from './service-connections.ts'
 import type { DispatcherOptions, ServiceTls, UndiciModule } from './service-types.ts'
 

@@ -1,8 +1,8 @@
 import type { webcrypto } from 'node:crypto'
 import type { Certificate, Clock, PeerIdentity } from '@leastwise/identity'
-import { LRUCache } from 'lru-cache'
 import { asError } from '../../errors.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
+import { LRUCache } from '../bounded-cache.ts'
 import { type ChangingTrust, createConnectionTrustCheck } from '../service-connections.ts'
 import { importKey, type ProofClaims, parseChain, readProofHeader, verifySignature } from './proof-format.ts'
 

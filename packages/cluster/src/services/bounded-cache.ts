@@ -1,0 +1,2 @@
+// The only import of this library in the package.
+export { LRUCache } from 'lru-cache'
