@@ -53,7 +53,7 @@ function refusals() {
 }
 
 const fields = (message) =>
-  membersOf('message', message, '(?:repeated )?[\\w.]+ (\\w+) = (\\d+);').map(([field, number, meaning]) =>
+  membersOf('message', message, '(?:repeated |optional )?[\\w.]+ (\\w+) = (\\d+);').map(([field, number, meaning]) =>
     row([number, `\`${field}\``, meaning]),
   )
 
