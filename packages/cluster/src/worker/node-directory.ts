@@ -1,5 +1,6 @@
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { replaceAtomically } from '@leastwise/base/node'
 import { type KeyFile, openKeyFile, systemClock, systemFiles, systemRandom } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey } from '@leastwise/swarm/node'
@@ -194,11 +195,10 @@ export async function openNodeDirectory(settings: NodeSettings, beginTrust: Open
       },
       saveManagers: async (named) => {
         // The file is replaced and not opened, because it may be a link that another user of the volume has made.
-        const next = `${managersFile}.tmp`
-        rmSync(next, { force: true })
-        writeFileSync(next, JSON.stringify(named.map((manager) => manager.address)), { mode: 0o600, flag: 'wx' })
-        renameSync(next, managersFile)
-        await Promise.resolve()
+        const temporary = `${managersFile}.tmp`
+        rmSync(temporary, { force: true })
+        const addresses = JSON.stringify(named.map((manager) => manager.address))
+        await replaceAtomically(managersFile, temporary, [Buffer.from(addresses)])
       },
       leave: async (end) => {
         await history.close()
