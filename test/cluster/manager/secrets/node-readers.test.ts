@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { parseNodeId, parseZone } from '@leastwise/identity'
 import { memoryLog } from '@leastwise/raftlog'
 import type { AssignmentSet } from '@leastwise/swarm'
@@ -11,14 +12,15 @@ import { secretReportCommands } from '../../../../packages/cluster/src/manager/s
 import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
 import {
   decideCluster,
+  emptyCluster,
   evolveCluster,
   snapshotEventsOf,
 } from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
-import { activeReadersOf } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
+import { activeReadersOf, findGrant } from '../../../../packages/cluster/src/manager/state/parts/grant-book.ts'
 import { encodeClusterSnapshot, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
-import { decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
 import { encodePlainData } from '../../../../packages/cluster/src/storage/plain-data.ts'
 import { createSecretWithId, nodeId } from '../../support/cluster-support.ts'
 
@@ -90,6 +92,19 @@ describe('the readers of a granted secret', () => {
     expect([storedBytes, ...Object.values<{ readonly size: number }>({ ...grants }).map(({ size }) => size)]).toEqual([
       0, 0, 0, 0, 0,
     ])
+  })
+
+  it('are read as release 0.3 stored them, from the log and from a snapshot', () => {
+    const file = new URL('../../../vectors/cluster/grants.json', import.meta.url)
+    const stored = JSON.parse(readFileSync(file, 'utf8')) as { entries: readonly string[]; snapshot: string }
+    const replayed = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
+    for (const { grants } of [replayed, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
+      expect(findGrant(grants, 's1', ZONE)).toEqual({ secretId: 's1', to: ZONE })
+      expect(findGrant(grants, 's2', ZONE)).toBeNull()
+      expect(findGrant(grants, 's1', { nodeId: nodeId(2) })).toBeNull()
+      expect(activeReadersOf(grants, 's1')).toMatchObject([{ nodeId: nodeId(1), readerId: READER, first: 1 }])
+      expect(activeReadersOf(grants, 's2')).toEqual([])
+    }
   })
 
   it('lose the secret by a single log event, even in a zone of 2,000 nodes', async () => {
