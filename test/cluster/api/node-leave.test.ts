@@ -76,6 +76,26 @@ describe('node.leave', () => {
   })
 })
 
+describe('a permanent node with certificates of one day', () => {
+  it('keeps its identity when its certificate has expired and the manager does not know it', async () => {
+    await using bed = createTestbed()
+    const { manager, open } = await cluster(bed)
+    await manager.settings.update({ nodeCertificateLifetimeMs: DAY_MS })
+    const first = await open('a')
+    await first.close()
+    await manager.nodes.evict(first.id)
+    await bed.advance(100 * DAY_MS)
+    const events: unknown[] = []
+    const options = { directory: 'a', managers: [MANAGER.listen] }
+    const node = await bed.openNode({ ...options, onEvent: (event) => events.push(event) })
+    await bed.advance(5 * MINUTE_MS)
+    expect(events).toContainEqual(expect.objectContaining({ event: 'renewal-failed', code: 'NODE_UNKNOWN' }))
+    await node.close()
+    expect(await node.closed).toBe('closed')
+    expect((await bed.openNode(options)).id).toBe(first.id)
+  })
+})
+
 describe('temporary nodes that are all closed at once', () => {
   it('are removed and forgotten, and one that returns after that ends as evicted and joins again', async () => {
     await using bed = createTestbed()

@@ -1,8 +1,10 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { openNode } from '@leastwise/cluster'
+import { openKeyFile } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
 import type { NewTokenAnswer, NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import { loadCredentials } from '../../../packages/cluster/src/system/credentials.ts'
 import { copyData, Sandbox } from '../support/cluster-processes.ts'
 
 it('a worker with --leave-on-stop removes itself, and a copy of its directory is refused and wiped', async () => {
@@ -17,6 +19,7 @@ it('a worker with --leave-on-stop removes itself, and a copy of its directory is
   const first = await sandbox.worker(manager, 'pod', { token })
   await first.process.kill('SIGTERM')
   expect(await workers()).toMatchObject([{ id: first.nodeId, tokenId: id }])
+  expect(await loadCredentials(await openKeyFile(join(first.data, 'node.key')))).toMatchObject({ temporary: true })
   // A process that is killed between its removal and the deletion of its key leaves such a directory.
   const copy = sandbox.path('copy')
   copyData(first.data, copy)

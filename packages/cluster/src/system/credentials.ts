@@ -11,7 +11,7 @@ const utf8Decoder = new TextDecoder('utf-8')
 export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | null> {
   const content = await file.load(clearWrapper)
   if (content === null) return null
-  const { privateKey, certificateChain, trustBundle } = content
+  const { privateKey, certificateChain, trustBundle, companion } = content
   const leaf = certificateChain === null ? undefined : parseCertificateChain(certificateChain)[0]
   if (leaf === undefined || certificateChain === null) {
     throw new ClusterError(
@@ -30,16 +30,18 @@ export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | 
     trustBundle: utf8Encoder.encode(trustBundle),
     notBefore,
     notAfter,
+    ...('temporary' in companion ? { temporary: true } : {}),
   }
 }
 
 /** Saves the credentials. They are durable when the call resolves. */
 export async function saveCredentials(
   file: KeyFile,
-  { privateKey, certificateChain, trustBundle }: NodeCredentials,
+  { privateKey, certificateChain, trustBundle, temporary }: NodeCredentials,
 ): Promise<void> {
+  const companion = temporary === true ? { temporary: Uint8Array.of(1) } : {}
   await file.save(
-    { privateKey, certificateChain, trustBundle: utf8Decoder.decode(trustBundle), companion: {} },
+    { privateKey, certificateChain, trustBundle: utf8Decoder.decode(trustBundle), companion },
     clearWrapper,
   )
 }

@@ -1,18 +1,8 @@
 import { type AgentEvent, type NodeCredentials, SwarmError } from '@leastwise/swarm'
 import type { RunAgentOptions } from '@leastwise/swarm/node'
-import { TEMPORARY_CERTIFICATE_LIFETIME_MS } from '../contract/temporary-nodes.ts'
 
 /** How long a stopping node waits for its manager to acknowledge the stop. */
 const STOP_NOTICE_TIMEOUT_MS = 1000
-/** The validity of a certificate begins up to an hour before it was issued. */
-const CERTIFICATE_BACKDATE_MS = 3_600_000
-
-/**
- * Whether this node may be temporary. The manager does not tell the node, but a temporary node's certificate always has
- * a short lifetime.
- */
-const mayBeTemporary = ({ notBefore, notAfter }: NodeCredentials): boolean =>
-  notAfter - notBefore <= TEMPORARY_CERTIFICATE_LIFETIME_MS + CERTIFICATE_BACKDATE_MS
 
 /** Tells the managers that a node stops or leaves the cluster. */
 export interface DepartureAnnouncer extends Required<Pick<RunAgentOptions, 'onDeparture'>> {
@@ -25,7 +15,8 @@ export interface DepartureAnnouncer extends Required<Pick<RunAgentOptions, 'onDe
 }
 
 export function createDepartureAnnouncer(first: NodeCredentials, now: () => number): DepartureAnnouncer {
-  let credentials = first
+  const isTemporary = first.temporary === true
+  let { notAfter } = first
   let calls: Parameters<DepartureAnnouncer['onDeparture']>[0] | null = null
   let leaving = Promise.resolve(false)
   const leave = async (): Promise<boolean> => {
@@ -41,14 +32,14 @@ export function createDepartureAnnouncer(first: NodeCredentials, now: () => numb
       if (leaves) {
         leaving = leave()
         await leaving.catch(() => undefined)
-      } else if (mayBeTemporary(credentials))
+      } else if (isTemporary)
         await calls?.stop({ signal: AbortSignal.timeout(STOP_NOTICE_TIMEOUT_MS) }).catch(() => undefined)
     },
     showsRemoval: (event) => {
-      if (event.type === 'renewed') ({ credentials } = event)
+      if (event.type === 'renewed') ({ notAfter } = event.credentials)
       // The managers forget a temporary node soon after its last certificate has expired.
       const isForgotten = event.type === 'renewal-failed' && event.code === 'NODE_UNKNOWN'
-      return event.type === 'evicted' || (isForgotten && mayBeTemporary(credentials) && now() > credentials.notAfter)
+      return event.type === 'evicted' || (isForgotten && isTemporary && now() > notAfter)
     },
     hasLeft: async () => await leaving,
   }

@@ -20,6 +20,8 @@ export interface NodeCredentials {
   /** The start of the validity of the node's certificate, in epoch milliseconds. */
   readonly notBefore: number
   readonly notAfter: number
+  /** Present if the cluster removes the node after a time away. The manager says so with each certificate. */
+  readonly temporary?: true
 }
 
 /** Runs the tasks that an agent receives. The host application implements this interface. */

@@ -10,6 +10,7 @@ export interface IssuanceAnswer {
   readonly state: IssuanceState | null
   readonly csr: Uint8Array
   readonly certificate: Uint8Array
+  readonly temporary?: boolean | undefined
 }
 
 /** The two calls that obtain a certificate from a manager. Both reject with coded errors. */
@@ -42,7 +43,7 @@ const MAX_ANSWERS_FOR_OTHER_CSR = 5
 export async function obtainCertificate(
   manager: IssuingManager,
   { csr, clock, random, signal }: ObtainOptions,
-): Promise<{ readonly nodeId: string; readonly certificate: Uint8Array }> {
+): Promise<IssuanceAnswer & { readonly nodeId: string }> {
   const nodeId = await manager.issue({ signal })
   let foreign = 0
   for (let attempt = 1; ; attempt += 1) {
@@ -56,7 +57,7 @@ export async function obtainCertificate(
         throw new SwarmError('CERTIFICATE_FAILED', 'the manager could not issue the certificate; look at its output')
       // In the state `rotate`, the node still needs this certificate to request the next one.
       if ((answer.state === 'issued' || answer.state === 'rotate') && answer.certificate.length > 0)
-        return { nodeId, certificate: answer.certificate }
+        return { ...answer, nodeId }
     } else if (answer?.state === 'issued') {
       foreign += 1
       if (foreign >= MAX_ANSWERS_FOR_OTHER_CSR)

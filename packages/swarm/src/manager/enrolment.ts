@@ -112,6 +112,7 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
           certificate: status.certificate ?? new Uint8Array(),
           cn: nodeId,
         },
+        ...(status.temporary === true ? { temporary: true } : {}),
       }
     },
   }

@@ -105,6 +105,8 @@ export interface CertificateStatus {
   readonly certificate: Uint8Array | null
   /** The reason for the state `failed`, otherwise `null`. It must contain nothing sensitive. */
   readonly error: string | null
+  /** True if the cluster removes the node after a time away. */
+  readonly temporary?: boolean
 }
 
 /** The node of an open session. */

@@ -42,6 +42,7 @@ function certificateStatusOf(state: ClusterState, nodeId: string): CertificateSt
     csr: encodeUtf8(node.csr),
     certificate: node.certificate === null ? null : encodeUtf8(node.certificate),
     error: null,
+    temporary: node.removeAfterMs !== undefined,
   }
 }
 

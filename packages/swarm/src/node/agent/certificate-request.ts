@@ -104,6 +104,7 @@ function createIssuingManager(
         state: state === 0 ? null : issuanceStateCodec.decode(state, 'manager'),
         csr: answer.certificate?.csr ?? new Uint8Array(),
         certificate: answer.certificate?.certificate ?? new Uint8Array(),
+        temporary: answer.temporary,
       }
     },
   }
@@ -114,7 +115,7 @@ export async function obtainCredentials(link: ManagerLink, options: CertifyOptio
   const { key, trustBundle, expected, clock, random, signal } = options
   // When thousands of nodes connect at once, the manager may delay the handshake beyond the timeout of a call.
   if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
-  const { nodeId, certificate } = await obtainCertificate(createIssuingManager(link, options), {
+  const { nodeId, certificate, temporary } = await obtainCertificate(createIssuingManager(link, options), {
     csr: key.csr,
     clock,
     random,
@@ -129,5 +130,5 @@ export async function obtainCredentials(link: ManagerLink, options: CertifyOptio
     now: clock.now(),
     verifier: systemVerifier,
   })
-  return { ...accepted, privateKey: key.privateKey, trustBundle }
+  return { ...accepted, privateKey: key.privateKey, trustBundle, ...(temporary === true ? { temporary } : {}) }
 }
