@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { managerOfIntermediate, parseCertificateChain } from '@leastwise/identity'
 import { expect, it } from 'vitest'
-import type { NodeAnswer } from '../../packages/cluster/src/contract/answers.ts'
+import type { NodeAnswer } from '../../packages/cluster/src/contract/answers/nodes.ts'
 import { callManager } from '../../packages/cluster/src/operator/client.ts'
 import { startDockerd } from './support/dockerd.ts'
 import { keptChain, keptSerial, swarmJoin, swarmOf } from './support/engine-swarm.ts'

@@ -2,12 +2,8 @@ import { writeFileSync } from 'node:fs'
 import { managerOfIntermediate, parseCertificate } from '@leastwise/identity'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import type {
-  CaAnswer,
-  EvictionsAnswer,
-  IssuerAnswer,
-  RootAnswer,
-} from '../../packages/cluster/src/contract/answers.ts'
+import type { CaAnswer, IssuerAnswer, RootAnswer } from '../../packages/cluster/src/contract/answers/ca.ts'
+import type { EvictionsAnswer } from '../../packages/cluster/src/contract/answers/nodes.ts'
 import { type Manager, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { credentialsIn, managerSays, serviceLetsIn, stealIssuer } from '../cluster/support/issuer-support.ts'
 import { refusalCode } from '../cluster/support/operator-command.ts'

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
-import type { NodeAnswer, SecretAnswer } from '../../packages/cluster/src/contract/answers.ts'
+import type { NodeAnswer } from '../../packages/cluster/src/contract/answers/nodes.ts'
+import type { SecretAnswer } from '../../packages/cluster/src/contract/answers/secrets.ts'
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'

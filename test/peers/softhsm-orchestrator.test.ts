@@ -2,12 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseCertificate } from '@leastwise/identity'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type {
-  CaAnswer,
-  CrlAnswer,
-  OperatorIdentityAnswer,
-  RootAnswer,
-} from '../../packages/cluster/src/contract/answers.ts'
+import type { CaAnswer, CrlAnswer, RootAnswer } from '../../packages/cluster/src/contract/answers/ca.ts'
+import type { OperatorIdentityAnswer } from '../../packages/cluster/src/contract/answers/operators.ts'
 import { createIdentityFile } from '../../packages/cluster/src/operator/identity-file.ts'
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { refusalCode } from '../cluster/support/operator-command.ts'

@@ -9,7 +9,7 @@ import { createId, type RandomSource } from '@leastwise/tokens'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { toCallStream } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import { createCallHandler } from '../../packages/swarm/src/node/server/adapter.ts'
-import { createPeerQuotas } from '../../packages/swarm/src/node/server/peer-share.ts'
+import { createPeerQuotas } from '../../packages/swarm/src/node/server/peer-quotas.ts'
 import { field } from '../support/swarm-raw.ts'
 
 /** Of these each session has the same id, and is to come back after the same time. */

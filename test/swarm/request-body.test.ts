@@ -12,7 +12,7 @@ import {
 } from '../../packages/swarm/src/node/grpc/request-body.ts'
 import { toCallStream } from '../../packages/swarm/src/node/http2/call-stream.ts'
 import { createCallQueues } from '../../packages/swarm/src/node/server/call-queues.ts'
-import type { PeerQuota } from '../../packages/swarm/src/node/server/peer-share.ts'
+import type { PeerQuota } from '../../packages/swarm/src/node/server/peer-quotas.ts'
 
 const message = (bytes: number): Buffer => {
   const framed = Buffer.alloc(5 + bytes, 7)

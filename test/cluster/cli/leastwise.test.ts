@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { operatorCommands } from '../../../packages/cluster/src/cli/commands/commands.ts'
 import { formatEventLine } from '../../../packages/cluster/src/cli/output/announce.ts'
 import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
-import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import type { NewTokenAnswer } from '../../../packages/cluster/src/contract/answers/tokens.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { serveOperatorSocket } from '../../../packages/cluster/src/manager/server/operator-server.ts'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -3,12 +3,10 @@ import { existsSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type {
-  NodeAnswer,
-  SecretAnswer,
-  TaskAnswer,
-  TokenAnswer,
-} from '../../../packages/cluster/src/contract/answers.ts'
+import type { NodeAnswer } from '../../../packages/cluster/src/contract/answers/nodes.ts'
+import type { SecretAnswer } from '../../../packages/cluster/src/contract/answers/secrets.ts'
+import type { TaskAnswer } from '../../../packages/cluster/src/contract/answers/tasks.ts'
+import type { TokenAnswer } from '../../../packages/cluster/src/contract/answers/tokens.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../support/cluster-processes.ts'
 import { answerOf, type Outcome, operate, refusalCode } from '../support/operator-command.ts'
 

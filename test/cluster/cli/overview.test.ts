@@ -9,7 +9,8 @@ import type { OutputStyle } from '../../../packages/cluster/src/cli/flags/comman
 import { describeRootRotation } from '../../../packages/cluster/src/cli/output/root-in-words.ts'
 import { createOutputStyle } from '../../../packages/cluster/src/cli/output/style.ts'
 import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
-import type { OverviewAnswer, RootAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import type { RootAnswer } from '../../../packages/cluster/src/contract/answers/ca.ts'
+import type { OverviewAnswer } from '../../../packages/cluster/src/contract/answers/health.ts'
 import { ClusterError } from '../../../packages/cluster/src/errors.ts'
 import { duplicatedIdentityCommands } from '../../../packages/cluster/src/manager/nodes/two-holders.ts'
 import {

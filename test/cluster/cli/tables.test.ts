@@ -5,7 +5,8 @@ import { formatNodes } from '../../../packages/cluster/src/cli/output/node-table
 import { createOutputStyle } from '../../../packages/cluster/src/cli/output/style.ts'
 import { formatTasks } from '../../../packages/cluster/src/cli/output/task-table.ts'
 import { COMMAND_PROFILES } from '../../../packages/cluster/src/cli/profile.ts'
-import { type ListedTask, NODE_STATES, type NodeAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import { NODE_STATES, type NodeAnswer } from '../../../packages/cluster/src/contract/answers/nodes.ts'
+import type { ListedTask } from '../../../packages/cluster/src/contract/answers/tasks.ts'
 import { escapeAnswerStrings } from '../../../packages/cluster/src/system/print.ts'
 import { nodeId } from '../support/cluster-support.ts'
 

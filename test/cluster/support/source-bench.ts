@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest'
 import {
   createExternalSources,
   type ExternalSources,
-} from '../../../packages/cluster/src/manager/secrets/sources/outside.ts'
+} from '../../../packages/cluster/src/manager/secrets/sources/external-sources.ts'
 import { type ClusterStore, openStore } from '../../../packages/cluster/src/manager/state/store.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 

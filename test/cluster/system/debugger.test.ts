@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync } from 'node:fs'
 import { connect } from 'node:net'
 import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { StatusAnswer } from '../../../packages/cluster/src/contract/answers.ts'
+import type { StatusAnswer } from '../../../packages/cluster/src/contract/answers/health.ts'
 import { type Manager, type Running, Sandbox } from '../support/cluster-processes.ts'
 
 /** A free port in place of the usual one, which another program on this machine may use. */

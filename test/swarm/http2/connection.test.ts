@@ -7,7 +7,7 @@ import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decod
 import { ServedStream } from '../../../packages/swarm/src/node/http2/stream.ts'
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
 import { createConnectedPeers } from '../../../packages/swarm/src/node/server/connected-peers.ts'
-import { createPeerQuotas } from '../../../packages/swarm/src/node/server/peer-share.ts'
+import { createPeerQuotas } from '../../../packages/swarm/src/node/server/peer-quotas.ts'
 import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { close, open } from './forms.ts'
 import {

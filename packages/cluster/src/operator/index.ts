@@ -1,33 +1,18 @@
+export type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, RootAnswer } from '../contract/answers/ca.ts'
+export type { OverviewAnswer, StatusAnswer, Warning } from '../contract/answers/health.ts'
+export type { AutolockAnswer, BackupAnswer, UnpinningAnswer } from '../contract/answers/keys.ts'
 export type {
   ApprovedAnswer,
-  AutolockAnswer,
-  BackupAnswer,
-  BundleAnswer,
-  CaAnswer,
-  ClusterSettingsAnswer,
-  CrlAnswer,
   EvictionsAnswer,
-  IssuerAnswer,
-  ListedTask,
-  NewTokenAnswer,
   NodeAnswer,
-  OperatorAnswer,
-  OperatorIdentityAnswer,
-  OverviewAnswer,
-  RadiusStep,
   RoleAnswer,
-  RootAnswer,
-  SecretAnswer,
-  SecretExplained,
-  SecretReader,
-  StatusAnswer,
-  TaskAnswer,
-  TaskDetails,
-  TokenAnswer,
-  UnpinningAnswer,
   WaitingNodeAnswer,
-  Warning,
-} from '../contract/answers.ts'
+} from '../contract/answers/nodes.ts'
+export type { OperatorAnswer, OperatorIdentityAnswer } from '../contract/answers/operators.ts'
+export type { RadiusStep, SecretAnswer, SecretExplained, SecretReader } from '../contract/answers/secrets.ts'
+export type { ClusterSettingsAnswer } from '../contract/answers/settings.ts'
+export type { ListedTask, TaskAnswer, TaskDetails } from '../contract/answers/tasks.ts'
+export type { NewTokenAnswer, TokenAnswer } from '../contract/answers/tokens.ts'
 export type { OperatorCall } from '../contract/wire-form.ts'
 export { type Address, formatAddress, parseAddress } from '../system/address.ts'
 export { formatDuration } from '../system/duration.ts'

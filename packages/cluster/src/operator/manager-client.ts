@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { systemClock } from '@leastwise/identity/node'
-import type { StatusAnswer } from '../contract/answers.ts'
+import type { StatusAnswer } from '../contract/answers/health.ts'
 import type { Abortable } from '../contract/caller.ts'
 import type { ManagerEvent } from '../contract/events.ts'
 import { followEvents, readStatus } from '../contract/operations/health.ts'

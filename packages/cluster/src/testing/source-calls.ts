@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { SourcesByName } from '../manager/secrets/sources/outside.ts'
+import type { SourcesByName } from '../manager/secrets/sources/external-sources.ts'
 import type { SecretSource } from '../sources/secret-source.ts'
 
 /**

@@ -5,7 +5,7 @@ import {
   type SecretReport as WireReport,
 } from '../gen/leastwise/v1/secret_reports_pb.ts'
 import type { SecretReport } from '../secret-report.ts'
-import { secretReportStateCodec } from './codebook.ts'
+import { secretReportStateCodec } from './enum-codecs.ts'
 import { malformedFieldError, toSafeNumber, truncateText, validateIdField } from './fields.ts'
 import { MAX_SECRET_REPORTS } from './limits.ts'
 

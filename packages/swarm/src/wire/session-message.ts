@@ -3,7 +3,7 @@ import { type SessionMessage, SessionMessageSchema } from '../gen/docker/swarmki
 import { Membership, NodeRole as WireRole } from '../gen/docker/swarmkit/v1/node_pb.ts'
 import type { Availability } from '../node-description.ts'
 import type { IssuanceState, ManagerPeer, NetworkKey, SessionUpdate } from '../session-update.ts'
-import { availabilityCodec, issuanceStateCodec } from './codebook.ts'
+import { availabilityCodec, issuanceStateCodec } from './enum-codecs.ts'
 import { malformedFieldError, toSafeNumber, validateIdField, validateTextField } from './fields.ts'
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 

@@ -5,7 +5,7 @@ import {
   UpdateTaskStatusRequest_TaskStatusUpdateSchema,
 } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import type { TaskStatusUpdate } from '../task.ts'
-import { taskStateCodec } from './codebook.ts'
+import { taskStateCodec } from './enum-codecs.ts'
 import {
   decodeTruncatedText,
   encodeTruncatedText,

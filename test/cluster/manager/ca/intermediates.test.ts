@@ -1,12 +1,8 @@
 import { managerOfIntermediate, parseCertificate, verifyPeer } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type {
-  CaAnswer,
-  IssuerAnswer,
-  NodeAnswer,
-  RootAnswer,
-} from '../../../../packages/cluster/src/contract/answers.ts'
+import type { CaAnswer, IssuerAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
+import type { NodeAnswer } from '../../../../packages/cluster/src/contract/answers/nodes.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../../support/cluster-processes.ts'
 import { credentialsIn, managerSays, serviceLetsIn, stealIssuer } from '../../support/issuer-support.ts'

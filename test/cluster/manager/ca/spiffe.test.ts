@@ -7,7 +7,7 @@ import {
 } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { BundleAnswer, IssuerAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { BundleAnswer, IssuerAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
 import { uri } from '../../../identity/intermediate-support.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../../support/cluster-processes.ts'

@@ -1,6 +1,7 @@
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import type { AutolockAnswer, StatusAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { StatusAnswer } from '../../../../packages/cluster/src/contract/answers/health.ts'
+import type { AutolockAnswer } from '../../../../packages/cluster/src/contract/answers/keys.ts'
 import { Sandbox } from '../../support/cluster-processes.ts'
 import { operate } from '../../support/operator-command.ts'
 

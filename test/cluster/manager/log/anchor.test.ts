@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers/secrets.ts'
 import { copyData, type Manager, run, Sandbox } from '../../support/cluster-processes.ts'
 
 const names = async (manager: Manager): Promise<readonly string[]> =>

@@ -24,13 +24,9 @@ import {
 import { CODE_TRAILER } from '@leastwise/swarm'
 import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type {
-  AutolockAnswer,
-  CaAnswer,
-  EvictionsAnswer,
-  NodeAnswer,
-  RootAnswer,
-} from '../../../../packages/cluster/src/contract/answers.ts'
+import type { CaAnswer, RootAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
+import type { AutolockAnswer } from '../../../../packages/cluster/src/contract/answers/keys.ts'
+import type { EvictionsAnswer, NodeAnswer } from '../../../../packages/cluster/src/contract/answers/nodes.ts'
 import type { RefusedError } from '../../../../packages/cluster/src/operator/client.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, Sandbox, type WorkerProcess } from '../../support/cluster-processes.ts'

@@ -16,7 +16,7 @@ import {
 } from '@leastwise/identity/node'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createPeerIdentifier } from '../../../../packages/cluster/src/manager/nodes/identify.ts'
-import { createPeerAuthorization } from '../../../../packages/cluster/src/manager/nodes/standing.ts'
+import { createPeerAuthorization } from '../../../../packages/cluster/src/manager/nodes/peer-authorization.ts'
 import {
   decideCluster,
   emptyCluster,

@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clientContextOptions } from '@leastwise/identity/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { CrlAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
 import type {
-  CrlAnswer,
   EvictionsAnswer,
   NodeAnswer,
   RoleAnswer,
-  TaskAnswer,
-} from '../../../../packages/cluster/src/contract/answers.ts'
+} from '../../../../packages/cluster/src/contract/answers/nodes.ts'
+import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { rawCall, rawHttp2 } from '../../../support/swarm-raw.ts'
 import { until } from '../../../support/until.ts'
 import { type Manager, Sandbox, type WorkerProcess } from '../../support/cluster-processes.ts'

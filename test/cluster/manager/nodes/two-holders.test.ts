@@ -2,9 +2,9 @@ import { expect, it } from 'vitest'
 import type {
   ApprovedAnswer,
   NodeAnswer,
-  TaskAnswer,
   WaitingNodeAnswer,
-} from '../../../../packages/cluster/src/contract/answers.ts'
+} from '../../../../packages/cluster/src/contract/answers/nodes.ts'
+import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { freshRoot, tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { until } from '../../../support/until.ts'
 import { copyData, type Running, Sandbox } from '../../support/cluster-processes.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { ListPage } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { ListPage } from '../../../../packages/cluster/src/contract/answers/common.ts'
 import { listNodes } from '../../../../packages/cluster/src/contract/operations/nodes.ts'
 import { decodeRequest } from '../../../../packages/cluster/src/contract/wire-form.ts'
 import {

@@ -9,7 +9,7 @@ import type { OperationContext } from '../../../../packages/cluster/src/manager/
 import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
 import type { LogEngine } from '../../../../packages/cluster/src/manager/ports/engine.ts'
 import { createEraser, ERASE_AFTER_MS } from '../../../../packages/cluster/src/manager/secrets/eraser.ts'
-import { createExternalSources } from '../../../../packages/cluster/src/manager/secrets/sources/outside.ts'
+import { createExternalSources } from '../../../../packages/cluster/src/manager/secrets/sources/external-sources.ts'
 import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { testCluster } from '../../../raftlog-etcd/etcd-support.ts'
 import { manualClock } from '../../../support/manual-clock.ts'

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers/secrets.ts'
 import { until } from '../../../support/until.ts'
 import { answerOf, operate, refusalCode } from '../../support/operator-command.ts'
 

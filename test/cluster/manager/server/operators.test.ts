@@ -20,13 +20,13 @@ import { clearWrapper, clientContextOptions } from '@leastwise/identity/node'
 import { createPublisher } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readTargetManager } from '../../../../packages/cluster/src/cli/flags/target.ts'
+import type { CaAnswer } from '../../../../packages/cluster/src/contract/answers/ca.ts'
+import type { NodeAnswer } from '../../../../packages/cluster/src/contract/answers/nodes.ts'
 import type {
-  CaAnswer,
-  NodeAnswer,
   OperatorAnswer,
   OperatorIdentityAnswer,
-  SecretAnswer,
-} from '../../../../packages/cluster/src/contract/answers.ts'
+} from '../../../../packages/cluster/src/contract/answers/operators.ts'
+import type { SecretAnswer } from '../../../../packages/cluster/src/contract/answers/secrets.ts'
 import { callManager, streamFromManager } from '../../../../packages/cluster/src/operator/client.ts'
 import { createIdentityFile, readIdentityFile } from '../../../../packages/cluster/src/operator/identity-file.ts'
 import { formatEvictions } from '../../../../packages/cluster/src/operator/known-evictions.ts'

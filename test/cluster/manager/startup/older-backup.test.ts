@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import type { BackupAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { BackupAnswer } from '../../../../packages/cluster/src/contract/answers/keys.ts'
 import { parseDigest } from '../../../../packages/cluster/src/manager/startup/restore.ts'
 import { run, Sandbox } from '../../support/cluster-processes.ts'
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { TaskWithNodeState } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { TaskWithNodeState } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { waitUntilNodeLost } from '../../../../packages/cluster/src/manager/tasks/wait-for-end.ts'
 import { createTestClock } from '../../../../packages/cluster/src/testing/test-clock.ts'
 

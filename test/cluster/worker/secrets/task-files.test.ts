@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type NewTask, type Node, openManager, openNode } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { TaskAnswer, TaskDetails } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { TaskAnswer, TaskDetails } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
 import { answerOf, operate, refusalCode, withOptions } from '../../support/operator-command.ts'
 

@@ -1,7 +1,7 @@
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { isRoot, NOBODY, noOrdinaryUser, Sandbox } from '../../support/cluster-processes.ts'
 
 const missing = isRoot ? noOrdinaryUser() : null

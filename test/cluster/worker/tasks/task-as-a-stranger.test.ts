@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers.ts'
+import type { TaskAnswer } from '../../../../packages/cluster/src/contract/answers/tasks.ts'
 import { until } from '../../../support/until.ts'
 import {
   isRoot,

@@ -1,4 +1,4 @@
-import type { CaAnswer } from '../../contract/answers.ts'
+import type { CaAnswer } from '../../contract/answers/ca.ts'
 import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
 import { readStatus } from '../../contract/operations/health.ts'
 import { rotateAutolock, startAutolock, stopAutolock, unlockManager } from '../../contract/operations/keys.ts'

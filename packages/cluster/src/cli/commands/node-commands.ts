@@ -1,4 +1,5 @@
-import type { RoleAnswer, UnpinningAnswer } from '../../contract/answers.ts'
+import type { UnpinningAnswer } from '../../contract/answers/keys.ts'
+import type { RoleAnswer } from '../../contract/answers/nodes.ts'
 import { pinManagerKey } from '../../contract/operations/keys.ts'
 import {
   demoteNode,

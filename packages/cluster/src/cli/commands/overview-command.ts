@@ -1,11 +1,6 @@
-import {
-  type ManagerStatus,
-  NODE_STATES,
-  type OverviewAnswer,
-  type RootAnswer,
-  type StatusAnswer,
-  type Warning,
-} from '../../contract/answers.ts'
+import type { RootAnswer } from '../../contract/answers/ca.ts'
+import type { ManagerStatus, OverviewAnswer, StatusAnswer, Warning } from '../../contract/answers/health.ts'
+import { NODE_STATES } from '../../contract/answers/nodes.ts'
 import { readStatus } from '../../contract/operations/health.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'

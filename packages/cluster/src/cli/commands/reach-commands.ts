@@ -1,4 +1,4 @@
-import type { SecretReader } from '../../contract/answers.ts'
+import type { SecretReader } from '../../contract/answers/secrets.ts'
 import { findBlastRadius } from '../../contract/operations/nodes.ts'
 import { explainSecret } from '../../contract/operations/secrets.ts'
 import type { OperatorCommand } from '../flags/command.ts'

@@ -1,4 +1,4 @@
-import type { CaAnswer } from '../../contract/answers.ts'
+import type { CaAnswer } from '../../contract/answers/ca.ts'
 import type { NoFields } from '../../contract/operation.ts'
 import { readCa } from '../../contract/operations/ca.ts'
 import { signReceipts } from '../../contract/operations/secrets.ts'

@@ -1,4 +1,4 @@
-import type { ClusterSettingsAnswer } from '../../contract/answers.ts'
+import type { ClusterSettingsAnswer } from '../../contract/answers/settings.ts'
 import { approveNode, listWaitingNodes } from '../../contract/operations/nodes.ts'
 import { readSettings, updateSettings } from '../../contract/operations/settings.ts'
 import { formatDuration } from '../../system/duration.ts'

@@ -1,4 +1,4 @@
-import type { RootAnswer } from '../../contract/answers.ts'
+import type { RootAnswer } from '../../contract/answers/ca.ts'
 import { abortRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'

@@ -1,5 +1,5 @@
 import type { Reach } from '@leastwise/secrets'
-import type { SecretAnswer, VersionHolders } from '../../contract/answers.ts'
+import type { SecretAnswer, VersionHolders } from '../../contract/answers/secrets.ts'
 import {
   createSecret,
   grantSecret,

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers.ts'
+import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import type { TemplateSource } from '../../contract/field-kinds.ts'
 import {
   inspectTask,

@@ -1,4 +1,4 @@
-import type { NewTokenAnswer, TokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer, TokenAnswer } from '../../contract/answers/tokens.ts'
 import { createToken, listTokens, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OperatorCommand, OutputStyle } from '../flags/command.ts'

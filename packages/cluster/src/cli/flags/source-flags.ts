@@ -1,6 +1,6 @@
 import { pemInFile } from '@leastwise/identity'
 import { ClusterError } from '../../errors.ts'
-import { checkSources, type SourcesByName } from '../../manager/secrets/sources/outside.ts'
+import { checkSources, type SourcesByName } from '../../manager/secrets/sources/external-sources.ts'
 import { ageSource } from '../../sources/age-source.ts'
 import { directorySource } from '../../sources/directory-source.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'

@@ -1,4 +1,4 @@
-import type { NodeAnswer } from '../../contract/answers.ts'
+import type { NodeAnswer } from '../../contract/answers/nodes.ts'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatHostName, formatTable, truncateMiddle } from './table.ts'
 

@@ -1,4 +1,4 @@
-import type { RootAnswer } from '../../contract/answers.ts'
+import type { RootAnswer } from '../../contract/answers/ca.ts'
 import { formatDuration } from '../../system/duration.ts'
 import type { OutputStyle } from '../flags/command.ts'
 

@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import type { TaskAnswer, TaskWithNodeState } from '../../contract/answers.ts'
+import type { TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 
 /** The exit codes with which a shell or the task launcher reports that the command could not run, or got a signal. */

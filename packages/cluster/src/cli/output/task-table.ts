@@ -1,4 +1,4 @@
-import type { ListedTask } from '../../contract/answers.ts'
+import type { ListedTask } from '../../contract/answers/tasks.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { OutputStyle } from '../flags/command.ts'
 import { formatHostName, formatTable, truncateEnd } from './table.ts'

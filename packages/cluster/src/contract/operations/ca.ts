@@ -1,4 +1,4 @@
-import type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer } from '../answers.ts'
+import type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer } from '../answers/ca.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import {
   type CallOperation,

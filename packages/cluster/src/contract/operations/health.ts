@@ -1,4 +1,4 @@
-import type { ManagerStatus, MetricsAnswer, OverviewAnswer } from '../answers.ts'
+import type { ManagerStatus, MetricsAnswer, OverviewAnswer } from '../answers/health.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import type { ManagerEvent } from '../events.ts'
 import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../operation.ts'

@@ -1,14 +1,7 @@
-import type {
-  ApprovedAnswer,
-  BlastRadiusAnswer,
-  EvictionsAnswer,
-  NodeAnswer,
-  RadiusStep,
-  RemovalAnswer,
-  RoleAnswer,
-  UnpinningAnswer,
-  WaitingNodeAnswer,
-} from '../answers.ts'
+import type { RemovalAnswer } from '../answers/common.ts'
+import type { UnpinningAnswer } from '../answers/keys.ts'
+import type { ApprovedAnswer, EvictionsAnswer, NodeAnswer, RoleAnswer, WaitingNodeAnswer } from '../answers/nodes.ts'
+import type { BlastRadiusAnswer, RadiusStep } from '../answers/secrets.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import {
   type CallOperation,

@@ -1,4 +1,5 @@
-import type { OperatorAnswer, OperatorIdentityAnswer, RemovalAnswer } from '../answers.ts'
+import type { RemovalAnswer } from '../answers/common.ts'
+import type { OperatorAnswer, OperatorIdentityAnswer } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../operation.ts'
 

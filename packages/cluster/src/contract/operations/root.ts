@@ -1,5 +1,5 @@
 import { checkArgument, hasExpectedType } from '../../system/options.ts'
-import type { RootAnswer } from '../answers.ts'
+import type { RootAnswer } from '../answers/ca.ts'
 import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
 import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../operation.ts'
 

@@ -1,6 +1,7 @@
 import type { SecretVersion } from '@leastwise/secrets'
 import { checkArgument } from '../../system/options.ts'
-import type { RemovalAnswer, SecretAnswer, SecretExplained, VersionHolders } from '../answers.ts'
+import type { RemovalAnswer } from '../answers/common.ts'
+import type { SecretAnswer, SecretExplained, VersionHolders } from '../answers/secrets.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import type { Condition } from '../condition.ts'
 import type { Grantee } from '../grantee.ts'

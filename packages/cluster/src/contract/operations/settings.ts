@@ -1,4 +1,4 @@
-import type { ClusterSettingsAnswer } from '../answers.ts'
+import type { ClusterSettingsAnswer } from '../answers/settings.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import type { CallOperation, NoFields, ReadOperation } from '../operation.ts'
 

@@ -1,12 +1,12 @@
+import type { RemovalAnswer } from '../answers/common.ts'
 import type {
   ListedTask,
-  RemovalAnswer,
   TaskAnswer,
   TaskDetails,
   TaskLine,
   TaskProgress,
   TaskWithNodeState,
-} from '../answers.ts'
+} from '../answers/tasks.ts'
 import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../caller.ts'
 import type { TemplateSource } from '../field-kinds.ts'
 import type { NewTask } from '../new-task.ts'

@@ -1,4 +1,5 @@
-import type { NewTokenAnswer, RemovalAnswer, TokenAnswer } from '../answers.ts'
+import type { RemovalAnswer } from '../answers/common.ts'
+import type { NewTokenAnswer, TokenAnswer } from '../answers/tokens.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import {
   type CallOperation,

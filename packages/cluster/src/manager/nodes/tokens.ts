@@ -1,7 +1,7 @@
 import type { Zone } from '@leastwise/identity'
 import { createId, createJoinToken, hashTokenSecret, type Role, trustDigestOf } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 export interface TokenRequest {

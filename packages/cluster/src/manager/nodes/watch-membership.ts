@@ -11,7 +11,7 @@ import {
 import { systemClock } from '@leastwise/identity/node'
 import { ClusterError } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
-import type { PeerAuthorization } from './standing.ts'
+import type { PeerAuthorization } from './peer-authorization.ts'
 import { watchMembers } from './watch-members.ts'
 
 export interface MembershipWatchOptions

@@ -1,7 +1,7 @@
 import { createCrl, evictionsIn, formatSpiffeBundle, parseTrustBundle, trustBundleOf } from '@leastwise/identity'
 import { trustDigestOf } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
-import type { CaAnswer } from '../../contract/answers.ts'
+import type { CaAnswer } from '../../contract/answers/ca.ts'
 import { listIssuers, readBundle, readCa, signCrl } from '../../contract/operations/ca.ts'
 import { ClusterError } from '../../errors.ts'
 import { openCurrentIssuer } from '../ca/root/root-at-hand.ts'

@@ -1,4 +1,4 @@
-import type { ListPage } from '../../contract/answers.ts'
+import type { ListPage } from '../../contract/answers/common.ts'
 import type { AnyOperation, HandlerInput, OperationDefinition } from '../../contract/operation.ts'
 import type { StreamedAnswer } from '../../contract/wire-form.ts'
 

@@ -1,4 +1,4 @@
-import type { StatusAnswer } from '../../contract/answers.ts'
+import type { StatusAnswer } from '../../contract/answers/health.ts'
 import { readMetrics, readOverview, readStatus } from '../../contract/operations/health.ts'
 import { VERSION } from '../../system/version.ts'
 import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'

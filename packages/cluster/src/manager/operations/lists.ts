@@ -1,4 +1,4 @@
-import type { ListPage } from '../../contract/answers.ts'
+import type { ListPage } from '../../contract/answers/common.ts'
 import type { ListInput } from '../../contract/operation.ts'
 import { ClusterError } from '../../errors.ts'
 

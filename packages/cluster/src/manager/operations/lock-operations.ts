@@ -1,7 +1,7 @@
 import type { KeyWrapper } from '@leastwise/raftlog'
 import { createUnlockKey, formatUnlockKey, parseUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { AutolockAnswer } from '../../contract/answers.ts'
+import type { AutolockAnswer } from '../../contract/answers/keys.ts'
 import { rotateAutolock, startAutolock, stopAutolock } from '../../contract/operations/keys.ts'
 import { ClusterError } from '../../errors.ts'
 import { createLockWrapper, wrapperFromUnlockKey } from '../../storage/lock-wrapper.ts'

@@ -1,5 +1,5 @@
 import type { NodeRecord } from '@leastwise/identity'
-import type { NodeAnswer } from '../../contract/answers.ts'
+import type { NodeAnswer } from '../../contract/answers/nodes.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { OperationContext } from './operation-context.ts'
 

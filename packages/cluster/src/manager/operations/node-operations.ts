@@ -6,7 +6,7 @@ import {
   listNodes as nodesIn,
   recoveryClaimOf,
 } from '@leastwise/identity'
-import { NODE_STATES } from '../../contract/answers.ts'
+import { NODE_STATES } from '../../contract/answers/nodes.ts'
 import { pinManagerKey } from '../../contract/operations/keys.ts'
 import {
   approveNode,

@@ -3,7 +3,7 @@ import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { EventStream } from '../../events/event-stream.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
-import type { ExternalSources } from '../secrets/sources/outside.ts'
+import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 
 /** The dependencies of the operations of an unlocked manager. */

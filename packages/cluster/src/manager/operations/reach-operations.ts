@@ -1,5 +1,5 @@
 import { nodeOf } from '@leastwise/identity'
-import type { RadiusStep } from '../../contract/answers.ts'
+import type { RadiusStep } from '../../contract/answers/secrets.ts'
 import { findBlastRadius } from '../../contract/operations/nodes.ts'
 import { explainSecret } from '../../contract/operations/secrets.ts'
 import { findNode } from '../nodes/find-node.ts'

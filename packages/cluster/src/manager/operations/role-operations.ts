@@ -1,5 +1,5 @@
 import { listNodes, type Role } from '@leastwise/identity'
-import type { RoleAnswer } from '../../contract/answers.ts'
+import type { RoleAnswer } from '../../contract/answers/nodes.ts'
 import { demoteNode, promoteNode } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
 import { exposedRootCommands } from '../ca/root/exposed-root.ts'

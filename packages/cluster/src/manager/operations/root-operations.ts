@@ -1,5 +1,5 @@
 import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
-import type { RootAnswer } from '../../contract/answers.ts'
+import type { RootAnswer } from '../../contract/answers/ca.ts'
 import { abortRootRotation, awaitRootRotation, readRoot, rotateRoot } from '../../contract/operations/root.ts'
 import { ClusterError } from '../../errors.ts'
 import { listRotationMembers } from '../ca/root/rotation-driver.ts'

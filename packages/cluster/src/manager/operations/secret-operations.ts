@@ -8,7 +8,7 @@ import {
   listSecrets as secretsIn,
   secretVersions,
 } from '@leastwise/secrets'
-import type { SecretAnswer } from '../../contract/answers.ts'
+import type { SecretAnswer } from '../../contract/answers/secrets.ts'
 import {
   createSecret,
   grantSecret,

@@ -1,5 +1,5 @@
 import { MAX_RECOVERY_GRACE_MS, overlongNodes } from '@leastwise/identity'
-import type { ClusterSettingsAnswer } from '../../contract/answers.ts'
+import type { ClusterSettingsAnswer } from '../../contract/answers/settings.ts'
 import { readSettings, updateSettings } from '../../contract/operations/settings.ts'
 import { ClusterError } from '../../errors.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'

@@ -2,7 +2,7 @@ import { nodeOf, parseZone } from '@leastwise/identity'
 import { parseService } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
-import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../contract/answers.ts'
+import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import {
   awaitTask,
   inspectTask,

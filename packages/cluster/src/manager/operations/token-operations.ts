@@ -1,6 +1,6 @@
 import { joinBundlesOf, parseZone } from '@leastwise/identity'
 import { listTokens as tokensIn } from '@leastwise/tokens'
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { createToken, listTokens, type NewToken, revokeToken, rotateToken } from '../../contract/operations/tokens.ts'
 import { MAX_REMOVE_AFTER_MS, MIN_REMOVE_AFTER_MS } from '../../contract/temporary-nodes.ts'
 import { ClusterError } from '../../errors.ts'

@@ -8,7 +8,7 @@ import type { NewSecret } from '../../contract/operations/secrets.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import type { ManagerParts } from '../ports/parts.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import type { ExternalSources } from './sources/outside.ts'
+import type { ExternalSources } from './sources/external-sources.ts'
 import { buildSourceLabels, toSourcedSecret } from './sources/sourced-secrets.ts'
 
 interface CreateSecretDependencies extends Pick<ManagerParts, 'eraser' | 'now' | 'store'> {

@@ -1,5 +1,5 @@
 import { grantOf, inspectSecret, type SecretVersion, secretVersions } from '@leastwise/secrets'
-import type { VersionHolders } from '../../contract/answers.ts'
+import type { VersionHolders } from '../../contract/answers/secrets.ts'
 import {
   findOriginalVersion,
   findRotationStage,

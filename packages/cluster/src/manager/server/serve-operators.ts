@@ -7,7 +7,7 @@ import { isStreamedAnswer, type RequestResponder } from '../../contract/wire-for
 import { ClusterError } from '../../errors.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { runWithCallerCheck } from './asking.ts'
+import { runWithCallerCheck } from './caller-check.ts'
 import { createOperatorPort } from './operator-port.ts'
 import { answerOperatorRequest } from './operator-server.ts'
 

@@ -1,5 +1,5 @@
 import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatAddress } from '../../system/address.ts'
 import { foundOnExternalCa } from '../ca/root/external-ca.ts'

@@ -9,7 +9,7 @@ import {
 } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
 import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { makeRoot } from '../ca/root/new-root.ts'
 import { issuingPartsOfRoot, systemCrypto } from '../ca/root/root-at-hand.ts'

@@ -7,7 +7,7 @@ import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
 import { checkHasMember, validateOptions } from '../../system/options.ts'
 import type { RootPlace } from '../ca/root/root-place.ts'
-import { checkSources } from '../secrets/sources/outside.ts'
+import { checkSources } from '../secrets/sources/external-sources.ts'
 import { isReplicaLog, type ReplicaLog } from './replicas/replica-log.ts'
 import type { SharedLog } from './shared-log.ts'
 

@@ -1,7 +1,7 @@
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import type { JoinOptions } from '@leastwise/swarm/node'
-import type { NewTokenAnswer } from '../../contract/answers.ts'
+import type { NewTokenAnswer } from '../../contract/answers/tokens.ts'
 import type { LogEngine, LogMember } from '../ports/engine.ts'
 import type { FoundClusterOptions } from './found.ts'
 

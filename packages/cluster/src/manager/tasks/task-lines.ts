@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isEvicted } from '@leastwise/identity'
 import { type LogBroker, SwarmError, type TaskOutput } from '@leastwise/swarm'
-import type { TaskLine } from '../../contract/answers.ts'
+import type { TaskLine } from '../../contract/answers/tasks.ts'
 import { ClusterError } from '../../errors.ts'
 import { findTask, hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
 import type { ClusterStore } from '../state/store.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers.ts'
+import type { TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { ClusterError, errorCodeOf } from '../../errors.ts'
 import { hasTaskEnded, hasTaskStarted, type TaskRecord } from '../state/parts/task-list.ts'
 import { followOutputUntilTaskEnds, splitOutputIntoLines, type TaskLinesOptions } from './task-lines.ts'

@@ -1,5 +1,5 @@
 import type { Clock } from '@leastwise/identity'
-import type { TaskWithNodeState } from '../../contract/answers.ts'
+import type { TaskWithNodeState } from '../../contract/answers/tasks.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
 import { ClusterError } from '../../errors.ts'
 import { createDeadline } from '../../system/deadline.ts'

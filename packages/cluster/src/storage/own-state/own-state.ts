@@ -1,7 +1,7 @@
 import { asError, ClusterError } from '../../errors.ts'
 import { decodePlainData, encodePlainData } from '../plain-data.ts'
+import { BorrowedReplica, SMALL_STATE_BYTES } from './borrowed-replica.ts'
 import { type HostStateRecord, StateHistory, versionField } from './history.ts'
-import { BorrowedReplica, SMALL_STATE_BYTES } from './loan.ts'
 import { type ReplicaContext, StateReplica } from './replica.ts'
 import type { DeciderVersions } from './rules.ts'
 import { type EncodedState, encodeState } from './state-text.ts'

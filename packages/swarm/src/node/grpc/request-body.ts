@@ -3,7 +3,7 @@ import { SwarmError } from '../../errors.ts'
 import { malformedFieldError } from '../../wire/fields.ts'
 import { toConnectError } from '../../wire/status.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { PeerQuota } from '../server/peer-share.ts'
+import type { PeerQuota } from '../server/peer-quotas.ts'
 
 /** The prefix of a gRPC message: the compression flag and the length. */
 const GRPC_PREFIX_BYTES = 5

@@ -18,7 +18,7 @@ import {
 } from '../grpc/request-body.ts'
 import { AnswerCutoff, writeAnswer } from '../grpc/write-answer.ts'
 import type { CallStream } from '../http2/call-stream.ts'
-import type { PeerQuota } from './peer-share.ts'
+import type { PeerQuota } from './peer-quotas.ts'
 
 /** The sender of a request, as authenticated by its connection, and its resource quota. */
 export interface AuthenticatedCaller {

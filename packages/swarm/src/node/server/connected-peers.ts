@@ -11,7 +11,7 @@ import { findTunnelOfSocket } from '../tunnel/accepted-tunnel.ts'
 import { createCallHandler } from './adapter.ts'
 import { createCallQueues } from './call-queues.ts'
 import { addressGroupOf, type ConnectionSlots, createConnectionSlots } from './connection-slots.ts'
-import { createPeerQuotas, type PeerQuota } from './peer-share.ts'
+import { createPeerQuotas, type PeerQuota } from './peer-quotas.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { type LocalSigner, openSigner } from '@leastwise/identity/node'
-import type { UnpinningAnswer } from '../../../contract/answers.ts'
+import type { UnpinningAnswer } from '../../../contract/answers/keys.ts'
 import { keyFingerprint } from '../../../system/key-fingerprint.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 

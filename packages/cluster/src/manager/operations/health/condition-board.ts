@@ -3,7 +3,7 @@ import { CONDITION_KINDS, type Condition, conditionSubject } from '../../../cont
 import { errorCodeOf } from '../../../errors.ts'
 import type { ConditionBoard } from '../../ports/condition-board.ts'
 import type { ManagerParts } from '../../ports/parts.ts'
-import type { ExternalSources } from '../../secrets/sources/outside.ts'
+import type { ExternalSources } from '../../secrets/sources/external-sources.ts'
 import { toSourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import {
   expiringSecretConditions,

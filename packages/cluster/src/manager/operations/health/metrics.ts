@@ -1,6 +1,6 @@
 import { listNodes } from '@leastwise/identity'
 import type { TaskState } from '@leastwise/swarm'
-import type { NodeAnswer } from '../../../contract/answers.ts'
+import type { NodeAnswer } from '../../../contract/answers/nodes.ts'
 import { CONDITION_KINDS, type Condition } from '../../../contract/condition.ts'
 import { mapValues } from '../../../storage/shared-map.ts'
 import { certificateValidity } from '../../keys/identity-views.ts'

@@ -1,6 +1,6 @@
 import { listNodes, listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
-import type { OverviewAnswer, Warning } from '../../../contract/answers.ts'
+import type { OverviewAnswer, Warning } from '../../../contract/answers/health.ts'
 import { lookUpEntry, mapValues } from '../../../storage/shared-map.ts'
 import { VERSION } from '../../../system/version.ts'
 import { hasDuplicatedIdentity } from '../../nodes/two-holders.ts'

@@ -1,7 +1,7 @@
 import type { NodeRecord } from '@leastwise/identity'
 import { listSecrets, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
-import type { RadiusStep } from '../../../contract/answers.ts'
+import type { RadiusStep } from '../../../contract/answers/secrets.ts'
 import { findOriginalVersion } from '../../../contract/rotation-stage.ts'
 import { mapValues } from '../../../storage/shared-map.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

@@ -1,6 +1,6 @@
 import { listNodes, listOperators } from '@leastwise/identity'
 import { inspectSecret, type SecretDetails, type SecretSummary } from '@leastwise/secrets'
-import type { SecretReader } from '../../../contract/answers.ts'
+import type { SecretReader } from '../../../contract/answers/secrets.ts'
 import { findSecretUses } from '../../secrets/secret-uses.ts'
 import type { SourcedSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

@@ -5,7 +5,7 @@ import { asError, errorCodeOf } from '../../../errors.ts'
 import { wipeAll } from '../../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../../sources/secret-source.ts'
 import { readRetryAfterMs, sourceFailedError } from '../../../sources/source-failed.ts'
-import { createRequestScheduler, type RequestScheduler } from './pace.ts'
+import { createRequestScheduler, type RequestScheduler } from './request-scheduler.ts'
 import { createHeldLease, type HeldLease } from './sourced-secrets.ts'
 
 /** The value or the error of each `SOURCE:PATH` that was read. The receiver wipes the values. */

@@ -1,7 +1,7 @@
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { runWithCallerCheck, withCallerChecks } from '../../../../packages/cluster/src/manager/server/asking.ts'
+import { runWithCallerCheck, withCallerChecks } from '../../../../packages/cluster/src/manager/server/caller-check.ts'
 import type { ClusterState } from '../../../../packages/cluster/src/manager/state/cluster-state.ts'
 import { type ClusterStore, openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
 import { createSecret } from '../../support/cluster-support.ts'

@@ -1,0 +1,13 @@
+// In all answers of this folder, timestamps are epoch milliseconds. No answer holds the value of a secret.
+
+/** The id of the item that was removed. */
+export interface RemovalAnswer {
+  readonly id: string
+}
+
+/** One page of a list. */
+export interface ListPage<Item> {
+  readonly items: readonly Item[]
+  /** The key with which to request the next page; null on the last page. */
+  readonly next: string | null
+}

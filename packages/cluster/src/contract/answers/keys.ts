@@ -1,0 +1,21 @@
+export interface BackupAnswer {
+  readonly file: string
+  /** The index of the last log entry in the backup. */
+  readonly entries: number
+  /** The digest of the backup, in hexadecimal. */
+  readonly digest: string
+}
+
+/** The answer of an operation that may replace a manager's pinned key. */
+export interface UnpinningAnswer {
+  /** Present if the operation has replaced the pinned key. */
+  readonly unpinned?: true
+}
+
+export interface AutolockAnswer extends UnpinningAnswer {
+  readonly autolock: boolean
+  /** Present if the operation has created an unlock key. */
+  readonly unlockKey?: string
+  /** The code of the error that prevented the complete replacement of the former keys. The manager tries again. */
+  readonly oldKeyStays?: string
+}

@@ -1,0 +1,64 @@
+export interface NodeAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  /** `duplicated` means that two machines use this node's identity. The node then waits for an operator's decision. */
+  readonly state: 'disconnected' | 'down' | 'duplicated' | 'ready' | 'unknown'
+  readonly certificate: string
+  readonly serial: string
+  readonly notAfter: number | null
+  readonly admittedAt: number
+  readonly thisManager: boolean
+  /** Absent for a node without a zone. */
+  readonly zone?: string
+  /**
+   * The id of the token with which the node joined. Absent for the first manager, and for a node that joined before
+   * release 0.3.
+   */
+  readonly tokenId?: string
+  /** Present only for a temporary node. The node is removed after it has been disconnected for this long. */
+  readonly removeAfterMs?: number
+  /** The host name that the node reports; null until this manager has received it. */
+  readonly host: string | null
+  /**
+   * The time of the last contact with the node; null while the node is connected, and if this manager never saw it
+   * connected. This time and `host` survive a restart of the manager. After a crash, the time can be a minute too early
+   * for a node that was connected, and the changes of the last second can be lost. With over 1,000 nodes, one second is
+   * lost for each 1,000 nodes.
+   */
+  readonly heardAt: number | null
+}
+
+export const NODE_STATES: readonly NodeAnswer['state'][] = ['ready', 'disconnected', 'down', 'duplicated', 'unknown']
+
+export interface WaitingNodeAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  /** The time at which the node's last certificate expired. */
+  readonly notAfter: number | null
+  readonly askedAt: number
+  readonly approvedUntil: number | null
+}
+
+export interface ApprovedAnswer {
+  readonly id: string
+  readonly until: number | null
+}
+
+/** The new role of a node. */
+export interface RoleAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  readonly cutSessions: number
+}
+
+interface EvictionAnswer {
+  readonly reason: string
+  readonly at: number
+  readonly until: number
+}
+export interface EvictionsAnswer {
+  /** The removed nodes, each with the reason for its removal. */
+  readonly nodes: readonly ({ readonly id: string } & EvictionAnswer)[]
+  /** The revoked certificates. Serial numbers are lower-case hexadecimal, and reasons have the names of RFC 5280. */
+  readonly certificates: readonly ({ readonly serial: string } & EvictionAnswer)[]
+}

@@ -1,0 +1,71 @@
+import type { Reach, SecretVersion } from '@leastwise/secrets'
+import type { Grantee } from '../grantee.ts'
+
+export interface SecretAnswer extends Reach {
+  readonly id: string
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly createdAt: number
+  readonly updatedAt: number
+  /** The version of the value that tasks get. It starts at 1, and increases with each change of the value. */
+  readonly valueVersion: number
+  readonly sizeBytes: number
+  readonly users: readonly string[]
+  /** The zones and nodes to which the secret is granted. Absent if there are none. */
+  readonly grants?: readonly Grantee[]
+}
+
+/** A party that can read a secret, with the reason. */
+export type SecretReader = { readonly why: string } & (
+  | { readonly kind: 'manager' | 'node' | 'operator'; readonly id: string }
+  | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
+  /** All workers of one zone, or all workers without a zone, that have a grant or could get a task with the secret. */
+  | { readonly kind: 'workers'; readonly zone?: string; readonly count: number }
+)
+
+export interface SecretExplained {
+  readonly name: string
+  readonly readers: readonly SecretReader[]
+}
+
+/** A credential that a thief could use after stealing a node, until you replace it. */
+export interface RadiusStep {
+  readonly kind: 'identity' | 'lock' | 'root' | 'secret' | 'token'
+  readonly id: string
+  readonly why: string
+  /** The command that replaces the credential, as a list of arguments. */
+  readonly command: readonly string[]
+  readonly done?: true
+}
+
+export interface BlastRadiusAnswer {
+  readonly id: string
+  /** The steps to take, the most urgent first. */
+  readonly steps: readonly RadiusStep[]
+}
+
+/**
+ * A version of a secret, with the tasks that use the secret now.
+ *
+ * A task has "taken up" a version when the task is known to use it. That moment depends on how the task reads the
+ * secret:
+ *
+ * - a file or a template, in a command: when the program has got its signal.
+ * - a variable: never.
+ * - `task.secrets.watch`, of the secret or a template: when each such loop asks for the next value.
+ * - `task.secret`: when the function has read each file with that secret again that it had read before.
+ * - `task.spawn`: when a program was started with it, and each older one has ended or has got the signal.
+ *
+ * If a task reads the secret in several ways, each way must have the version. If a function watches a secret, the watch
+ * counts in place of the function's earlier reads, and in place of programs without a signal.
+ *
+ * After a rollback, the former version is `retired`, and a newer version has its value.
+ */
+export interface VersionHolders extends SecretVersion {
+  /** The ids of the tasks that should have this version, and of the nodes that read it through a grant. */
+  readonly granted: readonly string[]
+  /** The ids in `granted` that have the version, according to the reports of nodes. */
+  readonly held: readonly string[]
+  /** The ids in `held` whose program was notified of the version. */
+  readonly taken: readonly string[]
+}

@@ -1,0 +1,29 @@
+export interface TokenAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  readonly state: string
+  readonly createdAt: number
+  readonly expiresAt: number | null
+  readonly uses: number
+  readonly maxUses: number | null
+  readonly zone?: string
+  /** Present if the nodes that join with this token are temporary. */
+  readonly removeAfterMs?: number
+}
+
+/**
+ * A new join token. Only this answer and the autolock answer hold a credential. Each credential is returned once, when
+ * it is created.
+ */
+export interface NewTokenAnswer {
+  readonly id: string
+  readonly role: 'manager' | 'worker'
+  readonly token: string
+  /** The addresses of the managers at which a node can join. Managers of earlier releases omit this field. */
+  readonly managers?: readonly string[]
+  readonly expiresAt: number | null
+  readonly maxUses: number | null
+  readonly zone?: string
+  /** Present if the nodes that join with this token are temporary. */
+  readonly removeAfterMs?: number
+}
