@@ -1,20 +1,21 @@
-// `cfssl` is compared by the server's processor time, over the same open connections.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createCsr } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
+import { freePort } from './free-port.ts'
 import { type Contestant, type Effort, rotated, type Standing } from './harness.ts'
 import { type HttpConnection, openConnection, postOf } from './http-load.ts'
 import type { ServerCa, SignRequest } from './identity-cfssl-server.ts'
 import { CLUSTER, createRoot, NATIVE, NODE, REQUESTS, ROLE, turns } from './identity-fixture.ts'
 import { cpuMs } from './process-use.ts'
 import { type Area, ratioRow } from './row.ts'
+
+// `cfssl` is compared by the server's processor time, over the same open connections.
 
 const JOB = 'issue over HTTP, servers on one core'
 const PATH = '/api/v1/cfssl/sign'
@@ -36,15 +37,6 @@ function start(command: readonly string[], env: Readonly<Record<string, string>>
   const pinned = works('taskset', '-c', '0', 'true') ? ['taskset', '-c', '0', ...command] : command
   const [program = '', ...args] = pinned
   return spawn(program, args, { stdio: ['ignore', 'pipe', 'ignore'], env: { ...process.env, ...env } })
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
 }
 
 async function startOurs(ca: ServerCa): Promise<Served> {

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
+import { freePort } from './free-port.ts'
 
 /** One PostgreSQL and one etcd on loopback, without TLS. Both flush each commit. They may still be starting. */
 export interface Servers extends AsyncDisposable {
@@ -11,14 +11,6 @@ export interface Servers extends AsyncDisposable {
 }
 
 const VERSIONS = '/usr/lib/postgresql'
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
-}
 
 /** PostgreSQL does not run as root. */
 function accountFor(data: string): { uid?: number; gid?: number } {

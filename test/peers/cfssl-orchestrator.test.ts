@@ -14,7 +14,8 @@ import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes
 import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
 import { until as settled } from '../support/until.ts'
-import { freePort, type MadeCa, makeCa, makeServerCertificate, START_MS } from './support/cfssl.ts'
+import { type MadeCa, makeCa, makeServerCertificate, START_MS } from './support/cfssl.ts'
+import { freePort } from './support/free-port.ts'
 import { describePeer, needs, program } from './support/needs.ts'
 import { until } from './support/until.ts'
 

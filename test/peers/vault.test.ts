@@ -8,7 +8,7 @@ import { type VaultSourceOptions, vaultSource } from '@leastwise/cluster/sources
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { ROUND_MS, sourceBench } from '../cluster/support/source-bench.ts'
 import { secretSourceContract, textFrom } from '../contract/secret-source.ts'
-import { freePort } from './support/cfssl.ts'
+import { freePort } from './support/free-port.ts'
 import { type LoopbackServer, startServer } from './support/image-servers.ts'
 import { describePeer, needs, program } from './support/needs.ts'
 import { stateDirectory } from './support/orchestrator.ts'

@@ -1,7 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { type Certificate, parseCertificate } from '@leastwise/identity'
 import { program } from './needs.ts'
@@ -44,14 +42,4 @@ export function makeServerCertificate(
   writeFileSync(files.certificate, cert)
   writeFileSync(files.key, pem, { mode: 0o600 })
   return files
-}
-
-/** A port of loopback that was free a moment ago. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
 }

@@ -1,12 +1,12 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { until } from '../../support/until.ts'
+import { freePort } from './free-port.ts'
 import { program } from './needs.ts'
 
 /** An empty database that belongs to a role without special rights. */
@@ -23,14 +23,6 @@ export interface TestDatabase {
 export interface TestPostgres {
   readonly createDatabase: () => Promise<TestDatabase>
   readonly close: () => Promise<void>
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
 }
 
 async function query(connectionString: string, text: string): Promise<Record<string, unknown>[]> {

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from './cfssl.ts'
+import { freePort } from './free-port.ts'
 import { type LoopbackServer, startServer } from './image-servers.ts'
 import { program } from './needs.ts'
 import { openssl } from './openssl.ts'
