@@ -40,7 +40,7 @@ const LAYERS = [
   ['api'],
   ['manager', 'worker'],
   ['operator'],
-  ['services', 'sources', 'trust'],
+  ['node-to-node', 'services', 'sources', 'trust'],
   ['events', 'storage'],
   ['contract'],
   ['system'],

@@ -1,5 +1,5 @@
 import type { NodeEvent } from '../contract/events.ts'
-import { parseOrigins } from '../services/proofs/proof-url.ts'
+import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
 import { isNodeTrust, type NodeTrust } from '../trust/node-trust.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'

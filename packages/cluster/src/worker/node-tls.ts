@@ -1,9 +1,9 @@
 import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import type { NodeHttp } from '../services/proofs/proof-types.ts'
-import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../services/service-connections.ts'
-import { createServiceTls, type OwnedServiceTls } from '../services/service-tls.ts'
+import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
+import { type CreateConnectionVerifier, createConnectionTrustCheck } from '../node-to-node/service-connections.ts'
+import { createServiceTls, type OwnedServiceTls } from '../node-to-node/service-tls.ts'
 import { createSignedManagerCheck } from '../trust/signed-managers.ts'
 import { createNodeHttp, type NodeHttpOptions } from './node-http.ts'
 

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http'
 import type { Http2SecureServer } from 'node:http2'
-import type { RequestVerifier } from '../../services/proofs/proof-types.ts'
+import type { RequestVerifier } from '../../node-to-node/proofs/proof-types.ts'
 
 /** The part of a manager that works with the application's own HTTP server. */
 export interface ManagerHttp extends RequestVerifier {

@@ -4,7 +4,7 @@ import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@le
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
 import type { TunnelServer } from '@leastwise/swarm/node'
 import { errorCodeOf } from '../../errors.ts'
-import { parseOrigins } from '../../services/proofs/proof-url.ts'
+import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import { createOwnIdentity } from '../ca/issuing/own-identity.ts'
 import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
 import { renewOwnCertificate } from '../ca/issuing/renew-own.ts'

@@ -2,7 +2,7 @@ import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/
 import type { Anchoring } from '@leastwise/raftlog'
 import type { ManagerEvent } from '../../contract/events.ts'
 import type { IssueFrom } from '../../contract/issue-from.ts'
-import { parseOrigins } from '../../services/proofs/proof-url.ts'
+import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import type { SecretSource } from '../../sources/secret-source.ts'
 import type { AnyDecider } from '../../storage/own-state/any-decider.ts'
 import { checkHasMember, validateOptions } from '../../system/options.ts'

@@ -1,7 +1,7 @@
 import type { Clock } from '@leastwise/identity'
 import type { ManagerAnnouncement } from '../../contract/events.ts'
 import type { EventStream } from '../../events/event-stream.ts'
-import type { ServiceTls } from '../../services/service-types.ts'
+import type { ServiceTls } from '../../node-to-node/service-types.ts'
 import type { Address } from '../../system/address.ts'
 import type { OperationDispatcher } from '../operations/dispatch.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'

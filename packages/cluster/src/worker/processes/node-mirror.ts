@@ -7,7 +7,7 @@ import {
 } from '@leastwise/identity'
 import { systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { parseOrigins } from '../../services/proofs/proof-url.ts'
+import { parseOrigins } from '../../node-to-node/proofs/proof-url.ts'
 import { createSharedAbort } from '../../system/shared-abort.ts'
 import { createManagerTime } from '../manager-time.ts'
 import type { NodeSettings } from '../node-settings.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { errorCodeOf } from '../../../packages/cluster/src/errors.ts'
-import { createReplayGuard } from '../../../packages/cluster/src/services/proofs/replay-guard.ts'
+import { createReplayGuard } from '../../../packages/cluster/src/node-to-node/proofs/replay-guard.ts'
 
 const SMALL = { share: 4, leastShare: 2, total: 12 }
 
