@@ -174,7 +174,7 @@ describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry'
     expect(await signTags({ '1.0': image, '1': image }, signing)).toEqual(['targets/ci', 'targets/releases'])
     expect(owner('lookup', name, '1.0')).toContain(`sha256:${image.sha256}`)
     expect(await signersOf(trust, '1')).toEqual(
-      ['targets/ci', 'targets/releases'].map((role) => ({ role, sha256: image.sha256 })),
+      ['targets/releases', 'targets/ci'].map((role) => ({ role, sha256: image.sha256 })),
     )
     await signTags({ '1.0': null }, signing)
     expect(() => owner('lookup', name, '1.0')).toThrow('notary lookup')

@@ -134,7 +134,7 @@ describe('an image that cosign signed', () => {
     async (wants) => {
       const repository = await repositoryWith({ signers: [p256] })
       const image = `${await serve(cosign, wants)}:text`
-      const credentials = { username: 'ci', password: 'secret' }
+      const credentials = { host: image.slice(0, image.indexOf('/')), username: 'ci', password: 'secret' }
       expect(await imageSignatures(repository, image, { credentials })).toMatchObject({ keys: [p256] })
       for (const wrong of [{}, { credentials: { ...credentials, password: 'x' } }])
         await expect(imageSignatures(repository, image, wrong)).rejects.toThrowCode('SOURCE_UNREACHABLE')

@@ -38,8 +38,11 @@ describe.each(['tuf', 'notary'] as const)('a repository in the dialect of %s', (
   it('is also known by the SHA-256 of its root, which comes from the source then', async () => {
     const made = forge(dialect)
     const sha256 = createHash('sha256').update(made.pinned()).digest('hex')
-    await expect(createTrust(sha256, made.parts)).rejects.toThrowCode('METADATA_UNSIGNED')
-    made.files.set('root.json', made.files.get('1.root.json')!)
+    const first = made.files.get('1.root.json')!
+    await expect(createTrust(sha256, { ...made.parts, source: { fetch: async () => null } })).rejects.toThrowCode(
+      'METADATA_UNSIGNED',
+    )
+    made.files.set('root.json', first)
     await expect(createTrust('0'.repeat(64), made.parts)).rejects.toThrowCode('METADATA_UNSIGNED')
     const trust = await createTrust(sha256.toUpperCase(), made.parts)
     expect(findTarget(await trust.refresh(), 'greet', NOW)).toHaveLength(1)

@@ -8,6 +8,7 @@ export {
   type Verdict,
 } from './admit/admit.ts'
 export { admitManager } from './admit/admit-manager.ts'
+export { type ImageReference, parseImage } from './admit/image-reference.ts'
 export type { Policy, Rule } from './admit/policy.ts'
 export type { Permissions } from './admit/statement.ts'
 export { TRUST_ERROR_CODES, TrustError, type TrustErrorCode } from './errors.ts'

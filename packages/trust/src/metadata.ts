@@ -30,6 +30,8 @@ export interface Root extends Metadata {
   readonly roles: Readonly<Record<'root' | 'timestamp' | 'snapshot' | 'targets', Signers>>
   /** Whether the names of files carry their version. */
   readonly consistent: boolean
+  /** Of a Notary collection: the image name in the certificate of its root key. */
+  readonly collection?: string
 }
 
 export interface Timestamp extends Metadata {
@@ -58,6 +60,8 @@ export interface Delegation {
   readonly covers: (name: string) => boolean
   /** Whether the search stops at this delegation for a name that it covers. Later delegations are then not asked. */
   readonly terminating: boolean
+  /** Whether its targets come before those of the role that delegates, as Docker has it for `targets/releases`. */
+  readonly overrides?: boolean
 }
 
 export interface Targets extends Metadata {

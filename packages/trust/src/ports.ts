@@ -1,6 +1,6 @@
 /** How a public key is written in metadata. */
 export interface WrittenKey {
-  /** The signature scheme. RSA is PSS with SHA-256 and a salt of 32 bytes. */
+  /** The signature scheme. RSA is PSS with SHA-256 and a salt of any length. */
   readonly scheme: 'ed25519' | 'ecdsa-p256' | 'ecdsa-p384' | 'rsa-pss'
   /** `raw`: 32 bytes of Ed25519; `spki`: DER of a SubjectPublicKeyInfo; `certificate`: PEM, of which the first one counts. */
   readonly form: 'raw' | 'spki' | 'certificate'
@@ -13,6 +13,8 @@ export interface WrittenKey {
 export interface PublicKey {
   /** The same for the same key, however it was written, and different for different keys. */
   readonly fingerprint: string
+  /** The common name of the certificate, if the key was written as one. */
+  readonly commonName?: string
   /** Anything but a good signature is `false`; bad input never throws. */
   readonly verify: (data: Uint8Array, signature: Uint8Array) => boolean
 }

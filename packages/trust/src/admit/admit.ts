@@ -2,9 +2,10 @@ import { TrustError, type TrustErrorCode } from '../errors.ts'
 import { matchesGlob } from '../glob.ts'
 import { CLOCK_TOLERANCE_MS } from '../limits.ts'
 import { findTarget, type Repository, type SignedTarget } from '../verify/repository.ts'
-import { imageKeysOf, ruleFor } from './image-keys.ts'
+import { type Candidate, imageCandidate, tagsOf } from './image-candidates.ts'
 import { parseImage } from './image-reference.ts'
 import { isPem, type Rule } from './policy.ts'
+import { ruleFor } from './rules.ts'
 import { commandKey, signedWorkOf, statementOf } from './signed-work.ts'
 import type { Permissions, Statement } from './statement.ts'
 
@@ -26,6 +27,8 @@ export interface Task {
 export interface ImageSignatures {
   /** The digest of its manifest, in hex. */
   readonly sha256: string
+  /** The task's tag, if it leads to this digest. */
+  readonly tag?: string
   /** Those of the policy's keys that signed this digest, as the policy has them. */
   readonly keys: readonly string[]
 }
@@ -75,19 +78,26 @@ const deny = (code: DenialCode, subject: string | null = null): Verdict => ({
   reasons: [{ code, subject }],
 })
 
-/** The names under which a task could have been signed, and the digest that it insists on. */
+/** The names under which a task could have been signed, each looked up on demand, and the digest that it insists on. */
 function candidatesOf(
   task: Task,
   repository: Repository,
-): { readonly names: readonly string[]; readonly sha256: string | null } {
-  const { byCommand, byDigest } = signedWorkOf(repository)
-  if (task.image === null) return { names: [...(byCommand.get(commandKey(task.command)) ?? [])], sha256: null }
+  now: number,
+): { readonly candidates: readonly (() => Candidate)[]; readonly sha256: string | null } {
+  if (task.image === null) {
+    const names = [...(signedWorkOf(repository).byCommand.get(commandKey(task.command)) ?? [])]
+    const candidates = names.map((name) => (): Candidate => {
+      const rule = ruleFor(repository, name)
+      return { name, found: findTarget(repository, name, now), rules: rule === undefined ? [] : [rule] }
+    })
+    return { candidates, sha256: null }
+  }
   const image = parseImage(task.image)
-  if (image === null) return { names: [], sha256: null }
-  const { name, tag, sha256 } = image
-  if (tag !== null) return { names: [`${name}:${tag}`], sha256 }
-  const names = [...(byDigest.get(sha256 ?? '') ?? [])].filter((each) => parseImage(each)?.name === name)
-  return { names: names.length === 0 && imageKeysOf(repository, image).length > 0 ? [name] : names, sha256 }
+  if (image === null) return { candidates: [], sha256: null }
+  const candidates = tagsOf(repository, image).map(
+    (tag) => () => imageCandidate(repository, { ...image, tag }, task.signatures?.tag, now),
+  )
+  return { candidates, sha256: image.sha256 }
 }
 
 const isPermitted = ({ may }: { readonly may: Permissions }, kind: string, item: string): boolean =>
@@ -130,10 +140,15 @@ interface Case {
   readonly now: number
 }
 
-function judge(name: string, { task, node, now, repository, sha256 }: Case): Verdict {
-  const rule = ruleFor(repository, name)
-  if (rule === undefined) return deny('NO_RULE', name)
-  const found = findTarget(repository, name, now)
+/** Allows a task if every rule of the candidate allows it, with the same digest. */
+function judge(candidate: Candidate, given: Case): Verdict {
+  const verdicts = candidate.rules.map((rule) => judgeByRule(candidate, rule, given))
+  const first = verdicts.find(({ allowed }) => !allowed) ?? verdicts[0] ?? deny('NO_RULE', candidate.name)
+  const differs = first.allowed && verdicts.some((each) => each.allowed && each.sha256 !== first.sha256)
+  return differs ? deny('SIGNERS_MISSING', candidate.name) : first
+}
+
+function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, repository, sha256 }: Case): Verdict {
   const pems = task.image === null ? [] : rule.signers.filter(isPem)
   if (pems.length > 0 && task.signatures === undefined) return deny('SIGNATURES_UNKNOWN', name)
   const signed = agreeing(found, rule, repository.targets.name)
@@ -192,14 +207,16 @@ function judge(name: string, { task, node, now, repository, sha256 }: Case): Ver
  */
 export function admit(repository: Repository | null, task: Task, node: TaskNode, now: number): Verdict {
   if (repository === null) return deny('NOT_VERIFIED')
-  const { names, sha256 } = candidatesOf(task, repository)
+  const { candidates, sha256 } = candidatesOf(task, repository, now)
   const reasons: Denial[] = []
-  for (const name of names) {
-    const verdict = coded(() => judge(name, { repository, task, sha256, node, now }))
+  for (const candidate of candidates) {
+    const verdict = coded(() => judge(candidate(), { repository, task, sha256, node, now }))
     if (verdict.allowed) return verdict
     reasons.push(...verdict.reasons)
   }
-  return reasons.length === 0 ? deny('NOT_SIGNED', task.image) : { allowed: false, reasons }
+  if (reasons.length > 0) return { allowed: false, reasons }
+  // An invalid reference is not repeated, since it may be a URL with a password.
+  return deny('NOT_SIGNED', parseImage(task.image ?? '') === null ? null : task.image)
 }
 
 function coded(work: () => Verdict): Verdict {

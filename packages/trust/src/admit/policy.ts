@@ -1,5 +1,5 @@
 import { TrustError } from '../errors.ts'
-import { checkMembers, countIn, isObject, isSha256, listIn, namesIn, objectIn } from '../json/fields.ts'
+import { checkMembers, countIn, isObject, isSha256, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
 import { type Permissions, readPermissions } from './statement.ts'
 
@@ -28,13 +28,26 @@ export interface Policy {
 
 /** A rule for work of some names. */
 export interface Rule {
-  /** Patterns of names, in which `*` stands for any characters but a slash. Without them the rule is for all names. */
+  /**
+   * Patterns of names, in which `*` stands for any characters but a slash. Without them the rule is for all names.
+   *
+   * For an image, `REGISTRY/PATH` and `REGISTRY/PATH:*` fit every tag and digest, in every spelling of the name.
+   * `REGISTRY/PATH:prod-*` fits those tags. It also applies to a digest without a tag, besides the rule for all tags.
+   */
   readonly names?: readonly string[]
   /**
    * Who has to sign the same: the top role, `targets`, and those that it delegates to itself; for images also public keys and certificates in PEM, whose
    * signature by cosign or Notation lies in the registry.
    */
   readonly signers: readonly string[]
+  /**
+   * The URL of a Docker Notary server, such as `https://notary.example`. The keys among `signers` then also count if
+   * they have signed the image's tag there. The key of a collection's root counts for the tags that Docker pulls.
+   *
+   * Nodes keep no state of the collection, so its server can offer an older signed tag. Nodes before 0.3.0 refuse a
+   * policy with this field.
+   */
+  readonly notary?: string
   /** How many of the signers are enough; all of them unless it is said. */
   readonly atLeast?: number
   /** How long ago the work may have been signed. */
@@ -52,6 +65,9 @@ export interface Rule {
 /** The name of the target that holds the policy. Only the top role can sign it. */
 export const POLICY_NAME = 'policy'
 
+/** A policy is public, so a URL in it must not have a password or a query. */
+const NOTARY_URL = /^https?:\/\/[^\s@?#/][^\s@?#]*$/
+
 /** Whether a signer is a key. A role has no line breaks. */
 export const isPem = (signer: string): boolean => signer.includes('-----BEGIN ')
 
@@ -64,7 +80,11 @@ export function readPolicy(content: JsonObject): Policy {
   checkMembers(content.keys(), ['managers', 'rules'], 'the policy')
   const rules = listIn(content, 'rules').map((rule): Rule => {
     if (!isObject(rule)) throw new TrustError('METADATA_MALFORMED', 'a rule of the policy is no object')
-    checkMembers(rule.keys(), ['atLeast', 'maxAgeMs', 'may', 'names', 'signers', 'zones'], 'a rule of the policy')
+    checkMembers(
+      rule.keys(),
+      ['atLeast', 'maxAgeMs', 'may', 'names', 'notary', 'signers', 'zones'],
+      'a rule of the policy',
+    )
     const has = (name: string): boolean => rule.get(name) !== undefined
     const signers = namesIn(rule, 'signers')
     const atLeast = has('atLeast') ? countIn(rule, 'atLeast', 1) : signers.length
@@ -78,10 +98,16 @@ export function readPolicy(content: JsonObject): Policy {
       throw new TrustError('METADATA_MALFORMED', 'a rule of the policy has no names; leave "names" out for all names')
     if (signers.some(isPrivate))
       throw new TrustError('METADATA_MALFORMED', 'a signer in the policy is PEM, but no public key and no certificate')
+    if (has('notary') && !(NOTARY_URL.test(textIn(rule, 'notary')) && signers.some(isPem)))
+      throw new TrustError(
+        'METADATA_MALFORMED',
+        'a rule with "notary" needs a URL without credentials there, and a key among its signers; correct it',
+      )
     return {
       signers,
       atLeast,
       ...(has('names') ? { names: namesIn(rule, 'names') } : {}),
+      ...(has('notary') ? { notary: textIn(rule, 'notary') } : {}),
       ...(has('maxAgeMs') ? { maxAgeMs: countIn(rule, 'maxAgeMs', 1) } : {}),
       ...(has('zones') ? { zones: namesIn(rule, 'zones') } : {}),
       ...(has('may') ? { may: readPermissions(objectIn(rule, 'may')) } : {}),

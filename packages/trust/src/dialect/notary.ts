@@ -101,6 +101,7 @@ export function notaryDialect(reader: KeyReader, digest: Digest): Dialect {
         signers: readSigners(withList(role, 'keyids'), keys),
         covers: (target) => beginnings.some((beginning) => target.startsWith(beginning)),
         terminating: false,
+        overrides: name === 'targets/releases',
       }
     })
     if (new Set(roles.map(({ role }) => role)).size !== roles.length) throw malformed('a delegation twice')
@@ -122,8 +123,10 @@ export function notaryDialect(reader: KeyReader, digest: Digest): Dialect {
       const keys = readKeys(body)
       const roles = objectIn(body, 'roles')
       const signers = (name: string): ReturnType<typeof readSigners> => readSigners(objectIn(roles, name), keys)
+      const collection = [...signers('root').keys.values()][0]?.commonName
       return {
         ...common,
+        ...(collection === undefined ? {} : { collection }),
         consistent: false,
         roles: {
           root: signers('root'),

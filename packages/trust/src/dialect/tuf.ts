@@ -21,9 +21,13 @@ import { openEnvelope } from './envelope.ts'
 import { readSigners } from './signers.ts'
 
 const VERSION = /^1\.\d+(\.\d+)*$/
-const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/
+/** RFC 3339. The specification wants whole seconds in UTC, but writers in Go add fractions and offsets. */
+const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)$/
 const ENDING = '.json'
-const PEM = /^-----BEGIN PUBLIC KEY-----\s+([A-Za-z0-9+/=\s]+?)\s*-----END PUBLIC KEY-----\s*$/
+/** go-tuf labels the SubjectPublicKeyInfo of an RSA key as `RSA PUBLIC KEY`. */
+const PEM = /^\s*-----BEGIN (?:RSA )?PUBLIC KEY-----([A-Za-z0-9+/=\s]+)-----END (?:RSA )?PUBLIC KEY-----\s*$/
+/** The DER before the point in a SubjectPublicKeyInfo of P-256. Earlier releases of go-tuf write the point alone. */
+const P256_HEAD = '3059301306072a8648ce3d020106082a8648ce3d030107034200'
 const SCHEMES: Readonly<Record<string, WrittenKey['scheme']>> = {
   ed25519: 'ed25519',
   'ecdsa-sha2-nistp256': 'ecdsa-p256',
@@ -34,10 +38,10 @@ const SCHEMES: Readonly<Record<string, WrittenKey['scheme']>> = {
 const malformed = (what: string): TrustError => new TrustError('METADATA_MALFORMED', `metadata has ${what}`)
 
 function expiryOf(body: JsonObject): number {
-  const text = textIn(body, 'expires')
-  const instant = INSTANT.test(text) ? Date.parse(text) : Number.NaN
+  const [, time = '', zone = ''] = INSTANT.exec(textIn(body, 'expires')) ?? []
+  const instant = time === '' ? Number.NaN : Date.parse(`${time}${zone}`)
   // A day that its month does not have would be read as one of the next month.
-  if (Number.isNaN(instant) || new Date(instant).toISOString().slice(0, 19) !== text.slice(0, 19))
+  if (Number.isNaN(instant) || new Date(`${time}Z`).toISOString().slice(0, 19) !== time)
     throw malformed('an end that is no instant')
   return instant
 }
@@ -49,10 +53,11 @@ function readKey(key: Json, reader: KeyReader): PublicKey | null {
   const name = textIn(key, 'scheme')
   const scheme = Object.hasOwn(SCHEMES, name) ? SCHEMES[name] : undefined
   if (scheme === undefined) return null
-  const pem = PEM.exec(written)?.[1]?.replaceAll(/\s/g, '') ?? ''
-  const bytes = scheme === 'ed25519' ? decodeHex(written) : decodeBase64(pem)
+  const pem = PEM.exec(written)?.[1]?.replaceAll(/\s/g, '')
+  const isRaw = pem === undefined && scheme === 'ed25519'
+  const bytes = pem === undefined ? decodeHex(isRaw ? written : `${P256_HEAD}${written}`) : decodeBase64(pem)
   if (bytes === null || bytes.length === 0) return null
-  return reader.openKey({ scheme, form: scheme === 'ed25519' ? 'raw' : 'spki', bytes, ecdsa: 'der' })
+  return reader.openKey({ scheme, form: isRaw ? 'raw' : 'spki', bytes, ecdsa: 'der' })
 }
 
 function readKeys(body: JsonObject, reader: KeyReader): ReadonlyMap<string, PublicKey> {
@@ -100,10 +105,12 @@ function coverage(role: JsonObject, digest: Digest): Delegation['covers'] {
 }
 
 function readDelegations(body: JsonObject, reader: KeyReader, digest: Digest): readonly Delegation[] {
-  if (body.get('delegations') === undefined) return []
+  // Writers in Go put `null` for an empty object or list.
+  if ((body.get('delegations') ?? null) === null) return []
   const delegations = objectIn(body, 'delegations')
-  const keys = readKeys(delegations, reader)
   if (delegations.get('succinct_roles') !== undefined) throw malformed('succinct roles, which are not supported')
+  if (delegations.get('roles') === null) return []
+  const keys = readKeys(delegations, reader)
   const roles = listIn(delegations, 'roles').map((role): Delegation => {
     if (!isObject(role)) throw malformed('a delegation that is no object')
     return {

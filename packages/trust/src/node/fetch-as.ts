@@ -1,56 +1,139 @@
-import { readObject } from '../json/read-json.ts'
+import { isIP } from 'node:net'
+import { unescape } from 'node:querystring'
+import { TrustError } from '../errors.ts'
 import { readAnswer } from './bounded-answer.ts'
 
 /** What a registry or a Notary server knows a user by. */
 export interface Credentials {
   readonly username: string
   readonly password: string
+  /**
+   * The registry or Notary server that they belong to, such as `registry.example:5000` or `docker.io`. A task chooses
+   * its image's registry. So without `host`, a registry gets them only if the image's rule names it without wildcards.
+   */
+  readonly host?: string
+  /** The host name of the server's token service, if that is in another domain. */
+  readonly tokenHost?: string
 }
 
+/** Sends a request, and authenticates if the server asks for that. */
+export type Fetch = (url: URL, init: RequestInit) => Promise<Response>
+
 const MAX_TOKEN_BYTES = 64 * 1024
+/** A parameter of a challenge, or the scheme that begins one (RFC 9110 section 11.6.1). */
+const CHALLENGE_PART = /([\w-]+)(?:\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s,]*)))?/g
 
 const basic = ({ username, password }: Credentials): string =>
   `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
 
-/** What a server wants to see: the credentials themselves, or a token that another server gives for them. `null` if it cannot be had. */
+/**
+ * Returns the URL of a server without its user and password, and the credentials for it. The platform would refuse a
+ * URL with a password, and quote it in the error.
+ *
+ * @throws {@link TrustError} `SOURCE_UNREACHABLE` if the URL is invalid.
+ */
+export function splitCredentials(
+  address: string | URL,
+  given: Credentials | undefined,
+): { readonly url: URL; readonly credentials: Credentials | undefined } {
+  if (!URL.canParse(String(address)) || !/^https?:$/.test(new URL(address).protocol))
+    throw new TrustError('SOURCE_UNREACHABLE', 'the address of the server is invalid; give an HTTP or HTTPS URL')
+  const url = new URL(address)
+  const written = { username: unescape(url.username), password: unescape(url.password) }
+  url.username = ''
+  url.password = ''
+  const isOwn = given?.host === undefined || given.host.toLowerCase().replace(/:443$/, '') === url.host
+  const fromUrl = written.username === '' && written.password === '' ? undefined : written
+  return { url, credentials: (isOwn ? given : undefined) ?? fromUrl }
+}
+
+/** Returns the parameters of each challenge in a `WWW-Authenticate` header, by scheme in lower case. */
+function parseChallenges(header: string): ReadonlyMap<string, ReadonlyMap<string, string>> {
+  const challenges = new Map<string, Map<string, string>>()
+  let parameters = new Map<string, string>()
+  for (const [, name = '', quoted, bare] of header.matchAll(CHALLENGE_PART)) {
+    const value = quoted?.replaceAll(/\\(.)/g, '$1') ?? bare
+    if (value === undefined) {
+      parameters = new Map()
+      challenges.set(name.toLowerCase(), parameters)
+    } else parameters.set(name.toLowerCase(), value)
+  }
+  return challenges
+}
+
+const domainOf = ({ hostname }: URL): string =>
+  isIP(hostname) === 0 ? hostname.split('.').slice(-2).join('.') : hostname
+
+/** Whether a token service may see the password: it has to belong to the server, and must not do with less TLS. */
+const isOwnService = (service: URL, server: URL, { tokenHost }: Credentials): boolean =>
+  service.protocol === 'https:'
+    ? domainOf(service) === domainOf(server) || service.hostname === tokenHost?.toLowerCase()
+    : server.protocol === 'http:' && [server.hostname, tokenHost?.toLowerCase()].includes(service.hostname)
+
+function tokenIn(text: Uint8Array): string | null {
+  try {
+    const { token, access_token: other } = JSON.parse(new TextDecoder().decode(text)) as Record<string, unknown>
+    // The platform would quote a token in its error, if a header cannot hold it.
+    return [token, other].find((each): each is string => typeof each === 'string' && /^[!-~]+$/.test(each)) ?? null
+  } catch {
+    return null
+  }
+}
+
+/** Returns the `Authorization` header that answers a challenge, or `null` if there is none. */
 async function answerTo(
-  challenge: string,
-  asked: URL,
+  header: string,
+  server: URL,
   credentials: Credentials | undefined,
   signal: AbortSignal | null,
 ): Promise<string | null> {
-  if (/^basic\b/i.test(challenge)) return credentials === undefined ? null : basic(credentials)
-  const members = new Map([...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key = '', value = '']) => [key, value]))
-  const realm = members.get('realm') ?? ''
-  if (!/^bearer\b/i.test(challenge) || !URL.canParse(realm)) return null
-  const url = new URL(realm)
-  // Never send a password in the clear that has been sent over TLS so far.
-  if (url.protocol !== 'https:' && url.protocol !== asked.protocol) return null
-  for (const name of ['service', 'scope']) if (members.has(name)) url.searchParams.set(name, members.get(name) ?? '')
-  const headers = credentials === undefined ? {} : { authorization: basic(credentials) }
-  const answer = await fetch(url, { headers, signal })
+  const challenges = parseChallenges(header)
+  const bearer = challenges.get('bearer')
+  const realm = bearer?.get('realm') ?? ''
+  if (bearer === undefined || !URL.canParse(realm))
+    return challenges.has('basic') && credentials !== undefined ? basic(credentials) : null
+  const { url } = splitCredentials(realm, undefined)
+  if (url.protocol !== 'https:' && url.protocol !== server.protocol) return null
+  if (bearer.has('service')) url.searchParams.set('service', bearer.get('service') ?? '')
+  for (const scope of bearer.get('scope')?.split(' ') ?? []) url.searchParams.append('scope', scope)
+  const isSent = credentials !== undefined && isOwnService(url, server, credentials)
+  const answer = await fetch(url, { headers: isSent ? { authorization: basic(credentials) } : {}, signal })
   const text = await readAnswer(answer, MAX_TOKEN_BYTES)
-  if (!answer.ok || text.length > MAX_TOKEN_BYTES) return null
-  const { members: given } = readObject(text)
-  const token = given.get('token') ?? given.get('access_token')
-  return typeof token === 'string' ? `Bearer ${token}` : null
+  const token = answer.ok && text.length <= MAX_TOKEN_BYTES ? tokenIn(text) : null
+  return token === null ? null : `Bearer ${token}`
 }
 
-/** Fetches as Docker's clients do: without a name first, and with credentials or a token where the server asks for them. */
-export function fetchAs(credentials: Credentials | undefined): (url: URL, init: RequestInit) => Promise<Response> {
-  let authorization: string | null = null
+/**
+ * Fetches as Docker's clients do: anonymously first, and with credentials or a token if the server asks for them.
+ *
+ * Only the origin of `server` and its token service get the credentials. Other origins, which a redirect or a link
+ * leads to, are asked anonymously.
+ */
+export function fetchAs(server: URL, credentials: Credentials | undefined): Fetch {
+  const authorizations = new Map<string, string>()
+  const ask: Fetch = async (url, init) => {
+    const headers = new Headers(init.headers)
+    const authorization = authorizations.get(url.origin)
+    // The platform drops this header when it follows a redirect to another origin.
+    if (authorization !== undefined) headers.set('authorization', authorization)
+    return await fetch(url, { ...init, headers })
+  }
   return async (url, init) => {
-    const ask = async (): Promise<Response> => {
-      const headers = new Headers(init.headers)
-      if (authorization !== null) headers.set('authorization', authorization)
-      return await fetch(url, { ...init, headers })
-    }
-    const first = await ask()
+    const first = await ask(url, init)
     const challenge = first.headers.get('www-authenticate')
     if (first.status !== 401 || challenge === null) return first
-    authorization = await answerTo(challenge, url, credentials, init.signal ?? null)
-    if (authorization === null) return first
     await first.body?.cancel()
-    return await ask()
+    const asking = first.redirected ? new URL(first.url) : url
+    const own = asking.origin === server.origin ? credentials : undefined
+    const authorization = await answerTo(challenge, asking, own, init.signal ?? null)
+    if (authorization === null) return new Response(null, { status: first.status })
+    authorizations.set(asking.origin, authorization)
+    return await ask(asking, init)
   }
 }
+
+/** Returns the error for a status that is not expected. It quotes nothing of the answer, which may repeat a password. */
+export const statusError = (status: number): Error =>
+  new Error(
+    `server answers with status ${status}${status === 401 ? '; check the credentials, with their host and tokenHost' : ''}`,
+  )

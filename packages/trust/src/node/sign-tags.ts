@@ -10,13 +10,12 @@ import { stamped } from '../publish/bodies.ts'
 import type { Role } from '../verify/repository.ts'
 import type { Trust } from '../verify/trust.ts'
 import { readAnswer } from './bounded-answer.ts'
-import { type Credentials, fetchAs } from './fetch-as.ts'
+import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
 import { systemKeys } from './system-keys.ts'
 
 /** As long as Notary's own client has it. */
 const LIFETIME_MS = 3 * 366 * 24 * 60 * 60 * 1000
 const UPLOAD_TIMEOUT_MS = 60_000
-/** What an answer may add to an error. */
 const MAX_ANSWER_BYTES = 500
 const TAG = /^\w[\w.-]{0,127}$/
 const HALF_BYTES = 32
@@ -99,22 +98,21 @@ async function listWith(
   ])
 }
 
-async function upload(
-  lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>,
-  { url, credentials }: TagSigning,
-): Promise<void> {
+async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signing: TagSigning): Promise<void> {
   const body = new FormData()
   for (const [role, list] of lists) body.append('files', new Blob([list]), role)
-  const place = new URL(url)
+  const { url: place, credentials } = splitCredentials(signing.url, signing.credentials)
   place.pathname = `${place.pathname.replace(/\/$/, '')}/`
   try {
-    const answer = await fetchAs(credentials)(place, {
+    const answer = await fetchAs(place, credentials)(place, {
       method: 'POST',
       body,
       signal: AbortSignal.timeout(UPLOAD_TIMEOUT_MS),
     })
     const text = Buffer.from(await readAnswer(answer, MAX_ANSWER_BYTES)).toString()
-    if (!answer.ok) throw new Error(`server answers with status ${answer.status}: ${text}`)
+    // Only the code of the server's error is repeated. Its text may quote the credentials.
+    const code = /"code":\s*"([A-Z_]{1,40})"/.exec(text)?.[1]
+    if (!answer.ok) throw new Error(`${statusError(answer.status).message}${code === undefined ? '' : ` (${code})`}`)
   } catch (error) {
     throw new TrustError('SOURCE_UNREACHABLE', 'server did not take the signatures; see the cause', { cause: error })
   }

@@ -3,7 +3,7 @@ import { join, normalize, sep } from 'node:path'
 import type { MetadataSource } from '../ports.ts'
 import { readAnswer } from './bounded-answer.ts'
 import { readBounded } from './bounded-read.ts'
-import { type Credentials, fetchAs } from './fetch-as.ts'
+import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
 import { readFromTar } from './tar-file.ts'
 
 /** A server that takes longer for one file is as good as none. */
@@ -29,7 +29,7 @@ export const directorySource = (directory: string): MetadataSource => ({
 export interface HttpSourceOptions {
   /** Ends every request. One that is open keeps the process alive, for a minute at most. */
   readonly signal?: AbortSignal
-  /** For a server that asks for them, such as a Notary server beside a private registry. */
+  /** For a server that asks for them, such as a Notary server beside a private registry. The URL can hold them, too. */
   readonly credentials?: Credentials
 }
 
@@ -39,11 +39,10 @@ export interface HttpSourceOptions {
  * @param base - Of a TUF repository the URL of its metadata; of a Notary server `https://HOST/v2/NAME/_trust/tuf/`.
  */
 export function httpSource(base: string | URL, { signal, credentials }: HttpSourceOptions = {}): MetadataSource {
-  const fetch = fetchAs(credentials)
+  const server = splitCredentials(base, credentials)
+  const fetch = fetchAs(server.url, server.credentials)
   return {
     fetch: async (name, maxBytes) => {
-      const url = new URL(base)
-      url.pathname = `${url.pathname.replace(/\/$/, '')}/${name}`
       signal?.throwIfAborted()
       const over = new AbortController()
       const end = (): void => {
@@ -52,7 +51,15 @@ export function httpSource(base: string | URL, { signal, credentials }: HttpSour
       const timer = setTimeout(end, FILE_TIMEOUT_MS)
       signal?.addEventListener('abort', end)
       try {
-        return await read(await fetch(url, { signal: over.signal }), maxBytes)
+        // The file of the role `ci@shop` has `%40` in its name, which a web server would decode. Other writers of TUF
+        // count on that decoding, so the name as it is comes second.
+        for (const path of new Set([name.replaceAll('%', '%25'), name])) {
+          const url = new URL(server.url)
+          url.pathname = `${url.pathname.replace(/\/$/, '')}/${path}`
+          const bytes = await read(await fetch(url, { signal: over.signal }), maxBytes)
+          if (bytes !== null) return bytes
+        }
+        return null
       } finally {
         clearTimeout(timer)
         signal?.removeEventListener('abort', end)
@@ -65,7 +72,7 @@ async function read(answer: Response, maxBytes: number): Promise<Uint8Array | nu
   if (!answer.ok) {
     await answer.body?.cancel()
     if (ABSENT.has(answer.status)) return null
-    throw new Error(`server answers with status ${answer.status}`)
+    throw statusError(answer.status)
   }
   return await readAnswer(answer, maxBytes)
 }

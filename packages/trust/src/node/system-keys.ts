@@ -3,7 +3,6 @@ import type { KeyReader, WrittenKey } from '../ports.ts'
 
 const ED25519_HEAD = Buffer.from('302a300506032b6570032100', 'hex')
 const ED25519_BYTES = 32
-const SALT_BYTES = 32
 const MIN_RSA_BITS = 2048
 const CURVES = { 'ecdsa-p256': 'prime256v1', 'ecdsa-p384': 'secp384r1' } as const
 
@@ -29,6 +28,13 @@ function fingerprintOf(key: KeyObject): string {
     .digest('hex')
 }
 
+function commonNameOf({ form, bytes }: WrittenKey): { readonly commonName?: string } {
+  // The platform gives no subject for a certificate with an empty one.
+  const subject: unknown = form === 'certificate' ? new X509Certificate(Buffer.from(bytes)).subject : ''
+  const commonName = /^CN=(.+)$/m.exec(String(subject))?.[1]
+  return commonName === undefined ? {} : { commonName }
+}
+
 /** Public keys through the platform's own cryptography. */
 export const systemKeys: KeyReader = {
   openKey: (written) => {
@@ -44,10 +50,11 @@ export const systemKeys: KeyReader = {
     const hash = { ed25519: null, 'ecdsa-p256': 'sha256', 'ecdsa-p384': 'sha384', 'rsa-pss': 'sha256' }[written.scheme]
     const options =
       written.scheme === 'rsa-pss'
-        ? { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: SALT_BYTES }
+        ? { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_AUTO }
         : { key, dsaEncoding: written.ecdsa === 'der' ? ('der' as const) : ('ieee-p1363' as const) }
     return {
       fingerprint,
+      ...commonNameOf(written),
       verify: (data, signature) => {
         try {
           return verify(hash, data, options, signature)

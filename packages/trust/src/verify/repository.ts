@@ -23,6 +23,8 @@ export interface Repository {
   /** From then on nothing in it counts any more. */
   readonly expires: number
   readonly targets: Role
+  /** Of a Notary collection: the image name that its root certifies. Its targets are tags of that image. */
+  readonly collection?: string
 }
 
 /** A target, and a role that has signed it. */
@@ -47,8 +49,8 @@ export function checkInstant({ checked, expires }: Repository, now: number): voi
  * Looks a name up as the delegations say: each role before those that it delegates to, in their order.
  *
  * For Docker Notary: `systemTrust({ …, dialect: 'notary' })` reads the repository of one image name from a Notary
- * server. `findTarget(repository, tag, now)` gives the digest of a tag and who signed it, and `signTags` signs tags for
- * Docker's engines with content trust.
+ * server. `findTarget(repository, tag, now)` gives the digest of a tag and who signed it. `targets/releases` comes
+ * first, as for `docker pull`. `admit` allows the tags that this role or `targets` has signed, and `signTags` signs tags.
  *
  * Pin the first root. A newer root is reached over every version between them. RSA signatures count with PSS padding
  * only.
@@ -60,22 +62,21 @@ export function findTarget(repository: Repository, name: string, now: number): r
   checkInstant(repository, now)
   const found: SignedTarget[] = []
   const seen = new Set<string>()
-  /** Returns whether the search ends here. */
+  /** Each of the two returns whether the search ends here. */
+  const follow = ({ delegation, role: next }: DelegatedRole, delegator: string): boolean => {
+    if (!delegation.covers(name) || seen.has(delegation.role)) return false
+    seen.add(delegation.role)
+    const fault = typeof next === 'string' ? next : now < next.metadata.expires ? null : 'METADATA_EXPIRED'
+    if (fault === null) return search(next as Role, delegator) || delegation.terminating
+    // A later role must not decide in the place of a role that an attacker may have caused to fail.
+    if (found.length > 0) return true
+    throw new TrustError(fault, 'a role that decides about this name is refused; its signers must publish it again')
+  }
   const search = ({ name: role, metadata, delegated }: Role, delegator: string | null): boolean => {
+    if (delegated.some((each) => each.delegation.overrides === true && follow(each, role))) return true
     const target = metadata.targets.get(name)
     if (target !== undefined) found.push({ ...target, role, delegator })
-    for (const { delegation, role: next } of delegated) {
-      if (!delegation.covers(name) || seen.has(delegation.role)) continue
-      seen.add(delegation.role)
-      const fault = typeof next === 'string' ? next : now < next.metadata.expires ? null : 'METADATA_EXPIRED'
-      if (fault !== null) {
-        // A later role must not decide in the place of a role that an attacker may have caused to fail.
-        if (found.length > 0) return true
-        throw new TrustError(fault, 'a role that decides about this name is refused; its signers must publish it again')
-      }
-      if (search(next as Role, role) || delegation.terminating) return true
-    }
-    return false
+    return delegated.some((each) => follow(each, role))
   }
   search(repository.targets, null)
   return found

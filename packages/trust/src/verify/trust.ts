@@ -2,7 +2,7 @@ import { formatHex } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity'
 import { type DialectName, dialectOf } from '../dialect/dialect-of.ts'
 import { TrustError } from '../errors.ts'
-import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_TIMESTAMP_BYTES } from '../limits.ts'
+import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_ROOT_STEPS, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Dialect, FileFacts } from '../metadata.ts'
 import type { KeyReader, MetadataSource, TrustMemory } from '../ports.ts'
 import type { Repository } from './repository.ts'
@@ -42,12 +42,15 @@ interface Known {
   readonly files: ReadonlyMap<string, Uint8Array>
 }
 
-/** The root that was handed over; of a digest, the root at the source that has it. */
+/** The root that was handed over; of a digest, the present or an earlier root at the source that has it. */
 async function handedOver(root: Uint8Array | string, source: MetadataSource, { fileName }: Dialect, digest: Digest) {
   // An editor may have put a byte order mark before it, which the decoder takes away.
   if (typeof root !== 'string') return new TextEncoder().encode(new TextDecoder().decode(root))
-  const bytes = await coded(source).fetch(fileName('root', null), MAX_ROOT_BYTES)
-  if (bytes !== null && formatHex(digest.sha256(bytes)) === root.toLowerCase()) return bytes
+  for (let version = 0; version <= MAX_ROOT_STEPS; version += 1) {
+    const bytes = await coded(source).fetch(fileName('root', version === 0 ? null : version), MAX_ROOT_BYTES)
+    if (bytes !== null && formatHex(digest.sha256(bytes)) === root.toLowerCase()) return bytes
+    if (bytes === null && version > 0) break
+  }
   throw new TrustError(
     'METADATA_UNSIGNED',
     'the source has no root with the SHA-256 that was given; ask the operators for the present one',

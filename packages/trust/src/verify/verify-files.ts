@@ -164,7 +164,8 @@ export async function verifyFiles(checks: FileChecks): Promise<VerifiedFiles> {
     }
   }
   const expires = Math.min(root.expires, timestamp.expires, snapshot.expires, targets.expires)
-  return { repository: { expires, targets: top }, files }
+  const { collection } = root
+  return { repository: { expires, targets: top, ...(collection === undefined ? {} : { collection }) }, files }
 }
 
 /** Holds what a snapshot names against what was seen before, and against the root. */

@@ -1,12 +1,28 @@
-import { type KeyObject, verify } from 'node:crypto'
+import { constants, type KeyObject, verify } from 'node:crypto'
 import { bundleFromJSON } from '@sigstore/bundle'
 import { toSignedEntity } from '@sigstore/verify'
 import { isObject, listIn, objectIn, textIn } from '../../json/fields.ts'
 import { readObject } from '../../json/read-json.ts'
 
 /** What cosign's own kind of signature says. The same key also signs lists of parts, test results and the like, which approve of nothing. */
-const SIGNATURE = 'https://sigstore.dev/cosign/sign/v1'
+export const BUNDLE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1'
 const STATEMENT = 'application/vnd.in-toto+json'
+
+/** The hash that cosign 3 takes for a curve. Earlier releases take SHA-256 for all of them. */
+const CURVE_HASHES: Readonly<Record<string, readonly string[]>> = { secp384r1: ['sha384'], secp521r1: ['sha512'] }
+
+/** A signature does not name its algorithm. So this tries each one that cosign and its key services use with the key. */
+function isSignedWith(key: KeyObject, data: Uint8Array, signature: Uint8Array): boolean {
+  if (key.asymmetricKeyType === 'ed25519') return verify(null, data, key, signature)
+  if (key.asymmetricKeyType === 'rsa')
+    return ['sha256', 'sha384', 'sha512'].some((hash) =>
+      [constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING].some((padding) =>
+        verify(hash, data, { key, padding }, signature),
+      ),
+    )
+  const hashes = [...(CURVE_HASHES[key.asymmetricKeyDetails?.namedCurve ?? ''] ?? []), 'sha256']
+  return hashes.some((hash) => verify(hash, data, key, signature))
+}
 
 /** Whether the key signed the digest: cosign's first format, a text and its signature beside it. */
 export function isSignedText(text: Uint8Array, signature: string, digest: string, key: KeyObject): boolean {
@@ -14,7 +30,7 @@ export function isSignedText(text: Uint8Array, signature: string, digest: string
   return (
     textIn(critical, 'type') === 'cosign container image signature' &&
     textIn(objectIn(critical, 'image'), 'docker-manifest-digest') === digest &&
-    verify(key.asymmetricKeyType === 'ed25519' ? null : 'sha256', text, key, Buffer.from(signature, 'base64'))
+    isSignedWith(key, text, Buffer.from(signature, 'base64'))
   )
 }
 
@@ -23,10 +39,11 @@ export function isSignedBundle(text: Uint8Array, digest: string, key: KeyObject)
   const bundle = bundleFromJSON(JSON.parse(Buffer.from(text).toString()))
   if (bundle.content.$case !== 'dsseEnvelope') return false
   const { payload, payloadType } = bundle.content.dsseEnvelope
-  if (payloadType !== STATEMENT || !toSignedEntity(bundle).signature.verifySignature(key)) return false
+  const signed = Buffer.concat([Buffer.from(`DSSEv1 ${STATEMENT.length} ${STATEMENT} ${payload.length} `), payload])
+  if (payloadType !== STATEMENT || !isSignedWith(key, signed, toSignedEntity(bundle).signature.signature)) return false
   const { members } = readObject(payload)
   return (
-    textIn(members, 'predicateType') === SIGNATURE &&
+    textIn(members, 'predicateType') === BUNDLE_SIGNATURE &&
     listIn(members, 'subject').some(
       (subject) => isObject(subject) && `sha256:${textIn(objectIn(subject, 'digest'), 'sha256')}` === digest,
     )

@@ -1,124 +1,117 @@
 import type { ImageSignatures } from '../../admit/admit.ts'
-import { imageKeysOf } from '../../admit/image-keys.ts'
-import { parseImage } from '../../admit/image-reference.ts'
+import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
+import { isPem, type Rule } from '../../admit/policy.ts'
+import { namesRegistry, possibleImageRules } from '../../admit/rules.ts'
 import { TrustError } from '../../errors.ts'
-import { isObject, listIn, objectIn, textIn } from '../../json/fields.ts'
-import type { JsonObject } from '../../json/json.ts'
-import { readObject } from '../../json/read-json.ts'
 import type { Repository } from '../../verify/repository.ts'
 import type { Credentials } from '../fetch-as.ts'
-import { isSignedBundle, isSignedText } from './cosign.ts'
+import { httpSource } from '../sources.ts'
 import { type ImageKey, openImageKey } from './image-key.ts'
-import { isSignedEnvelope } from './notation.ts'
+import { findNotarySigners, type NotarySigned } from './notary-signatures.ts'
 import { digestOf, type ImageRegistry, registryOf } from './registry.ts'
+import { findRegistrySigners } from './registry-signatures.ts'
 
 /** Options of {@link imageSignatures}. */
 export interface ImageSearch {
-  /** For a registry that asks for them. */
-  readonly credentials?: Credentials
-  /** How long the registry has for everything; 30 seconds unless it is given. */
+  /** For servers that ask for them. Each is sent only to its `host`. */
+  readonly credentials?: Credentials | readonly Credentials[]
+  /** How long the servers have for everything; 30 seconds unless it is given. */
   readonly timeoutMs?: number
+  /** Ends the requests. */
+  readonly signal?: AbortSignal
   /** The present, in ms since 1970; the machine's clock unless it is given. */
   readonly now?: () => number
 }
 
 const TIMEOUT_MS = 30_000
-/** More are not looked at. */
-const MAX_SIGNATURES = 64
-const COSIGN_TEXT = 'application/vnd.dev.cosign.simplesigning.v1+json'
-const COSIGN_BUNDLE = /^application\/vnd\.dev\.sigstore\.bundle[.+]/
-const NOTATION_JSON = 'application/jose+json'
 
-/** Says whether a key made one signature. */
-type Check = (key: ImageKey) => boolean
-
-/**
- * Returns the objects of a list in a file, or none if it has no such list. Any user who may push can corrupt such a
- * file.
- */
-function objectsIn(file: Uint8Array, name: string): readonly JsonObject[] {
-  try {
-    return listIn(readObject(file).members, name).filter(isObject).slice(0, MAX_SIGNATURES)
-  } catch {
-    return []
-  }
+/** Returns the credentials of a host. Those without a `host` count only if the operators have chosen that host. */
+function credentialsFor(host: string, given: ImageSearch['credentials'], isChosen: boolean): Credentials | undefined {
+  const all = [given ?? []].flat()
+  const canonical = (text: string): string => canonicalHost(text) ?? text
+  const own = all.find((each) => each.host !== undefined && canonical(each.host) === canonical(host))
+  return own ?? (isChosen ? all.find((each) => each.host === undefined) : undefined)
 }
 
-/** The signature in a layer of a manifest, or `null` if it holds none that is known here. */
-async function checkIn(layer: JsonObject, digest: string, registry: ImageRegistry, now: number): Promise<Check | null> {
-  const type = textIn(layer, 'mediaType')
-  if (type !== COSIGN_TEXT && type !== NOTATION_JSON && !COSIGN_BUNDLE.test(type)) return null
-  const text = await registry.blob(textIn(layer, 'digest'))
-  if (text === null) return null
-  if (type === NOTATION_JSON) return ({ key }) => isSignedEnvelope(text, digest, key, now)
-  if (type !== COSIGN_TEXT) return ({ key }) => isSignedBundle(text, digest, key)
-  const signature = textIn(objectIn(layer, 'annotations'), 'dev.cosignproject.cosign/signature')
-  return ({ key }) => isSignedText(text, signature, digest, key)
+function keysOf(rules: readonly Rule[], now: number): readonly ImageKey[] {
+  const pems = rules.flatMap(({ signers }) => signers.filter(isPem))
+  const opened = pems.map((pem) => openImageKey(pem, now)).filter((key) => key !== null)
+  // One key in two texts, such as with its certificate, is one signer.
+  return opened.filter(({ key }, at) => opened.findIndex((other) => other.key.equals(key)) === at)
 }
 
-/** The manifests that may hold signatures of a digest: cosign's own tag, and what refers to the digest. */
-async function* manifestsOn(digest: string, registry: ImageRegistry): AsyncGenerator<Uint8Array> {
-  const tag = digest.replace(':', '-')
-  const own = await registry.manifest(`${tag}.sig`)
-  if (own !== null) yield own
-  const list = (await registry.referrers(digest)) ?? (await registry.manifest(tag))
-  for (const each of list === null ? [] : objectsIn(list, 'manifests')) {
-    const manifest = await registry.manifest(textIn(each, 'digest'))
-    if (manifest !== null) yield manifest
-  }
-}
-
-/** What a spoilt signature is worth. */
-const isGood = (check: Check, key: ImageKey): boolean => {
-  try {
-    return check(key)
-  } catch {
-    return false
-  }
+/** Returns the digest of a reference, with the tag if that leads there; `null` if the registry has no such image. */
+async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference) {
+  const tagged = tag === null ? null : await registry.manifest(tag)
+  const found = tagged === null ? null : digestOf(tagged).slice('sha256:'.length)
+  if (tag !== null && found !== null && found === (sha256 ?? found)) return { sha256: found, tag }
+  return sha256 === null || (await registry.manifest(`sha256:${sha256}`)) === null ? null : { sha256 }
 }
 
 /**
- * Looks an image up in its registry, and which keys of the policy have signed it with cosign or Notation. The registry is asked only if the rule for
+ * Looks an image up in its registry, and which keys of the policy have signed it. A server is asked only if a rule for
  * the image names keys.
  *
  * These signatures count:
  *
  * - **cosign, as a text or as a Sigstore bundle:** with the key that the policy names; transparency logs are not asked.
- * - **Notation, in JSON:** with the certificate that signed, not with the CA above it.
+ * - **Notation, in JSON or COSE:** with the certificate that signed, not with the CA above it.
+ * - **Docker Notary:** if the rule has `notary`. The signed tag then decides about the digest.
  * - **Attestations, such as lists of parts:** never.
- * - **Notation in COSE; certificates of Sigstore's CA:** not yet.
+ * - **Certificates of Sigstore's CA:** not yet.
+ *
+ * An image for several platforms needs a signature of its index.
+ *
+ * @example
+ * ```ts
+ * const credentials = [{ host: 'registry.example', username: 'ci', password }]
+ * const signatures = await imageSignatures(trust.repository(), 'registry.example/shop/app:1', { credentials })
+ * ```
  *
  * @param repository - What the node verified last.
  * @param image - As the task names it.
- * @returns What {@link admit} wants to know as `signatures`; `null` if it need not, or if the registry has no such image.
- * @throws {@link TrustError} `SOURCE_UNREACHABLE` if the registry cannot be asked, `KEY_INVALID` if the policy names a key that is none.
+ * @returns What {@link admit} wants to know as `signatures`; `null` if it need not, or if there is no such image.
+ * @throws {@link TrustError} `SOURCE_UNREACHABLE` if a server cannot be asked, `KEY_INVALID` if the policy names an
+ * invalid key, `NAME_INVALID` for an invalid reference, and the codes of a Notary collection that is refused.
  */
 export async function imageSignatures(
   repository: Repository | null,
   image: string,
-  { credentials, timeoutMs = TIMEOUT_MS, now = Date.now }: ImageSearch = {},
+  { credentials, timeoutMs = TIMEOUT_MS, signal: outer, now = Date.now }: ImageSearch = {},
 ): Promise<ImageSignatures | null> {
   const reference = parseImage(image)
-  const pems = repository === null || reference === null ? [] : imageKeysOf(repository, reference)
-  if (reference === null || pems.length === 0) return null
-  const opened = pems.map((pem) => openImageKey(pem, now())).filter((key) => key !== null)
-  // One key in two texts, such as with its certificate, is one signer.
-  const keys = opened.filter(({ key }, at) => opened.findIndex((other) => other.key.equals(key)) === at)
-  const registry = registryOf(reference.name, credentials, AbortSignal.timeout(timeoutMs))
+  if (reference === null)
+    throw new TrustError('NAME_INVALID', 'the name of the image is invalid; write it as REGISTRY/PATH:TAG')
+  const rules = repository === null ? [] : possibleImageRules(repository, reference)
+  if (!rules.some(({ signers }) => signers.some(isPem))) return null
+  const keys = keysOf(rules, now())
+  const { name } = reference
+  const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(outer === undefined ? [] : [outer])])
+  const askNotary = async (server: string | undefined): Promise<NotarySigned | null> => {
+    if (server === undefined) return null
+    const url = new URL(`${server.replace(/\/$/, '')}/v2/${name}/_trust/tuf/`)
+    const own = credentialsFor(url.host, credentials, false)
+    const source = httpSource(url, {
+      signal,
+      ...(own === undefined ? {} : { credentials: { ...own, host: url.host } }),
+    })
+    return await findNotarySigners(source, reference, keys, now())
+  }
   try {
-    const wanted = reference.sha256 === null ? null : `sha256:${reference.sha256}`
-    const manifest = await registry.manifest(wanted ?? reference.tag ?? '')
-    if (manifest === null || (wanted !== null && digestOf(manifest) !== wanted)) return null
-    const digest = digestOf(manifest)
-    const found = new Set<string>()
-    for await (const signed of manifestsOn(digest, registry)) {
-      for (const layer of objectsIn(signed, 'layers')) {
-        const check = await checkIn(layer, digest, registry, now())
-        for (const key of keys) if (check !== null && isGood(check, key)) found.add(key.pem)
-      }
-      if (found.size === keys.length) break
-    }
-    return { sha256: digest.slice('sha256:'.length), keys: [...found] }
+    const signed = await askNotary(rules.find(({ notary }) => notary !== undefined)?.notary)
+    const isChosen = rules.some((rule) => namesRegistry(rule, name))
+    const registry = registryOf(name, credentialsFor(name.slice(0, name.indexOf('/')), credentials, isChosen), signal)
+    const found = signed ?? (await resolve(registry, reference))
+    if (found === null) return null
+    const known = signed?.keys ?? []
+    const others = keys.filter((key) => !known.includes(key))
+    const more = await findRegistrySigners(registry, `sha256:${found.sha256}`, others, now()).catch(
+      (error: unknown) => {
+        if (known.length === 0) throw error
+        return []
+      },
+    )
+    return { ...found, keys: [...known, ...more].map(({ pem }) => pem) }
   } catch (error) {
     if (error instanceof TrustError) throw error
     throw new TrustError('SOURCE_UNREACHABLE', 'registry cannot be asked for signatures; see the cause', {

@@ -1,10 +1,35 @@
 import { constants, type KeyObject, verify } from 'node:crypto'
 import { namesIn, objectIn, textIn } from '../../json/fields.ts'
 import { readObject } from '../../json/read-json.ts'
+import { type Cbor, decodeCbor, encodeCborBytes } from './cbor.ts'
 
 const CONTENT = 'application/vnd.cncf.notary.payload.v1+json'
 const SCHEME = 'io.cncf.notary.signingScheme'
 const EXPIRY = 'io.cncf.notary.expiry'
+/** The numbers of the algorithms in COSE (RFC 9053 and RFC 8230). */
+const COSE_ALGORITHMS: ReadonlyMap<Cbor | undefined, string> = new Map([
+  [-7, 'ES256'],
+  [-35, 'ES384'],
+  [-36, 'ES512'],
+  [-37, 'PS256'],
+  [-38, 'PS384'],
+  [-39, 'PS512'],
+])
+
+/** A signature of Notation, whichever envelope it came in. */
+interface Signature {
+  readonly algorithm: unknown
+  readonly contentType: unknown
+  readonly scheme: unknown
+  /** The headers that a verifier has to understand. */
+  readonly critical: readonly unknown[]
+  /** In ms since 1970. */
+  readonly expires: number
+  readonly payload: Uint8Array
+  /** The bytes that were signed. */
+  readonly signed: Uint8Array
+  readonly value: Uint8Array
+}
 
 /** The one algorithm that goes with a key, by its size. */
 function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): string | null {
@@ -12,32 +37,61 @@ function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
   return { prime256v1: 'ES256', secp384r1: 'ES384', secp521r1: 'ES512' }[details?.namedCurve ?? ''] ?? null
 }
 
+function isValid(signature: Signature, digest: string, key: KeyObject, now: number): boolean {
+  const algorithm = algorithmOf(key)
+  const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
+  const options = { key, dsaEncoding: 'ieee-p1363', ...(key.asymmetricKeyType === 'rsa' ? pss : {}) } as const
+  return (
+    algorithm !== null &&
+    signature.algorithm === algorithm &&
+    signature.contentType === CONTENT &&
+    signature.scheme === 'notary.x509' &&
+    signature.critical.every((name) => name === SCHEME || name === EXPIRY) &&
+    now < signature.expires &&
+    textIn(objectIn(readObject(signature.payload).members, 'targetArtifact'), 'digest') === digest &&
+    verify(`sha${algorithm.slice(2)}`, signature.signed, options, signature.value)
+  )
+}
+
 /** Whether the key signed the digest: a signature of Notation in its JSON form. */
 export function isSignedEnvelope(text: Uint8Array, digest: string, key: KeyObject, now: number): boolean {
   const { members } = readObject(text)
   const [head, payload] = [textIn(members, 'protected'), textIn(members, 'payload')]
   const { members: said } = readObject(Buffer.from(head, 'base64url'))
-  const algorithm = algorithmOf(key)
-  const isKnown =
-    textIn(said, 'alg') === algorithm &&
-    textIn(said, 'cty') === CONTENT &&
-    textIn(said, SCHEME) === 'notary.x509' &&
-    namesIn(said, 'crit').every((name) => name === SCHEME || name === EXPIRY)
-  if (!isKnown || (said.get(EXPIRY) !== undefined && !(now < Date.parse(textIn(said, EXPIRY))))) return false
-  const { members: signed } = readObject(Buffer.from(payload, 'base64url'))
-  return (
-    textIn(objectIn(signed, 'targetArtifact'), 'digest') === digest &&
-    verify(
-      `sha${algorithm.slice(2)}`,
-      Buffer.from(`${head}.${payload}`),
-      {
-        key,
-        dsaEncoding: 'ieee-p1363',
-        ...(key.asymmetricKeyType === 'rsa'
-          ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
-          : {}),
-      },
-      Buffer.from(textIn(members, 'signature'), 'base64url'),
-    )
-  )
+  const signature = {
+    algorithm: said.get('alg'),
+    contentType: said.get('cty'),
+    scheme: said.get(SCHEME),
+    critical: namesIn(said, 'crit'),
+    expires: said.has(EXPIRY) ? Date.parse(textIn(said, EXPIRY)) : Infinity,
+    payload: Buffer.from(payload, 'base64url'),
+    signed: Buffer.from(`${head}.${payload}`),
+    value: Buffer.from(textIn(members, 'signature'), 'base64url'),
+  }
+  return isValid(signature, digest, key, now)
+}
+
+/** Whether the key signed the digest: a signature of Notation as COSE_Sign1 (RFC 9052). */
+export function isSignedCose(bytes: Uint8Array, digest: string, key: KeyObject, now: number): boolean {
+  const envelope = decodeCbor(bytes)
+  const [head, , payload, value] = Array.isArray(envelope) ? (envelope as readonly Cbor[]) : []
+  if (!(head instanceof Uint8Array && payload instanceof Uint8Array && value instanceof Uint8Array)) return false
+  const headers = decodeCbor(head)
+  if (!(headers instanceof Map)) return false
+  const said = headers as ReadonlyMap<Cbor, Cbor>
+  const [critical, expiry = Infinity] = [said.get(2), said.get(EXPIRY)]
+  if (!Array.isArray(critical) || typeof expiry !== 'number') return false
+  // An array of four: the context as text, the protected headers, no external data, and the payload.
+  const context = Buffer.concat([Buffer.of(0x84, 0x6a), Buffer.from('Signature1')])
+  const signature = {
+    algorithm: COSE_ALGORITHMS.get(said.get(1)),
+    contentType: said.get(3),
+    scheme: said.get(SCHEME),
+    critical,
+    expires: expiry * 1000,
+    payload,
+    signed: Buffer.concat([context, ...[head, new Uint8Array(0), payload].map(encodeCborBytes)]),
+    value,
+  }
+  return isValid(signature, digest, key, now)
 }

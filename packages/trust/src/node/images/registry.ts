@@ -1,24 +1,27 @@
 import { createHash } from 'node:crypto'
+import { HUB, isLoopback } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
 import { readAnswer } from '../bounded-answer.ts'
-import { type Credentials, fetchAs } from '../fetch-as.ts'
+import { type Credentials, fetchAs, statusError } from '../fetch-as.ts'
+
+/** The fields of a manifest or a descriptor. A registry can put any value into each. */
+export type Fields = Readonly<Partial<Record<string, unknown>>>
 
 /** The part of a registry that belongs to one image name. It is trusted with nothing. */
 export interface ImageRegistry {
-  /** A manifest by tag or digest, or `null` when there is none. */
+  /** A manifest by tag or digest, or `null` when there is none, or one with another digest. */
   readonly manifest: (reference: string) => Promise<Uint8Array<ArrayBuffer> | null>
-  /** The list of what refers to the digest, from registries that keep one; `null` from others. */
-  readonly referrers: (digest: string) => Promise<Uint8Array<ArrayBuffer> | null>
+  /** The descriptors of the manifests that refer to a digest, page by page; none from a registry without that API. */
+  readonly referrers: (digest: string) => AsyncGenerator<readonly Fields[], void, void>
   /** The content of that digest, or `null` when there is none, or another one. */
   readonly blob: (digest: string) => Promise<Uint8Array<ArrayBuffer> | null>
 }
 
+/** The size that the distribution specification asks clients to support for a manifest. */
 const MAX_BYTES = 4 * 1024 * 1024
-const PATH = /^[a-z0-9]+(?:[._-]+[a-z0-9]+)*(?:\/[a-z0-9]+(?:[._-]+[a-z0-9]+)*)*$/
-const HOST = /^(?:[a-z0-9-]+(?:\.[a-z0-9-]+)*|\[[0-9a-f:]+\])(?::\d{1,5})?$/i
-/** Only there Docker does without TLS as well. */
-const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/
-const HUB = new Set(['docker.io', 'index.docker.io'])
+const MAX_PAGES = 256
+const DIGEST = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$/
+const NEXT_LINK = /<([^<>]*)>[^<]*?;\s*rel\s*=\s*"?(?:[\w-]+ )*next\b/i
 const ACCEPTED = [
   'application/vnd.oci.image.index.v1+json',
   'application/vnd.oci.image.manifest.v1+json',
@@ -26,49 +29,89 @@ const ACCEPTED = [
   'application/vnd.docker.distribution.manifest.v2+json',
 ].join(', ')
 
-const ABSENT: ReadonlySet<number> = new Set([404])
-/** What registries say that keep no list of referrers. The specification wants 404. */
-const UNSUPPORTED: ReadonlySet<number> = new Set([400, 403, 404, 405, 501])
-
 /** The digest by which registries name these bytes. */
-export const digestOf = (bytes: Uint8Array): string => `sha256:${createHash('sha256').update(bytes).digest('hex')}`
+export const digestOf = (bytes: Uint8Array, algorithm = 'sha256'): string =>
+  `${algorithm}:${createHash(algorithm).update(bytes).digest('hex')}`
 
-/** Where an image name leads, as Docker reads it. */
-function baseOf(name: string): string {
-  const [first = '', ...rest] = name.split('/')
-  const isHost = rest.length > 0 && (/[.:]/.test(first) || first === 'localhost')
-  const host = isHost && !HUB.has(first) ? first : 'registry-1.docker.io'
-  const inside = isHost ? rest.join('/') : name
-  const path = host === 'registry-1.docker.io' && !inside.includes('/') ? `library/${inside}` : inside
-  if (!HOST.test(host) || !PATH.test(path)) throw new TrustError('NAME_INVALID', 'this is no name of an image')
-  return `${LOOPBACK.test(host) ? 'http' : 'https'}://${host}/v2/${path}`
+export const isDigest = (value: unknown): value is string => typeof value === 'string' && DIGEST.test(value)
+
+/** Returns the fields of a JSON object, and none of any other value. */
+export const fieldsOf = (value: unknown): Fields =>
+  typeof value === 'object' && value !== null ? (value as Fields) : {}
+
+/** Returns the fields of a JSON file, and none if it is corrupt. Any user who may push can corrupt such a file. */
+export function parseFields(file: Uint8Array | null): Fields {
+  try {
+    return fieldsOf(JSON.parse(new TextDecoder().decode(file ?? undefined)))
+  } catch {
+    return {}
+  }
 }
 
+/** Returns the descriptors in a list of a manifest or an index. */
+export function descriptorsIn(file: Uint8Array | null, name: 'layers' | 'manifests'): readonly Fields[] {
+  const list = parseFields(file)[name]
+  return Array.isArray(list) ? list.map(fieldsOf) : []
+}
+
+/** The specification wants 404 from a registry without the API for referrers. Registries also use other statuses. */
+const lacksReferrers = (status: number): boolean => status === 501 || (status < 500 && status !== 408 && status !== 429)
+
 /**
- * The registry of an image name. Requests reject with the platform's errors, and with a {@link TrustError} for an answer without an end.
- *
- * @throws {@link TrustError} `NAME_INVALID`
+ * The registry of a canonical image name. Requests reject with the platform's errors, and with a {@link TrustError}
+ * for an answer that is too large.
  */
 export function registryOf(name: string, credentials: Credentials | undefined, signal: AbortSignal): ImageRegistry {
-  const base = baseOf(name)
-  const fetch = fetchAs(credentials)
-  const get = async (path: string, absent: ReadonlySet<number> = ABSENT): Promise<Uint8Array<ArrayBuffer> | null> => {
-    const answer = await fetch(new URL(`${base}/${path}`), { headers: { accept: ACCEPTED }, signal })
+  const [host = '', ...path] = name.split('/')
+  const connect = (scheme: string) => {
+    const base = new URL(`${scheme}://${host === HUB ? 'registry-1.docker.io' : host}/v2/${path.join('/')}/`)
+    const fetch = fetchAs(base, credentials)
+    return async (place: string) => await fetch(new URL(place, base), { headers: { accept: ACCEPTED }, signal })
+  }
+  let ask = connect(isLoopback(host) ? 'http' : 'https')
+  let mayUseTls = isLoopback(host)
+  /** A registry on this machine may have TLS, too. It then answers a plain request with 400, or hangs up. */
+  const request = async (place: string): Promise<Response> => {
+    const plain = ask(place)
+    const needsTls = mayUseTls && ((await plain.catch(() => null))?.status ?? 400) === 400
+    mayUseTls = false
+    if (!needsTls) return await plain
+    const secure = connect('https')
+    const answer = await secure(place).catch(() => null)
+    if (answer === null) return await plain
+    ask = secure
+    return answer
+  }
+  const read = async (answer: Response, isAbsent: boolean): Promise<Uint8Array<ArrayBuffer> | null> => {
     if (answer.ok) {
       const bytes = await readAnswer(answer, MAX_BYTES)
       if (bytes.length <= MAX_BYTES) return bytes
       throw new TrustError('METADATA_TOO_LARGE', `registry answers with over ${MAX_BYTES} bytes`)
     }
     await answer.body?.cancel()
-    if (absent.has(answer.status)) return null
-    throw new Error(`registry answers with status ${answer.status}`)
+    if (isAbsent) return null
+    throw statusError(answer.status)
+  }
+  const get = async (kind: string, reference: string): Promise<Uint8Array<ArrayBuffer> | null> => {
+    const answer = await request(`${kind}/${reference}`)
+    const bytes = await read(answer, answer.status === 404)
+    const [algorithm, hex] = reference.split(':')
+    return bytes === null || hex === undefined || digestOf(bytes, algorithm) === reference ? bytes : null
   }
   return {
-    manifest: async (reference) => await get(`manifests/${reference}`),
-    referrers: async (digest) => await get(`referrers/${digest}`, UNSUPPORTED),
-    blob: async (digest) => {
-      const bytes = await get(`blobs/${digest}`)
-      return bytes !== null && digestOf(bytes) === digest ? bytes : null
+    manifest: async (reference) => await get('manifests', reference),
+    blob: async (digest) => await get('blobs', digest),
+    async *referrers(digest) {
+      const pages = new Set([`referrers/${digest}`])
+      for (const page of pages) {
+        const answer = await request(page)
+        yield descriptorsIn(await read(answer, pages.size === 1 && lacksReferrers(answer.status)), 'manifests')
+        const link = NEXT_LINK.exec(answer.headers.get('link') ?? '')?.[1]
+        if (link === undefined || !answer.ok) return
+        if (pages.size >= MAX_PAGES)
+          throw new TrustError('METADATA_TOO_LARGE', `registry lists over ${MAX_PAGES} pages of referrers`)
+        pages.add(new URL(link, answer.url).href)
+      }
     },
   }
 }

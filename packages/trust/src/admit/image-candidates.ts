@@ -1,0 +1,87 @@
+import { findTarget, type Repository, type Role, type SignedTarget } from '../verify/repository.ts'
+import { canonicalTargetName, type ImageReference, parseImage, taggedName } from './image-reference.ts'
+import { isPem, type Rule } from './policy.ts'
+import { imageRules } from './rules.ts'
+import { signedWorkOf } from './signed-work.ts'
+
+/** A name under which a task could run. */
+export interface Candidate {
+  readonly name: string
+  /** The signatures of roles for the name, the one that decides first. */
+  readonly found: readonly SignedTarget[]
+  /** The task must satisfy all of these. */
+  readonly rules: readonly Rule[]
+}
+
+const indexes = new WeakMap<Role, ReadonlyMap<string, ReadonlySet<string>>>()
+
+/** Returns the names of the signed targets by their canonical `NAME:TAG`. */
+function spellingIndex(repository: Repository): ReadonlyMap<string, ReadonlySet<string>> {
+  const known = indexes.get(repository.targets)
+  if (known !== undefined) return known
+  const index = new Map<string, Set<string>>()
+  for (const names of signedWorkOf(repository).byDigest.values()) {
+    for (const name of names) {
+      const canonical = canonicalTargetName(name)
+      if (canonical !== null) index.set(canonical, (index.get(canonical) ?? new Set<string>()).add(name))
+    }
+  }
+  indexes.set(repository.targets, index)
+  return index
+}
+
+/** Whether the name in a Notary root certificate covers a canonical image name. It may end in a star. */
+export const isOfCollection = (collection: string | undefined, name: string): boolean =>
+  collection?.endsWith('*') === true
+    ? name.startsWith(collection.slice(0, -1))
+    : parseImage(collection ?? '')?.name === name
+
+/** Returns the tags that a task could mean. `null` stands for the digest alone, which only keys can sign. */
+export function tagsOf(repository: Repository, { name, tag, sha256 }: ImageReference): readonly (string | null)[] {
+  if (tag !== null) return [tag]
+  const isBare = isOfCollection(repository.collection, name)
+  const tags = [...(signedWorkOf(repository).byDigest.get(sha256 ?? '') ?? [])].flatMap((target) => {
+    const signed = parseImage(canonicalTargetName(target) ?? (isBare ? `${name}:${target}` : ''))
+    return signed?.name === name ? [signed.tag] : []
+  })
+  return [...new Set(tags), ...(namesKeys(imageRules(repository, { name, tag })) ? [null] : [])]
+}
+
+const namesKeys = (rules: readonly Rule[]): boolean => rules.some(({ signers }) => signers.some(isPem))
+
+/**
+ * Returns the signatures and the rules for an image, whichever way the task, the signers and the policy spell its name.
+ *
+ * @param confirmedTag - The tag that leads to the image's digest in its registry.
+ * @throws {@link TrustError} The codes of {@link findTarget}.
+ */
+export function imageCandidate(
+  repository: Repository,
+  image: ImageReference,
+  confirmedTag: string | undefined,
+  now: number,
+): Candidate {
+  const canonical = taggedName(image)
+  const spellings = [...(spellingIndex(repository).get(canonical) ?? [canonical])]
+  // The targets of a Notary collection are bare tags.
+  const bare = image.tag !== null && isOfCollection(repository.collection, image.name) ? [image.tag] : []
+  const signed = [...spellings, ...bare].flatMap((name) => findTarget(repository, name, now))
+  // A role counts once, also if it signed two spellings.
+  const found = signed.filter(
+    (one, at) => signed.findIndex(({ role, delegator }) => role === one.role && delegator === one.delegator) === at,
+  )
+  const rules = imageRules(repository, image)
+  const isSignedTag = found.some(
+    ({ role, sha256, delegator }) =>
+      sha256 === image.sha256 &&
+      (delegator === null || delegator === repository.targets.name) &&
+      rules.some(({ signers }) => signers.includes(role)),
+  )
+  // Keys sign a digest without its tag. So a task could put any tag beside a digest, to choose a weaker rule.
+  const isClaim = image.sha256 !== null && image.tag !== confirmedTag && !isSignedTag && namesKeys(rules)
+  return {
+    name: spellings[0] ?? canonical,
+    found: image.tag === null ? [] : found,
+    rules: isClaim ? imageRules(repository, { name: image.name, tag: null }) : rules,
+  }
+}

@@ -1,0 +1,85 @@
+import { matchesGlob } from '../glob.ts'
+import type { Repository } from '../verify/repository.ts'
+import { canonicalHost, HUB, type ImageReference, isHost, parseImage } from './image-reference.ts'
+import type { Rule } from './policy.ts'
+import { signedWorkOf } from './signed-work.ts'
+
+/** Docker's own rule. It applies to a Notary collection without a policy. */
+const NOTARY_RULE: Rule = { signers: ['targets/releases', 'targets'], atLeast: 1 }
+
+/** Returns the rule that decides about work that is not an image. */
+export const ruleFor = (repository: Repository, name: string): Rule | undefined =>
+  signedWorkOf(repository).policy?.rules.find(
+    ({ names }) => names === undefined || names.some((pattern) => matchesGlob(pattern, name)),
+  )
+
+/** Returns the canonical name, and for Docker Hub also the short forms that mean the same image. */
+function spellingsOf(name: string): readonly string[] {
+  if (!name.startsWith(`${HUB}/`)) return [name]
+  const path = name.slice(HUB.length + 1)
+  const short = path.replace(/^library\//, '')
+  return [name, ...[path, short, `${HUB}/${short}`].filter((each) => parseImage(each)?.name === name)]
+}
+
+/** Splits a pattern into the pattern of the name, with a canonical registry, and the pattern of the tag. */
+function splitPattern(pattern: string): readonly [name: string, tag: string | null] {
+  const colon = pattern.indexOf(':', pattern.lastIndexOf('/') + 1)
+  const [first = '', ...rest] = (colon < 0 ? pattern : pattern.slice(0, colon)).toLowerCase().split('/')
+  const host = rest.length > 0 && isHost(first) ? (canonicalHost(first) ?? first.replace(/:443$/, '')) : first
+  return [[host, ...rest].join('/'), colon < 0 ? null : pattern.slice(colon + 1)]
+}
+
+/** `decides`: the rule applies, and later rules do not. `also`: the rule applies, and the search goes on. */
+type Match = 'decides' | 'also' | 'no'
+
+function matchOf(pattern: string, spellings: readonly string[], tag: string | null): Match {
+  const [names, tags] = splitPattern(pattern)
+  if (!spellings.some((name) => matchesGlob(names, name))) {
+    // `shop/*-test` also fits `shop/pay:1-test`. A tag must not be a way around the rule for `shop/pay`.
+    const fitsByTag = tags === null && tag !== null && spellings.some((name) => matchesGlob(names, `${name}:${tag}`))
+    return fitsByTag ? 'also' : 'no'
+  }
+  if (tags === null || /^\*+$/.test(tags)) return 'decides'
+  if (tag === null) return 'also'
+  return matchesGlob(tags, tag) ? 'decides' : 'no'
+}
+
+function searchRules(repository: Repository, { name, tag }: Pick<ImageReference, 'name' | 'tag'>) {
+  const all = signedWorkOf(repository).policy?.rules ?? []
+  const hasPolicy = repository.targets.metadata.targets.has('policy')
+  const spellings = spellingsOf(name)
+  const rules: Rule[] = []
+  for (const rule of repository.collection !== undefined && !hasPolicy ? [NOTARY_RULE] : all) {
+    const matches = rule.names?.map((pattern) => matchOf(pattern, spellings, tag)) ?? ['decides']
+    if (matches.some((match) => match !== 'no')) rules.push(rule)
+    if (matches.includes('decides')) return { rules, isDecided: true }
+  }
+  return { rules, isDecided: false }
+}
+
+/**
+ * Returns the rules that an image must all satisfy; none if it may not run.
+ *
+ * A digest without a tag could have any tag. So the rules for single tags apply to it, and it also needs a rule for all
+ * tags.
+ */
+export function imageRules(repository: Repository, image: Pick<ImageReference, 'name' | 'tag'>): readonly Rule[] {
+  const { rules, isDecided } = searchRules(repository, image)
+  return isDecided || image.tag !== null ? rules : []
+}
+
+/** Returns every rule that `admit` may apply to a reference. A tag beside a digest is only a claim of the task. */
+export const possibleImageRules = (repository: Repository, image: ImageReference): readonly Rule[] => [
+  ...new Set([
+    ...imageRules(repository, image),
+    ...(image.sha256 === null ? [] : searchRules(repository, { name: image.name, tag: null }).rules),
+  ]),
+]
+
+/** Whether a rule names the registry of a canonical image name without wildcards. */
+export const namesRegistry = ({ names = [] }: Rule, name: string): boolean =>
+  names.some((pattern) => {
+    const [first = '', ...rest] = splitPattern(pattern)[0].split('/')
+    const host = rest.length > 0 && isHost(first) ? first : HUB
+    return !/[*?]/.test(first) && name.startsWith(`${host}/`)
+  })

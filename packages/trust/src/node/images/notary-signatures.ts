@@ -1,0 +1,79 @@
+import { systemDigest } from '@leastwise/identity/node'
+import { isOfCollection } from '../../admit/image-candidates.ts'
+import type { ImageReference } from '../../admit/image-reference.ts'
+import { signedWorkOf } from '../../admit/signed-work.ts'
+import { notaryDialect } from '../../dialect/notary.ts'
+import { MAX_ROOT_BYTES } from '../../limits.ts'
+import type { Metadata } from '../../metadata.ts'
+import type { MetadataSource } from '../../ports.ts'
+import { findTarget, type Role, type SignedTarget } from '../../verify/repository.ts'
+import { verifyFiles } from '../../verify/verify-files.ts'
+import { readPinnedRoot } from '../../verify/walk-roots.ts'
+import { systemKeys } from '../system-keys.ts'
+import type { ImageKey } from './image-key.ts'
+
+/** The digest of an image in a Notary collection, and the keys of the policy that vouch for it. */
+export interface NotarySigned {
+  readonly tag: string
+  readonly sha256: string
+  readonly keys: readonly ImageKey[]
+}
+
+const dialect = notaryDialect(systemKeys, systemDigest)
+/** The roles whose tags Docker pulls. */
+const RELEASING: ReadonlySet<string> = new Set(['targets/releases', 'targets'])
+
+function hasSigned({ key }: ImageKey, { signed, signatures }: Metadata): boolean {
+  const type = key.asymmetricKeyType
+  const scheme = type === 'ed25519' ? type : type === 'rsa' ? 'rsa-pss' : 'ecdsa-p256'
+  const bytes = key.export({ format: 'der', type: 'spki' })
+  const opened = systemKeys.openKey({ scheme, form: 'spki', bytes, ecdsa: 'plain' })
+  return signatures.some((signature) => opened?.verify(signed, signature.bytes) === true)
+}
+
+function listsOf(top: Role): ReadonlyMap<string, Metadata> {
+  const roles = new Set([top])
+  for (const { delegated } of roles) for (const { role } of delegated) if (typeof role !== 'string') roles.add(role)
+  return new Map([...roles].map(({ name, metadata }) => [name, metadata]))
+}
+
+/**
+ * Looks an image up in its Notary collection. A key vouches for a tag if it signed a role's list with that tag. The key
+ * of the collection's root vouches for the tags that Docker pulls.
+ *
+ * @returns `null` if none of the keys vouches for the image.
+ * @throws {@link TrustError} What is wrong with the collection.
+ */
+export async function findNotarySigners(
+  source: MetadataSource,
+  image: ImageReference,
+  keys: readonly ImageKey[],
+  now: number,
+): Promise<NotarySigned | null> {
+  const rootBytes = await source.fetch(dialect.fileName('root', null), MAX_ROOT_BYTES)
+  if (rootBytes === null) return null
+  const { root } = readPinnedRoot(rootBytes, dialect)
+  const verified = await verifyFiles({
+    ...{ dialect, digest: systemDigest, root, rootBytes, now },
+    versions: new Map(),
+    fetch: async (role, _, maxBytes) => await source.fetch(dialect.fileName(role, null), maxBytes),
+  })
+  const repository = { ...verified.repository, checked: now }
+  const lists = listsOf(repository.targets)
+  // One root key often signs the collections of many images.
+  const owners = isOfCollection(root.collection, image.name) ? keys.filter((key) => hasSigned(key, root)) : []
+  const tags = image.tag === null ? (signedWorkOf(repository).byDigest.get(image.sha256 ?? '') ?? []) : [image.tag]
+  for (const tag of tags) {
+    const found = findTarget(repository, tag, now)
+    const released = found.find(({ role }) => RELEASING.has(role))
+    const vouches = (key: ImageKey, target: SignedTarget): boolean => {
+      const list = lists.get(target.role)
+      return (target === released && owners.includes(key)) || (list !== undefined && hasSigned(key, list))
+    }
+    const sha256 = found.find((target) => keys.some((key) => vouches(key, target)))?.sha256
+    if (sha256 === undefined || sha256 !== (image.sha256 ?? sha256)) continue
+    const agreeing = found.filter((target) => target.sha256 === sha256)
+    return { tag, sha256, keys: keys.filter((key) => agreeing.some((target) => vouches(key, target))) }
+  }
+  return null
+}
