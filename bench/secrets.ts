@@ -39,7 +39,12 @@ function oneByOne(directory: string): () => Promise<void> {
   }
 }
 
-/** A C program that makes the same calls; null without a compiler. */
+/**
+ * A C program that makes the same calls; null without a compiler.
+ *
+ * It names files by an open directory. Node needs paths through `/proc` for that, and reaches 0.6x of its speed with
+ * the same calls. Ordinary paths reach 0.76x, but would let a task redirect the worker by a link.
+ */
 function inC(directory: string): { readonly program: ChildProcess; readonly ms: () => Promise<number> } | null {
   mkdirSync(directory)
   const source = resolve(import.meta.dirname, '../secrets-files.c')

@@ -66,6 +66,9 @@ export interface Repair {
  * - An append is durable before it resolves. After a crash all of its entries are there, or none.
  * - An unfinished last write is cut off and reported (`repair`). Other damage is refused, and nothing is changed.
  * - After `rotateDek` and `lock` no file is under the old key. After `rewrap` the old wrapper opens nothing.
+ * - For a Raft node, hard state, the replacement of conflicting entries, and snapshots from a leader are durable before
+ *   their promise resolves. Committed entries, and those in a snapshot, cannot be replaced. All entries of one append
+ *   have one term.
  *
  * @example
  * ```ts

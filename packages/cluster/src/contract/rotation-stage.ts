@@ -76,6 +76,10 @@ export interface RotationEnd {
 /**
  * Options for the rotation of a secret.
  *
+ * If a rotation is continued before tasks have switched to the new value, `change` runs again with another new value.
+ * After the switch, `continue` does not wait for a task that has the value and does not confirm that it uses it. The
+ * command names those tasks in its last line.
+ *
  * A rotation that is being undone keeps that direction: another `back` waits again, and `continue` ends the rotation
  * with the old value. The manager's log stores the step and the direction, so you can repeat a command that was killed,
  * also at another manager. `rotation.value` of the answer says which value tasks have, `new` or `former`. The command

@@ -50,7 +50,8 @@ export interface CaMethods<Where extends Place = 'here'> {
   /** Lists the managers that issue from an intermediate of their own. */
   readonly issuers: () => Reading<Where, readonly IssuerAnswer[]>
   /**
-   * Gives the trust bundle in the format of SPIFFE.
+   * Gives the trust bundle in the format of SPIFFE. Its sequence number grows with each step of a root rotation. After
+   * a restore from before a rotation the number is lower, and other trust domains refuse the bundle.
    *
    * @throws ClusterError `NOT_FOUND` if the cluster has no trust domain.
    */

@@ -11,7 +11,10 @@ export interface RootRotation {
   readonly evictAfterMs?: number
   /** How long join tokens of the old root still work. One day unless given. */
   readonly tokenOverlapMs?: number
-  /** PEM of a root of your own, or of an intermediate and its root. The cluster makes a root unless given. */
+  /**
+   * PEM of a root of your own, or of an intermediate and its root. The cluster makes a root unless given. A new root
+   * needs a name, key and key identifier of its own, and must live longer than the nodes' certificates.
+   */
   readonly certificates?: string
   /** PEM or DER of the key of `certificates`. Leave it out if an external CA has the key. */
   readonly privateKey?: string | Uint8Array

@@ -257,6 +257,9 @@ export const signReceipts: StreamOperation<NoFields, Receipt | ReceiptsFileHeade
  *   about 30 seconds, or when the manager is closed; in a very large cluster after some minutes.
  * - **Failures.** A command whose erasure fails ends with `ERASING_DELAYED`. The manager tries again, also after a
  *   crash.
+ * - **Backups** that are made afterwards never have the value, unless the erasure fails. Earlier ones keep it.
+ * - **With etcd,** the manager replaces the entries by a snapshot and compacts etcd's history. Where only `root` may
+ *   compact, the history keeps the encrypted value until etcd compacts it.
  */
 export interface SecretMethods<Where extends Place = 'here'> {
   /**

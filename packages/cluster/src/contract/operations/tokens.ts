@@ -20,8 +20,17 @@ export interface NewToken {
   readonly zone?: string
   /**
    * Makes the workers that join with it temporary. Each is removed after it has had no session for this long, from one
-   * minute to 366 days. Time during which the managers are down or seem to be cut off does not count. The certificates
-   * of these nodes last a day at most, and they cannot be promoted.
+   * minute to 366 days. The certificates of these nodes last a day at most, and they cannot be promoted.
+   *
+   * Setting the clock changes nothing. The time away does not count in these cases:
+   *
+   * - No manager runs, or the log is unreachable. A restart of all managers loses up to an hour of each count.
+   * - The last workers were all lost within 30 seconds without `close`, and none has returned or joined. That holds for
+   *   a day at most.
+   * - The node's manager has fallen silent, also for a day at most.
+   *
+   * After an outage every node has 10 minutes to return, or its own time if that is shorter. A node whose certificate
+   * has expired has 70 minutes.
    */
   readonly removeAfterMs?: number
 }

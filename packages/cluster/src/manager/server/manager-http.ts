@@ -12,7 +12,7 @@ export interface ManagerHttp extends RequestVerifier {
    *
    * The server's own listeners get every other request and upgrade, and none for this path. A second call with the
    * same server does nothing. Close the manager before you wait for `server.close()`, which waits for WebSockets. An
-   * HTTP/2 server needs `allowHTTP1`.
+   * HTTP/2 server needs `allowHTTP1`. Both sides ping every 20 seconds, and give up after 80 silent seconds.
    *
    * A connection that arrives on a public address of this machine is refused, unless the manager was opened with
    * `dangerouslyExposeManagerToTheInternet`. A proxy that connects to a private address needs no option.

@@ -3,7 +3,8 @@ import { type Certificate, parseCertificate, parseCertificateChain } from '@leas
 import { ClusterError } from '../../errors.ts'
 import type { ProofTarget } from './proof-url.ts'
 
-// A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and the further claims `qsh` and `bsh`.
+// A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and the further claims `qsh` and `bsh`:
+// the SHA-256 of the query and of the body. It is signed with ES256. There is no access token and no nonce.
 //
 // The signed bytes are base64url text that begins with `eyJ`. Nothing else that a node's key signs has that form: DER
 // begins with 0x30, a TLS handshake has bytes that are not text, and our statements begin with their own label.

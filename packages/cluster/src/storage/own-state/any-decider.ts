@@ -3,6 +3,10 @@ import type { Versioned } from './rules.ts'
 /**
  * A decider (a state machine with `initial`, `decide` and `evolve`) with any commands, events and state.
  *
+ * Events and state are plain data: finite numbers, strings, booleans, null, bytes, dates, big integers, and arrays,
+ * objects, maps and sets of them. An event is stored first, and `evolve` gets what was stored: a `Buffer` becomes a
+ * `Uint8Array`, and undefined fields are left out.
+ *
  * The result of each fault:
  *
  * - `decide` or `evolve` throws: The call rejects with that error. Nothing is written.

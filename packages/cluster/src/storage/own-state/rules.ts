@@ -11,6 +11,14 @@ import { type EncodedState, encodeState } from './state-text.ts'
  * and has to give the same state as a replay would. You can leave out `migrate` if the shape of the state does not
  * change.
  *
+ * While several managers are updated one at a time:
+ *
+ * - An updated manager reads the state through `migrate`. The others go on as before.
+ * - After its first commit, the others refuse this state with `STATE_TOO_NEW`. They keep its events in their snapshots,
+ *   and serve everything else.
+ * - A version above 1 is refused with `MANAGER_TOO_OLD` while a manager runs Leastwise 0.2 or older.
+ * - A manager that was opened without the decider keeps its events, too, and cannot replace them by a snapshot.
+ *
  * Repairs of a state that release 0.2 has stored:
  *
  * - `STATE_UNREADABLE`: Correct `evolve`, or give `recover` to each manager.

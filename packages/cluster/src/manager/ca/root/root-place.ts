@@ -19,7 +19,8 @@ export type RootPlace =
 
 /**
  * Stores the keys of the cluster's roots in a PKCS #11 token. The first key is created in the token when the cluster is
- * founded.
+ * founded. Each root rotation creates the next one, labelled `root 2`, `root 3` and so on if `key` is `root`. Former
+ * keys stay in the token until you delete them.
  */
 export function hsmRoot(options: HsmSettings): RootPlace {
   const settings = validateOptions('hsmRoot', options, {
