@@ -153,6 +153,8 @@ export const CLUSTER_ERROR_CODES = [
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
+  // A different task has this key. Cause: The key was used again for other work, or for another node or zone. Remedy: Use a new key, or remove that task.
+  'TASK_KEY_IN_USE',
   // The operators have not signed the task, or have not allowed its secrets. The message says why. Cause: The command
   // is not signed, has other arguments, or the metadata has expired. Remedy: Run `leastwise trust sign` or
   // `leastwise trust renew`. See [content trust](../guides/content-trust.md).

@@ -10,6 +10,12 @@ export const RESTRICTIONS_LABEL = 'leastwise.reach'
 /** The label that holds a task's `spec`. Docker engines ignore it. */
 export const SPEC_LABEL = 'leastwise.spec'
 
+/** The label that names the function which runs a task. A task with only a `spec` goes to the unnamed function. */
+export const HANDLER_LABEL = 'leastwise.handler'
+
+/** The label that holds a task's time limit, in milliseconds. */
+export const TIMEOUT_LABEL = 'leastwise.timeout'
+
 /** The label that holds the templates of a task, as a JSON object by file name. */
 export const TEMPLATES_LABEL = 'leastwise.templates'
 

@@ -61,8 +61,18 @@ export interface NewTask {
   readonly zone?: string
   /** The service that the task belongs to. A secret can be restricted to certain services. */
   readonly service?: string
+  /**
+   * Makes the call safe to repeat. While a task with this key is in the list, also after its end, the call returns that
+   * task and creates none. `tasks.remove` frees the key, and so does the limit of the task history. A key has 1 to 256
+   * printable characters, and is no secret.
+   */
+  readonly key?: string
+  /** The name under which a node has registered the function: `node.run(NAME, fn)`. The `spec` is optional then. */
+  readonly handler?: string
   /** The input for the node's task handler. It can be any JSON value. */
   readonly spec?: unknown
+  /** The container image that the task runs. */
+  readonly image?: string
   /** A command that the node runs without a task handler. */
   readonly command?: readonly string[]
   /**
@@ -84,6 +94,11 @@ export interface NewTask {
    * needs no signature for this field.
    */
   readonly stopGraceMs?: number
+  /**
+   * The longest time that the task may run, counted from its start. The node then stops the task within its grace
+   * period, also while no manager can be reached. The task is `failed` in any case, and its message names the limit.
+   */
+  readonly timeoutMs?: number
   /**
    * Configuration files by file name. `{{ FILE }}` in a template is replaced with the secret of that file name. Each
    * value is escaped for the file's format. The file extension or `format` selects the format: `json`, `yaml`, `env`,

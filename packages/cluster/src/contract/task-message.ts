@@ -1,8 +1,15 @@
+import { formatDuration } from '../system/duration.ts'
+
 /** The status message of a task whose worker is stopping. That worker accepts no new tasks. */
 export const WORKER_STOPPING_MESSAGE = 'the worker stops'
 
 /** Part of the error of a task that failed because its worker was stopped. */
 export const WORKER_STOPPED_ERROR_TEXT = 'when its worker was stopped'
+
+/** Part of the error of a task that has run for too long. */
+export const TIME_LIMIT_ERROR_TEXT = 'after its time limit'
+
+export const formatTimeLimit = (ms: number): string => (ms % 1000 === 0 ? formatDuration(ms) : `${ms} ms`)
 
 /** Workers and managers keep at most this many characters of a task's message. */
 export const MAX_MESSAGE_CHARS = 512

@@ -1,6 +1,4 @@
-import { basename } from 'node:path'
 import type { TaskDetails, TaskLine, TaskProgress, TaskWithNodeState } from '../../contract/answers/tasks.ts'
-import type { TemplateSource } from '../../contract/field-kinds.ts'
 import {
   inspectTask,
   listTasks,
@@ -10,11 +8,11 @@ import {
   runTaskToItsEnd,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
-import { WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
+import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import { ClusterError } from '../../errors.ts'
 import { formatDuration } from '../../system/duration.ts'
-import { type OperatorCommand, type OutputStyle, readListOption } from '../flags/command.ts'
-import { splitNameAndValue, toRecordWithoutDuplicates } from '../flags/field-flags.ts'
+import type { OperatorCommand, OutputStyle } from '../flags/command.ts'
+import { readTaskWork } from '../flags/work-flags.ts'
 import { formatFieldList, formatHostName } from '../output/table.ts'
 import { describeTaskState, describeWaitForNode, formatCommandOrSpec } from '../output/task-in-words.ts'
 import { formatTasks } from '../output/task-table.ts'
@@ -24,44 +22,26 @@ import { buildRequest, defineCommand } from './define-command.ts'
 const formatOutputLine = ({ text, missed }: TaskLine): string =>
   `${missed === true ? '-- some of what the task has printed is missing here --\n' : ''}${text}`
 
-/** Expands `NAME` to `source=NAME`. The secret's file then has the same name as the secret. */
-const expandSecretReference = (given: string): string => (/[=,]/.test(given) ? given : `source=${given}`)
-
-const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'
-
-/** Reads a template's file. The path alone is enough if the task's file should have the same name. */
-async function readTemplateFlag(given: string): Promise<readonly [string, TemplateSource]> {
-  const parts = (/[=,]/.test(given) ? given : `source=${given}`)
-    .split(',')
-    .map((part) => splitNameAndValue(part, TEMPLATE_USAGE))
-  const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
-  if (source === undefined || Object.keys(others).length > 0) throw new ClusterError('USAGE', TEMPLATE_USAGE)
-  const [{ readLimitedFile }, { decodeText }] = await Promise.all([
-    import('../../system/read-file.ts'),
-    import('../../system/typed-text.ts'),
-  ])
-  return [
-    target ?? basename(source),
-    {
-      text: decodeText(readLimitedFile(source, `the template ${source}`)),
-      ...(format === undefined ? {} : { format }),
-    },
-  ]
-}
-
 /** Tells the user that a task waits for its node, and how to cancel the task. */
 function formatWaitingNotice(task: TaskWithNodeState, called: CommandName): string | null {
   const wait = describeWaitForNode(task)
   return wait === null ? null : `the task ${task.id} ${wait}. To give it up: ${called} task rm ${task.id}`
 }
 
-/** Explains how a task ended. An exit code and the output need no explanation, unless the worker was stopped. */
+/** Explains how a task ended. An exit code and the output need no explanation, unless the task was stopped. */
 const describeTaskEnd = (task: TaskWithNodeState): string | null =>
-  task.exitCode === null || task.message.includes(WORKER_STOPPED_ERROR_TEXT)
+  task.exitCode === null ||
+  [WORKER_STOPPED_ERROR_TEXT, TIME_LIMIT_ERROR_TEXT].some((text) => task.message.includes(text))
     ? `the task ${task.id} ended as ${task.state}: ${describeTaskState(task)}`
     : null
 
 const joinOrDash = (words: readonly string[]): string => words.join(',') || '-'
+
+function headingOfWork({ handler, image, spec }: TaskDetails): string {
+  if (handler !== undefined) return 'HANDLER'
+  if (image !== undefined) return 'IMAGE'
+  return spec === undefined ? 'COMMAND' : 'SPEC'
+}
 
 function formatTaskDetails(task: TaskDetails, { command: called, instant, isForScripts }: OutputStyle): string {
   const place = [
@@ -80,10 +60,12 @@ function formatTaskDetails(task: TaskDetails, { command: called, instant, isForS
     ...(task.templates === undefined ? [] : [['FILES', joinOrDash(task.templates)] as const]),
     ...(task.env === undefined ? [] : [['ENV', joinOrDash(task.env)] as const]),
     ...(task.stopGraceMs === undefined ? [] : [['GRACE', formatDuration(task.stopGraceMs)] as const]),
+    ...(task.timeoutMs === undefined ? [] : [['TIMEOUT', formatTimeLimit(task.timeoutMs)] as const]),
+    ...(task.key === undefined ? [] : [['KEY', task.key] as const]),
     ['CREATED', instant(task.createdAt)],
     ['STARTED', instant(task.startedAt)],
     ['ENDED', instant(task.endedAt)],
-    [task.spec === undefined ? 'COMMAND' : 'SPEC', formatCommandOrSpec(task)],
+    [headingOfWork(task), formatCommandOrSpec(task)],
   ])
   const hasBegun = task.state !== 'rejected' && task.state !== 'orphaned' && (task.startedAt ?? task.endedAt) !== null
   return !hasBegun ? shown : `${shown}\n\nWhat it has printed: ${called} task logs ${task.id}`
@@ -93,21 +75,15 @@ export const taskCommands: readonly OperatorCommand[] = [
   defineCommand<TaskRequest, TaskWithNodeState | TaskLine | TaskProgress>(runTask, {
     name: 'task run',
     usage:
-      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--wait] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
+      'task run [--node NODE|--zone ZONE] [--service SERVICE] [--key KEY] [--wait] [--handler NAME] [--spec JSON] [--image NAME] [--timeout DURATION] [--stop-grace DURATION] [--secret source=NAME[,target=FILE][,uid=N][,gid=N][,mode=0400][,version=N] ...] [--secret-signal SIGNAL] [--template source=FILE[,target=FILE][,format=FORMAT] ...] [--env NAME=VALUE ...] -- COMMAND [ARG ...]',
     summary: 'run a command on a node, or on the least loaded one of a zone or of all, with the secrets it is granted',
     takesRest: true,
     flags: [['--wait', 'print what the command prints, and end with its exit code, or with 1 if it has none']],
     ask: async (input, { given }) => {
       if (input.nodeId !== undefined && input.zone !== undefined)
         throw new ClusterError('USAGE', 'name the node with --node, or its zone with --zone, not both')
-      if (given.rest.length === 0) throw new ClusterError('USAGE', 'the command is missing; put it after --')
-      const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
-      return buildRequest<TaskRequest>(given.options['wait'] === true ? runTaskToItsEnd : runTask, {
-        ...input,
-        command: given.rest,
-        secrets: (input.secrets ?? []).map(expandSecretReference),
-        templates: toRecordWithoutDuplicates(templates, 'each template needs a name of its own'),
-      })
+      const operation = given.options['wait'] === true ? runTaskToItsEnd : runTask
+      return buildRequest<TaskRequest>(operation, await readTaskWork(input, given))
     },
     pem: ['text'],
     show: (answer) =>

@@ -54,6 +54,6 @@ export function describeTaskState(task: TaskWithNodeState): string {
   return describeWaitForNode(task) ?? (meaning === null ? said : `${said} (${meaning})`)
 }
 
-/** Formats the task's command, or its `spec` as JSON. */
-export const formatCommandOrSpec = ({ command, spec }: TaskAnswer): string =>
-  spec === undefined ? command.join(' ') : JSON.stringify(spec)
+/** Formats the task's image and command, or its handler and its `spec` as JSON. */
+export const formatCommandOrSpec = ({ command, handler, image, spec }: TaskAnswer): string =>
+  [image ?? handler ?? [], spec === undefined ? command : JSON.stringify(spec)].flat().join(' ')

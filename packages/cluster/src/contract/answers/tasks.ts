@@ -33,6 +33,12 @@ export interface TaskAnswer {
   readonly createdAt: number
   /** The input for the node's task handler. Absent if the task runs a command. */
   readonly spec?: unknown
+  /** The name of the task's function. Absent for the function without a name. */
+  readonly handler?: string
+  readonly image?: string
+  readonly key?: string
+  /** The time limit. Absent if the task has none. */
+  readonly timeoutMs?: number
   /** The service that the task belongs to. */
   readonly service?: string
   /** The signal that notifies the task's program of new secret values. Absent if the task has none. */

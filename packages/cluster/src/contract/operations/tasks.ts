@@ -31,6 +31,7 @@ export interface TaskRequest extends Omit<NewTask, 'secrets' | 'templates'> {
 export interface TaskFilter {
   /** The beginning of the id. */
   readonly id?: string | readonly string[]
+  readonly key?: string | readonly string[]
   /** The beginning of the id of its node. */
   readonly node?: string | readonly string[]
   /** The name or id of one of its secrets. */
@@ -45,18 +46,21 @@ interface TaskIdInput {
 
 const taskIdField = { kind: 'id', wire: 'task', argument: 'TASK' } as const satisfies OperationField
 
-const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
-  nodeId: { kind: 'id', optional: true, wire: 'node', flag: '--node NODE', help: 'the id of the node that runs it' },
-  zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'run it on a node of this zone' },
-  service: {
-    kind: 'string',
-    optional: true,
-    flag: '--service SERVICE',
-    help: 'the service to which the task belongs, for secrets that only some services can have',
-  },
+/** The part of a request that says what a task runs. */
+export type TaskWorkRequest = Omit<TaskRequest, 'key' | 'nodeId' | 'service' | 'zone'>
+
+/** The fields and flags of a task's work. */
+export const TASK_WORK_FIELDS: OperationFields<TaskWorkRequest> = {
   // Managers of earlier releases require `command` and `secrets`.
   command: { kind: 'strings', optional: true, preset: [] },
-  spec: { kind: 'json', optional: true },
+  handler: {
+    kind: 'string',
+    optional: true,
+    flag: '--handler NAME',
+    help: 'in place of a command, the function that a node has registered under this name',
+  },
+  spec: { kind: 'json', optional: true, flag: '--spec JSON', help: 'the input of that function' },
+  image: { kind: 'string', optional: true, flag: '--image NAME', help: 'the container image to run' },
   secrets: {
     kind: 'strings',
     optional: true,
@@ -70,6 +74,12 @@ const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
     flag: '--stop-grace DURATION',
     zero: /^0[smhd]?$/,
     help: 'the time between SIGTERM and SIGKILL when the task is stopped; 10s unless given',
+  },
+  timeoutMs: {
+    kind: 'duration',
+    optional: true,
+    flag: '--timeout DURATION',
+    help: 'stop the task when it has run for this long; it has failed then',
   },
   secretSignal: {
     kind: 'string',
@@ -91,6 +101,24 @@ const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
   },
 }
 
+const NEW_TASK_FIELDS: OperationFields<TaskRequest> = {
+  nodeId: { kind: 'id', optional: true, wire: 'node', flag: '--node NODE', help: 'the id of the node that runs it' },
+  zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'run it on a node of this zone' },
+  service: {
+    kind: 'string',
+    optional: true,
+    flag: '--service SERVICE',
+    help: 'the service to which the task belongs, for secrets that only some services can have',
+  },
+  key: {
+    kind: 'string',
+    optional: true,
+    flag: '--key KEY',
+    help: 'makes the command safe to repeat: if a task has this key, use that task and start no other',
+  },
+  ...TASK_WORK_FIELDS,
+}
+
 export const runTask: CallOperation<TaskRequest, TaskWithNodeState> = {
   path: 'task/run',
   form: 'call',
@@ -109,7 +137,7 @@ export const runTaskToItsEnd: StreamOperation<TaskRequest, TaskLine | TaskProgre
 export const listTasks: ListOperation<TaskFilter, ListedTask> = defineListOperation({
   path: 'task/ls',
   method: 'tasks.list',
-  filters: ['id', 'node', 'secret', 'service', 'state'],
+  filters: ['id', 'key', 'node', 'secret', 'service', 'state'],
 })
 
 export const inspectTask: ReadOperation<TaskIdInput, TaskDetails> = {
@@ -148,7 +176,7 @@ export interface TaskMethods<Where extends Place = 'here'> {
   /**
    * Starts a task. If no worker is ready, it waits for one, at most `readyWithinMs`.
    *
-   * @throws ClusterError `NO_NODE_READY` if there is still none.
+   * @throws ClusterError `NO_NODE_READY` if there is still none; `TASK_KEY_IN_USE` if a different task has the `key`.
    *
    * @example
    * ```ts

@@ -2,6 +2,7 @@ import { SecretsError, secretVersions } from '@leastwise/secrets'
 import { followRotation, offerValue, switchValue } from '../../contract/operations/secret-rotation.ts'
 import { findOriginalVersion } from '../../contract/rotation-stage.ts'
 import { ClusterError } from '../../errors.ts'
+import { findSecret } from '../secrets/find-secret.ts'
 import { secretRotationProgress } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
@@ -9,7 +10,6 @@ import { activeReadersOf } from '../state/parts/grant-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
-import { findSecret } from './secret-operations.ts'
 
 type CatalogueCommand = Extract<ClusterCommand, { readonly part: 'secrets' }>['command']
 

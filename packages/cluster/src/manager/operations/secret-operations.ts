@@ -3,8 +3,6 @@ import {
   reachOf,
   type SecretCatalogueCommand,
   type SecretDetails,
-  inspectSecret as secretById,
-  secretByName,
   listSecrets as secretsIn,
   secretVersions,
 } from '@leastwise/secrets'
@@ -27,6 +25,7 @@ import {
 import { ClusterError } from '../../errors.ts'
 import { grantCommands, revokeCommands } from '../secrets/change-grants.ts'
 import { createOrKeepSecret } from '../secrets/create-secret.ts'
+import { findSecret } from '../secrets/find-secret.ts'
 import { importEnvFile } from '../secrets/import-secrets.ts'
 import { signedReceiptLines } from '../secrets/receipts-file.ts'
 import { listVersionHolders } from '../secrets/secret-holders.ts'
@@ -50,14 +49,6 @@ const toSecretAnswer = (state: ClusterState, given: string): SecretAnswer => {
     ...reachOf(secret),
     ...(grants.length === 0 ? {} : { grants }),
   }
-}
-
-export function findSecret(state: ClusterState, given: string, target?: string): SecretDetails {
-  const found = secretById(state.secrets, given) ?? secretByName(state.secrets, given)
-  const wanted =
-    target === undefined ? 'there is no secret with this name or id' : `there is no secret for the file ${target}`
-  if (found === null) throw new ClusterError('NOT_FOUND', `${wanted}; look at the list of secrets`)
-  return found
 }
 
 type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }

@@ -1,5 +1,4 @@
 import { nodeOf, parseZone } from '@leastwise/identity'
-import { parseService } from '@leastwise/secrets'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { ListedTask, TaskAnswer, TaskWithNodeState } from '../../contract/answers/tasks.ts'
@@ -13,25 +12,22 @@ import {
   runTaskToItsEnd,
   type TaskRequest,
 } from '../../contract/operations/tasks.ts'
-import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { mapValues } from '../../storage/shared-map.ts'
 import { findNode } from '../nodes/find-node.ts'
-import { parseSourcedReference } from '../secrets/sources/sourced-reference.ts'
-import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
-import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
-import { findTask, hasTaskEnded, TASK_STATES, type TaskRecord, type TaskSecret } from '../state/parts/task-list.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { findTask, hasTaskEnded, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
 import { chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
+import { parseTask, taskCreationCommands } from '../tasks/new-task.ts'
+import { findRepeatedTask, parseTaskKey } from '../tasks/task-key.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
-import { parseTaskEnvironment, parseTaskTemplates } from '../tasks/task-templates.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
 import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import { nodeStateOf } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
-import { findSecret } from './secret-operations.ts'
 
 export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   id: task.id,
@@ -42,6 +38,10 @@ export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
   exitCode: task.exitCode,
   message: task.message,
   createdAt: task.createdAt,
+  ...(task.handler === undefined ? {} : { handler: task.handler }),
+  ...(task.image === undefined ? {} : { image: task.image }),
+  ...(task.key === undefined ? {} : { key: task.key.name }),
+  ...(task.timeoutMs === undefined ? {} : { timeoutMs: task.timeoutMs }),
   ...(task.service === undefined ? {} : { service: task.service }),
   ...(task.secretSignal === undefined ? {} : { secretSignal: task.secretSignal }),
   ...(task.stopGraceMs === undefined ? {} : { stopGraceMs: task.stopGraceMs }),
@@ -73,56 +73,26 @@ export function taskOperations(context: OperationContext): readonly OperationHan
     return { ...awaited(task), ...(host === null ? {} : { host }) }
   }
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
-    const { command = [], secrets = [], stopGraceMs } = request
-    const references = secrets.map(parseSourcedReference)
-    const spec = request.spec === undefined ? {} : { spec: JSON.stringify(request.spec) }
-    const service = request.service === undefined ? {} : { service: parseService(request.service) }
-    const signal = request.secretSignal === undefined ? {} : { secretSignal: parseSignal(request.secretSignal) }
-    const grace = stopGraceMs === undefined ? {} : { stopGraceMs }
-    const files = references.map(({ target }) => target)
-    const templates = await parseTaskTemplates(request.templates, files, command)
-    const env = await parseTaskEnvironment(request.env, {
-      secrets: files,
-      templates: Object.keys(templates.templates ?? {}),
-    })
+    const parsed = await parseTask(request)
+    const key = parseTaskKey(request, parsed)
+    const earlier = findRepeatedTask(store.state().tasks, key)
+    if (earlier !== null) return awaited(earlier)
     const id = createId(systemRandom)
     const place = createNodeChooser(request, presence)
-    const plan = (state: ClusterState, own: FetchedTaskSecrets): readonly ClusterCommand[] => {
-      const nodeId = place(state)
-      const secrets: readonly TaskSecret[] = references.map((asked) => {
-        const { source, from: _, ...reference } = asked
-        const secret = own.secretOf(asked) ?? findSecret(state, source, reference.target)
-        return { secretId: secret.id, name: secret.name, ...reference }
+    const task = { ...parsed, id, ...(key === null ? {} : { key }) }
+    try {
+      await outside.takeForTask(parsed.references, { ...task, place }, async (own) => {
+        await store.commit((state) => taskCreationCommands(state, { ...task, nodeId: place(state), now: now() }, own))
       })
-      const grant = secrets.map(({ name: _, ...reference }) => reference)
-      return [
-        ...own.creations(state, nodeId),
-        { part: 'secrets', command: { type: 'grant', taskId: id, nodeId, ...service, references: grant, now: now() } },
-        {
-          part: 'tasks',
-          command: {
-            type: 'run',
-            id,
-            nodeId,
-            command,
-            secrets,
-            now: now(),
-            ...spec,
-            ...service,
-            ...signal,
-            ...grace,
-            ...templates,
-            ...env,
-          },
-        },
-      ]
+    } catch (error) {
+      // Another call with the same key may have been faster. Its task may also have filled the last free node.
+      const faster = findRepeatedTask(store.state().tasks, key)
+      if (faster === null) throw error
+      return awaited(faster)
     }
-    await outside.takeForTask(references, { id, place, ...service }, async (own) => {
-      await store.commit((state) => plan(state, own))
-    })
-    const task = findTask(store.state().tasks, id)
-    if (task === null) throw new ClusterError('NOT_FOUND', 'the task was removed at once')
-    return awaited(task)
+    const created = findTask(store.state().tasks, id)
+    if (created === null) throw new ClusterError('NOT_FOUND', 'the task was removed at once')
+    return awaited(created)
   }
   return [
     defineHandler(runTask, run),
@@ -149,6 +119,7 @@ export function taskOperations(context: OperationContext): readonly OperationHan
         answerOf: listed,
         filters: {
           id: ({ id }, value) => id.startsWith(value),
+          key: ({ key }, value) => key?.name === value,
           node: ({ nodeId }, value) => nodeId.startsWith(value),
           secret: ({ secrets }, value) => secrets.some(({ secretId, name }) => secretId === value || name === value),
           service: ({ service }, value) => service === value,

@@ -11,10 +11,12 @@ import {
 import type { AssignedItem, AssignmentChange, AssignmentSet, Task } from '@leastwise/swarm'
 import {
   ENV_LABEL,
+  HANDLER_LABEL,
   RESTRICTIONS_LABEL,
   SIGNAL_LABEL,
   SPEC_LABEL,
   TEMPLATES_LABEL,
+  TIMEOUT_LABEL,
   VERSION_LABEL,
 } from '../../contract/labels.ts'
 import { DEFAULT_STOP_GRACE_MS } from '../../contract/stop-grace.ts'
@@ -117,9 +119,11 @@ function toWireTask(task: TaskRecord, reaches: readonly Reach[]): Task {
     serviceName: service,
     slot: 0,
     container: {
-      image: '',
+      image: task.image ?? '',
       labels: {
         ...(spec === undefined ? {} : { [SPEC_LABEL]: spec }),
+        ...(task.handler === undefined ? {} : { [HANDLER_LABEL]: task.handler }),
+        ...(task.timeoutMs === undefined ? {} : { [TIMEOUT_LABEL]: String(task.timeoutMs) }),
         ...(reaches.length === 0 ? {} : { [RESTRICTIONS_LABEL]: JSON.stringify(reaches) }),
         ...(secretSignal === undefined ? {} : { [SIGNAL_LABEL]: secretSignal }),
         ...(templates === undefined ? {} : { [TEMPLATES_LABEL]: JSON.stringify(templates) }),

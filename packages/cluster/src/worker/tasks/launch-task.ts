@@ -5,7 +5,7 @@ import { filesOf, type SecretReader } from '@leastwise/secrets'
 import { type IsolationPlan, type RunningTask, startTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
+import { HANDLER_LABEL, SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { openOutputPipes } from '../output/output-pipes.ts'
@@ -74,6 +74,11 @@ export async function launchTask(
       'TASK_INVALID',
       `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
     )
+  if (container.labels[HANDLER_LABEL] !== undefined)
+    throw new ClusterError('TASK_INVALID', 'this worker has no function with a name; run the task on another node')
+  // Each task of Docker's manager has an image and belongs to a service. Its command runs as a program.
+  if (container.image !== '' && task.serviceId === '')
+    throw new ClusterError('TASK_INVALID', 'this worker runs no containers; run the task on another node')
   const spec = container.labels[SPEC_LABEL]
   const signalText = container.labels[SIGNAL_LABEL]
   const signalName = signalText === undefined ? null : parseSignal(signalText)

@@ -1,5 +1,5 @@
 import type { TaskExit } from '@leastwise/secrets/node'
-import { WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
+import { formatTimeLimit, TIME_LIMIT_ERROR_TEXT, WORKER_STOPPED_ERROR_TEXT } from '../../contract/task-message.ts'
 import type { TaskEnd } from './task-history.ts'
 
 /** How the program or the function of a task ended. */
@@ -18,19 +18,34 @@ export type StopReason = 'unwanted' | 'worker'
 /** Whether the exit code fits the protocol, which carries it as a signed 32-bit integer. */
 export const isInt32ExitCode = (code: number | null): code is number => code !== null && code === (code | 0)
 
+const describeExit = ({ code, signal, isAbortOnly = false }: TaskWorkExit): string =>
+  signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
+
+/**
+ * Returns the end of a task that was still running at its time limit. The task has failed, whatever its result is.
+ *
+ * @param exit - Its message must be masked already.
+ */
+export function toTimedOutEnd(exit: TaskWorkExit, timeoutMs: number): TaskEnd {
+  const { code, message } = exit
+  const why = `${describeExit(exit)} ${TIME_LIMIT_ERROR_TEXT} of ${formatTimeLimit(timeoutMs)}`
+  const exitCode = code !== 0 && isInt32ExitCode(code) ? code : null
+  return { state: 'failed', exitCode, error: message === '' ? why : `${why}: ${message}` }
+}
+
 /**
  * Returns the end of a task in the form that is stored and reported.
  *
  * @param exit - Its message must be masked already.
  */
 export function toTaskEnd(exit: TaskWorkExit, stop: StopReason | null): TaskEnd {
-  const { code, signal, message, isInterrupted, isAbortOnly = false } = exit
+  const { code, signal, message, isInterrupted } = exit
   if (code === 0 && !isInterrupted)
     return { state: 'complete', exitCode: 0, error: '', ...(message === '' ? {} : { message }) }
   // A server exits with 0 on SIGTERM although its work is not done. That code is dropped, because callers would read it
   // as success.
   const exitCode = code !== 0 && isInt32ExitCode(code) ? code : null
-  const how = signal === null ? `exit code ${code ?? '?'}` : isAbortOnly ? 'aborted' : `ended by ${signal}`
+  const how = describeExit(exit)
   const why = stop === 'worker' ? `${how} ${WORKER_STOPPED_ERROR_TEXT}` : how
   const isMessageEnough = stop !== 'worker' && signal === null && exitCode === code
   const error = message === '' ? why : isMessageEnough ? message : `${why}: ${message}`

@@ -16,9 +16,10 @@ import type { Admission } from '../trust/admission.ts'
 import type { AssignmentCheck } from './assignment-check.ts'
 import { type LaunchedTask, type LaunchOptions, launchTask } from './launch-task.ts'
 import type { TaskStatusStore } from './status-board.ts'
-import { type StopReason, toTaskEnd } from './task-end.ts'
+import { type StopReason, toTaskEnd, toTimedOutEnd } from './task-end.ts'
 import type { TaskHistory } from './task-history.ts'
 import { createTaskReports, type PostTaskStatus } from './task-reports.ts'
+import { outlasts, timeLimitOf } from './time-limit.ts'
 
 export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
@@ -107,6 +108,8 @@ function createLauncher(
     await files.remove(id)
     await options.admission?.(task)
     checkSecretRestrictions(task, options.zone)
+    // An invalid limit refuses the task before it starts.
+    timeLimitOf(task)
     return await launchTask(
       task,
       { ...options, reporter },
@@ -182,15 +185,18 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
     else terminate(run, run.launched)
   }
 
-  const follow = async (run: StartedTask, launched: LaunchedTask): Promise<void> => {
+  const follow = async (run: StartedTask, launched: LaunchedTask, limitMs: number | null): Promise<void> => {
     const { running, exited, printer, renew } = launched
     run.launched = launched
     post(run.id, 'running', { pid: running.pid, ...(isStopping ? { message: WORKER_STOPPING_MESSAGE } : {}) })
     if (run.hasNewSecrets) renew()
     if (run.stopReason !== null) terminate(run, launched)
+    const isLate = limitMs !== null && (await outlasts(exited, limitMs, clock)) && run.stopReason === null
+    if (isLate) stop(run, 'unwanted')
     const exit = await exited
     run.launched = null
-    const end = toTaskEnd({ ...exit, message: printer.mask(exit.message) }, run.stopReason)
+    const masked = { ...exit, message: printer.mask(exit.message) }
+    const end = isLate ? toTimedOutEnd(masked, limitMs) : toTaskEnd(masked, run.stopReason)
     await Promise.all([store(run.id, end), wipeTask(run.id).then(printer.end)])
     report(run.id, end)
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
@@ -210,7 +216,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
       ended: launching
         .then(
           async (launched) => {
-            await follow(run, launched)
+            await follow(run, launched, timeLimitOf(turn.task))
           },
           async (error: unknown) => {
             // A stop request that arrives while the files are being wiped does not change the task's result.

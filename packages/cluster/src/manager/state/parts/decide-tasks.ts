@@ -5,6 +5,7 @@ import { endedTaskIds } from './ended-tasks.ts'
 import {
   ACTIVE_TASK_STATES,
   findTask,
+  findTaskByKey,
   hasTaskEnded,
   isBeingStopped,
   type TaskEvent,
@@ -14,20 +15,15 @@ import {
   tasksOnNode,
 } from './task-records.ts'
 
+/** The fields of a task that say what it runs, apart from its secrets. */
+export type TaskWork = Pick<
+  TaskRecord,
+  'command' | 'env' | 'handler' | 'image' | 'secretSignal' | 'spec' | 'stopGraceMs' | 'templates' | 'timeoutMs'
+>
+
 export type TaskCommand =
-  | ({ readonly type: 'run'; readonly now: number } & Pick<
-      TaskRecord,
-      | 'command'
-      | 'env'
-      | 'id'
-      | 'nodeId'
-      | 'secretSignal'
-      | 'secrets'
-      | 'service'
-      | 'spec'
-      | 'stopGraceMs'
-      | 'templates'
-    >)
+  | ({ readonly type: 'run'; readonly now: number } & TaskWork &
+      Pick<TaskRecord, 'id' | 'key' | 'nodeId' | 'secrets' | 'service'>)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   | { readonly type: 'remove'; readonly id: string }
   | { readonly type: 'forget-node'; readonly nodeId: string; readonly now: number }
@@ -60,57 +56,63 @@ function taskIdsOverHistoryLimit({ ended, history }: TaskList, more: number): re
   return ids
 }
 
+export const keyInUseError = ({ id }: TaskRecord): ClusterError =>
+  new ClusterError('TASK_KEY_IN_USE', `the task ${id} has this key, and differs; use another key, or remove that task`)
+
+/**
+ * Validates the work of a task.
+ *
+ * @param targets - The file names of the task's secrets.
+ * @throws ClusterError `TASK_INVALID`
+ */
+export function checkTaskWork(work: TaskWork, targets: readonly string[]): void {
+  const { command, env, handler, image, spec, templates } = work
+  const isFunction = spec !== undefined || handler !== undefined
+  if (image !== undefined && isFunction)
+    throw new ClusterError('TASK_INVALID', 'a task runs an image or a function, not both; leave one out')
+  const otherInput =
+    (spec ?? '') + (env === undefined && templates === undefined ? '' : JSON.stringify([env, templates]))
+  const bytes = command.reduce((sum, word) => sum + Buffer.byteLength(word) + 1, Buffer.byteLength(otherInput))
+  if (
+    (image === undefined && (command.length === 0) !== isFunction) ||
+    command[0] === '' ||
+    bytes > MAX_COMMAND_BYTES ||
+    command.some((word) => word.includes('\0'))
+  ) {
+    throw new ClusterError(
+      'TASK_INVALID',
+      `a task needs either a command or a spec or handler, without zero bytes, and at most ${MAX_COMMAND_BYTES} bytes with its templates and variables; correct it`,
+    )
+  }
+  if (isFunction && env !== undefined)
+    throw new ClusterError('TASK_INVALID', 'variables are for commands; put what a handler is to know into the spec')
+  if (isFunction && work.secretSignal !== undefined)
+    throw new ClusterError('TASK_INVALID', 'a signal is for commands; a handler follows `task.secrets.watch`')
+  if ((work.stopGraceMs ?? 0) > MAX_STOP_GRACE_MS)
+    throw new ClusterError('TASK_INVALID', 'the grace period of a task is at most one hour; give a shorter one')
+  if (work.timeoutMs === 0)
+    throw new ClusterError('TASK_INVALID', 'the time limit of the task is 0; give a longer one, or leave it out')
+  const files = [...targets, ...Object.keys(templates ?? {})]
+  if (new Set(files).size !== files.length)
+    throw new ClusterError('TASK_INVALID', 'two secrets of the task have the same target; give each its own')
+}
+
 function decideRun(tasks: TaskList, command: Extract<TaskCommand, { type: 'run' }>): readonly TaskEvent[] {
-  if (findTask(tasks, command.id) !== null)
+  const { type: _, now: createdAt, ...given } = command
+  if (findTask(tasks, given.id) !== null)
     throw new ClusterError('TASK_INVALID', 'a task with this id exists; use a fresh id')
-  if (tasksOnNode(tasks, command.nodeId).size >= MAX_TASKS_OF_NODE)
+  const holder = given.key === undefined ? null : findTaskByKey(tasks, given.key.name)
+  if (holder !== null) throw keyInUseError(holder)
+  if (tasksOnNode(tasks, given.nodeId).size >= MAX_TASKS_OF_NODE)
     throw new ClusterError(
       'NODE_FULL',
       `a node has at most ${MAX_TASKS_OF_NODE} tasks, ended ones included; remove some, or choose another node`,
     )
-  const { env, spec, templates } = command
-  const otherInput =
-    (spec ?? '') + (env === undefined && templates === undefined ? '' : JSON.stringify([env, templates]))
-  const bytes = command.command.reduce((sum, word) => sum + Buffer.byteLength(word) + 1, Buffer.byteLength(otherInput))
-  if (
-    (command.command.length === 0) === (spec === undefined) ||
-    command.command[0] === '' ||
-    bytes > MAX_COMMAND_BYTES ||
-    command.command.some((word) => word.includes('\0'))
-  ) {
-    throw new ClusterError(
-      'TASK_INVALID',
-      `a task needs either a command or a spec, without zero bytes, and at most ${MAX_COMMAND_BYTES} bytes with its templates and variables; correct it`,
-    )
-  }
-  if (spec !== undefined && env !== undefined)
-    throw new ClusterError('TASK_INVALID', 'variables are for commands; put what a handler is to know into the spec')
-  if (spec !== undefined && command.secretSignal !== undefined)
-    throw new ClusterError('TASK_INVALID', 'a signal is for commands; a handler follows `task.secrets.watch`')
-  if ((command.stopGraceMs ?? 0) > MAX_STOP_GRACE_MS)
-    throw new ClusterError('TASK_INVALID', 'the grace period of a task is at most one hour; give a shorter one')
-  const files = [...command.secrets.map((secret) => secret.target), ...Object.keys(templates ?? {})]
-  if (new Set(files).size !== files.length) {
-    throw new ClusterError('TASK_INVALID', 'two secrets of the task have the same target; give each its own')
-  }
-  const { id, nodeId, secrets, secretSignal, service, stopGraceMs, now: createdAt } = command
-  const task: TaskRecord = {
-    id,
-    nodeId,
-    command: command.command,
-    ...(spec === undefined ? {} : { spec }),
-    ...(service === undefined ? {} : { service }),
-    secrets,
-    ...(secretSignal === undefined ? {} : { secretSignal }),
-    ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
-    ...(templates === undefined ? {} : { templates }),
-    ...(env === undefined ? {} : { env }),
-    createdAt,
-    state: 'assigned',
-    exitCode: null,
-    message: '',
-  }
-  return [{ type: 'task-created', task }]
+  checkTaskWork(
+    given,
+    given.secrets.map(({ target }) => target),
+  )
+  return [{ type: 'task-created', task: { ...given, createdAt, state: 'assigned', exitCode: null, message: '' } }]
 }
 
 function decideReport(

@@ -25,6 +25,13 @@ const DEFAULT_TASK_HISTORY = 10_000
 
 /** Release 0.1 ignores these fields of a task, and would start the task with incomplete settings. */
 const FIELDS_OF_GENERATION_2 = ['env', 'secretSignal', 'service', 'spec', 'templates'] as const
+/** Release 0.2 ignores these fields. */
+const FIELDS_OF_GENERATION_3 = ['handler', 'image', 'key', 'timeoutMs'] as const
+
+function generationOfTask(task: TaskRecord): number {
+  if (FIELDS_OF_GENERATION_3.some((name) => task[name] !== undefined)) return 3
+  return FIELDS_OF_GENERATION_2.some((name) => task[name] !== undefined) ? 2 : 1
+}
 
 /**
  * The space that is reserved for each task in a snapshot. It covers the reported fields with the longest message, and
@@ -88,6 +95,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   initial: {
     byId: emptySharedMap(),
     byNode: emptySharedMap(),
+    byKey: emptySharedMap(),
     living: emptySharedMap(),
     ended: noEndedTasks,
     history: DEFAULT_TASK_HISTORY,
@@ -138,10 +146,7 @@ export const tasksPart: StatePart<TaskList, TaskCommand, TaskEvent> = {
   },
 
   kinds: {
-    'task-created': {
-      effect: 'gives',
-      generation: ({ task }) => (FIELDS_OF_GENERATION_2.some((name) => task[name] !== undefined) ? 2 : 1),
-    },
+    'task-created': { effect: 'gives', generation: ({ task }) => generationOfTask(task) },
     'task-reported': { effect: 'gives', generation: 1 },
     'task-removed': { effect: 'takes', generation: 1 },
     'node-forgotten': { effect: 'takes', generation: 1 },

@@ -16,12 +16,24 @@ export interface TaskSecret extends GrantReference {
   readonly name: string
 }
 
+/** The key that a caller gave to a task, and the digest of the request. The digest identifies a repeated request. */
+export interface TaskKey {
+  readonly name: string
+  readonly digest: string
+}
+
 export interface TaskRecord {
   readonly id: string
   readonly nodeId: string
   readonly command: readonly string[]
   /** The input for a node's handler, as a JSON string. A task with a spec has no command. */
   readonly spec?: string
+  /** The name of the function. A task with a handler has no command. */
+  readonly handler?: string
+  /** The image reference as it was given. */
+  readonly image?: string
+  readonly timeoutMs?: number
+  readonly key?: TaskKey
   /** The service that the task belongs to. */
   readonly service?: string
   readonly secrets: readonly TaskSecret[]
@@ -64,6 +76,8 @@ export type TaskEvent =
 export interface TaskList {
   readonly byId: SharedMap<TaskRecord>
   readonly byNode: SharedMap<SharedMap<TaskRecord>>
+  /** The ids of the tasks that have a key. */
+  readonly byKey: SharedMap<string>
   /** How many tasks of each node have not ended. */
   readonly living: SharedMap<number>
   readonly ended: EndedTasks
@@ -72,6 +86,11 @@ export interface TaskList {
 }
 
 export const findTask = (tasks: TaskList, id: string): TaskRecord | null => lookUpEntry(tasks.byId, id)
+
+export function findTaskByKey(tasks: TaskList, key: string): TaskRecord | null {
+  const id = lookUpEntry(tasks.byKey, key)
+  return id === null ? null : findTask(tasks, id)
+}
 
 const NO_TASKS: SharedMap<TaskRecord> = emptySharedMap()
 
@@ -99,24 +118,26 @@ function updateActiveTaskCounts(tasks: TaskList, nodeId: string, before: TaskRec
 }
 
 export function withTask(tasks: TaskList, task: TaskRecord): TaskList {
-  const { id, nodeId } = task
+  const { id, nodeId, key } = task
   const ofNode = withEntry(tasksOnNode(tasks, nodeId), id, task)
   return {
     ...tasks,
     byId: withEntry(tasks.byId, id, task),
     byNode: withEntry(tasks.byNode, nodeId, ofNode),
+    byKey: key === undefined ? tasks.byKey : withEntry(tasks.byKey, key.name, id),
     living: updateActiveTaskCounts(tasks, nodeId, findTask(tasks, id), task),
     ended: hasTaskEnded(task) ? withEndedTask(tasks.ended, id) : tasks.ended,
   }
 }
 
 function withoutTask(tasks: TaskList, task: TaskRecord): TaskList {
-  const { id, nodeId } = task
+  const { id, nodeId, key } = task
   const ofNode = withoutEntry(tasksOnNode(tasks, nodeId), id)
   return {
     ...tasks,
     byId: withoutEntry(tasks.byId, id),
     byNode: ofNode.size === 0 ? withoutEntry(tasks.byNode, nodeId) : withEntry(tasks.byNode, nodeId, ofNode),
+    byKey: key === undefined ? tasks.byKey : withoutEntry(tasks.byKey, key.name),
     living: updateActiveTaskCounts(tasks, nodeId, task, null),
     ended: withoutEndedTask(tasks.ended, id),
   }

@@ -1,0 +1,62 @@
+import { basename } from 'node:path'
+import type { TemplateSource } from '../../contract/field-kinds.ts'
+import type { TaskWorkRequest } from '../../contract/operations/tasks.ts'
+import { ClusterError } from '../../errors.ts'
+import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
+import { splitNameAndValue, toRecordWithoutDuplicates } from './field-flags.ts'
+
+/** Expands `NAME` to `source=NAME`. The secret's file then has the same name as the secret. */
+const expandSecretReference = (given: string): string => (/[=,]/.test(given) ? given : `source=${given}`)
+
+const TEMPLATE_USAGE = 'write a template as --template source=FILE[,target=FILE][,format=FORMAT]'
+
+/** Reads a template's file. The path alone is enough if the task's file should have the same name. */
+async function readTemplateFlag(given: string): Promise<readonly [string, TemplateSource]> {
+  const parts = (/[=,]/.test(given) ? given : `source=${given}`)
+    .split(',')
+    .map((part) => splitNameAndValue(part, TEMPLATE_USAGE))
+  const { source, target, format, ...others } = Object.fromEntries(parts) as Partial<Record<string, string>>
+  if (source === undefined || Object.keys(others).length > 0) throw new ClusterError('USAGE', TEMPLATE_USAGE)
+  const [{ readLimitedFile }, { decodeText }] = await Promise.all([
+    import('../../system/read-file.ts'),
+    import('../../system/typed-text.ts'),
+  ])
+  return [
+    target ?? basename(source),
+    {
+      text: decodeText(readLimitedFile(source, `the template ${source}`)),
+      ...(format === undefined ? {} : { format }),
+    },
+  ]
+}
+
+function parseSpecFlag(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    throw new ClusterError('USAGE', `--spec takes JSON, such as '{"id":1}'`)
+  }
+}
+
+/**
+ * Completes the fields that were read from the flags of `TASK_WORK_FIELDS`. It adds the command after `--`, the spec
+ * and the templates, and expands the short form of secrets.
+ *
+ * @throws ClusterError `USAGE`
+ */
+export async function readTaskWork<Input extends TaskWorkRequest>(
+  input: Input,
+  given: ParsedArguments,
+): Promise<Input & Required<Pick<TaskWorkRequest, 'command' | 'secrets' | 'templates'>>> {
+  const spec = readStringOption(given, 'spec')
+  if (given.rest.length === 0 && (input.handler ?? input.image ?? spec) === undefined)
+    throw new ClusterError('USAGE', 'the command is missing; put it after --')
+  const templates = await Promise.all(readListOption(given, 'template').map(readTemplateFlag))
+  return {
+    ...input,
+    ...(spec === undefined ? {} : { spec: parseSpecFlag(spec) }),
+    command: given.rest,
+    secrets: (input.secrets ?? []).map(expandSecretReference),
+    templates: toRecordWithoutDuplicates(templates, 'each template needs a name of its own'),
+  }
+}

@@ -1,0 +1,74 @@
+import { parseService } from '@leastwise/secrets'
+import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/handler-name.ts'
+import type { TaskRequest } from '../../contract/operations/tasks.ts'
+import { parseSignal } from '../../contract/secret-signal.ts'
+import { ClusterError } from '../../errors.ts'
+import { findSecret } from '../secrets/find-secret.ts'
+import { parseSourcedReference, type SourcedReference } from '../secrets/sources/sourced-reference.ts'
+import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
+import type { TaskRecord } from '../state/parts/task-list.ts'
+import { parseTaskEnvironment, parseTaskTemplates } from './task-templates.ts'
+
+/** A validated task that has no id and no node yet. It is plain data. */
+export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {
+  readonly references: readonly SourcedReference[]
+}
+
+/** The node parses the reference. This pattern only refuses strings that cannot be one. */
+const IMAGE_PATTERN = /^[!-~]{1,512}$/
+
+/** Validates the work and the service of a request. The state of the cluster is not needed for that. */
+export async function parseTask(request: Omit<TaskRequest, 'key' | 'nodeId' | 'zone'>): Promise<ParsedTask> {
+  const { command = [], secrets = [], handler, image, secretSignal, service, spec, stopGraceMs, timeoutMs } = request
+  if (handler !== undefined && !isHandlerName(handler))
+    throw new ClusterError('TASK_INVALID', `the name of a handler has ${HANDLER_NAME_RULE}; correct it`)
+  if (image !== undefined && !IMAGE_PATTERN.test(image))
+    throw new ClusterError('TASK_INVALID', 'the image is not a reference; write REGISTRY/NAME:TAG')
+  const references = secrets.map(parseSourcedReference)
+  const files = references.map(({ target }) => target)
+  const fields = {
+    command,
+    ...(spec === undefined ? {} : { spec: JSON.stringify(spec) }),
+    ...(handler === undefined ? {} : { handler }),
+    ...(image === undefined ? {} : { image }),
+    ...(service === undefined ? {} : { service: parseService(service) }),
+    ...(secretSignal === undefined ? {} : { secretSignal: parseSignal(secretSignal) }),
+    ...(stopGraceMs === undefined ? {} : { stopGraceMs }),
+    ...(timeoutMs === undefined ? {} : { timeoutMs }),
+  }
+  const templates = await parseTaskTemplates(request.templates, files, command)
+  const env = await parseTaskEnvironment(request.env, {
+    secrets: files,
+    templates: Object.keys(templates.templates ?? {}),
+  })
+  const task = { ...fields, ...templates, ...env, references }
+  checkTaskWork(task, files)
+  return task
+}
+
+/**
+ * Returns the commands that create a task and grant its secrets.
+ *
+ * @param own - The values that were fetched for the task's references to `SOURCE:PATH`.
+ * @throws ClusterError `NOT_FOUND` if a secret does not exist.
+ */
+export function taskCreationCommands(
+  state: ClusterState,
+  { references, ...task }: ParsedTask & Pick<TaskRecord, 'id' | 'key' | 'nodeId'> & { readonly now: number },
+  own?: FetchedTaskSecrets,
+): readonly ClusterCommand[] {
+  const { id: taskId, nodeId, service, now } = task
+  const secrets = references.map((asked) => {
+    const { source, from: _, ...reference } = asked
+    const secret = own?.secretOf(asked) ?? findSecret(state, source, reference.target)
+    return { secretId: secret.id, name: secret.name, ...reference }
+  })
+  const grant = { taskId, nodeId, now, references: secrets.map(({ name: _, ...reference }) => reference) }
+  return [
+    ...(own?.creations(state, nodeId) ?? []),
+    { part: 'secrets', command: { type: 'grant', ...grant, ...(service === undefined ? {} : { service }) } },
+    { part: 'tasks', command: { type: 'run', ...task, secrets } },
+  ]
+}
