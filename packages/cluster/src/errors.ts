@@ -73,7 +73,7 @@ export const CLUSTER_ERROR_CODES = [
   'NODE_IS_THIS_MANAGER',
   // The node of the task was offline for longer than the caller waits. Cause: Its machine, its process or the network is down. Remedy: Remove the task, which may still run there, then create it again.
   'NODE_LOST',
-  // No worker can take the task. Cause: The zone has no workers, or they are offline or paused. Remedy: Look at the list of nodes, or let a worker join.
+  // No worker can take the task. Cause: The zone has no workers, or they are offline, drained or full, or lack the task's function. Remedy: Look at the list of nodes, or let a worker join.
   'NO_NODE_READY',
   // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List them, and give more of the id.
   'NOT_FOUND',

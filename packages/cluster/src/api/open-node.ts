@@ -5,13 +5,14 @@ import { asError, ClusterError } from '../errors.ts'
 import { createEventStream, type EventStream } from '../events/event-stream.ts'
 import type { NodeHttp } from '../node-to-node/proofs/proof-types.ts'
 import type { ServiceTls } from '../node-to-node/service-types.ts'
-import { checkArgument, validateOptions } from '../system/options.ts'
+import { validateOptions } from '../system/options.ts'
 import { createSharedAbort } from '../system/shared-abort.ts'
 import { createNetworkKeyStore, type NetworkKeys } from '../worker/network-keys.ts'
 import { type NodeOptions, validateNodeOptions } from '../worker/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../worker/node-settings.ts'
 import { evictedError, runNode } from '../worker/run-node.ts'
 import type { NodeSecrets } from '../worker/secrets/node-secrets.ts'
+import { createHandlerRegistry } from '../worker/tasks/handler-registry.ts'
 import type { TaskHandler } from '../worker/tasks/task-handler.ts'
 
 /** A node in this process. It keeps its session, renews its certificate, and runs the tasks that are assigned to it. */
@@ -36,8 +37,26 @@ export interface Node extends AsyncDisposable {
    * ```
    */
   readonly secrets: NodeSecrets
-  /** Sets the function that runs tasks with a `spec`. Those tasks wait until it is set. It can be set only once. */
-  readonly run: <Spec = unknown>(handler: TaskHandler<Spec>) => void
+  /**
+   * Registers a function. With a name, it runs the tasks that have this name as their `handler`. Without a name, it runs
+   * the tasks that have only a `spec`. Each name can be registered once, at any time. A task that is on the node before
+   * its function waits for it.
+   *
+   * A name has 1 to 64 letters, digits and `_ . : / -`, with a letter or digit first.
+   *
+   * @example
+   * ```ts
+   * node.run<{ customer: string }>('bill', ({ spec }) => ({ message: `billed ${spec.customer}` }))
+   * const job = { handler: 'bill', spec: { customer: 'ada' }, key: 'bill-ada-2027-01', timeoutMs: 60_000 }
+   * const { id } = await manager.tasks.create(job)
+   * assert.equal((await manager.tasks.ended(id)).message, 'billed ada')
+   * assert.equal((await manager.tasks.create(job)).id, id) // the key keeps it from running twice
+   * ```
+   */
+  readonly run: {
+    <Spec = unknown>(handler: TaskHandler<Spec>): void
+    <Spec = unknown>(name: string, handler: TaskHandler<Spec>): void
+  }
   /**
    * Yields the keys that all nodes share: the current ones, and the new ones at each change, until the node is closed.
    * The managers need the option `networkKeys`.
@@ -105,10 +124,7 @@ export async function openNodeWithPorts(
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(options)
   const run = multiProcess ? (await import('../worker/processes/run-shared-node.ts')).runSharedNode : runNode
   const stop = createSharedAbort()
-  let takeHandler = (_handler: TaskHandler): void => undefined
-  const handler = new Promise<TaskHandler>((given) => {
-    takeHandler = given
-  })
+  const handlers = createHandlerRegistry()
   const close = (): void => {
     stop.abort(
       signal?.aborted === true ? signal.reason : new ClusterError('NODE_CLOSED', 'the node was closed; open it again'),
@@ -125,7 +141,7 @@ export async function openNodeWithPorts(
   let leaves = false
   const ended = run({
     ...resolveNodeOptions(options),
-    handler,
+    handlers,
     announce: events.announce,
     joined,
     onNetworkKeys: networkKeys.take,
@@ -160,7 +176,6 @@ export async function openNodeWithPorts(
   const { credentials, evictions, http, secrets, tls } = await Promise.race([joining, tooEarly])
   await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
   const { nodeId, clusterId } = credentials
-  let hasHandler = false
   const end = async (): Promise<void> => {
     close()
     await closed.catch(() => undefined)
@@ -171,12 +186,7 @@ export async function openNodeWithPorts(
     tls,
     http,
     secrets,
-    run: (given) => {
-      checkArgument('node.run', 'handler', given, 'a function')
-      if (hasHandler) throw new TypeError('node.run: the node has a handler already')
-      hasHandler = true
-      takeHandler(given as TaskHandler)
-    },
+    run: handlers.add,
     networkKeys: (given = {}) => {
       const { signal: until } = validateOptions('node.networkKeys', given, { signal: 'an AbortSignal?' })
       return networkKeys.read(until === undefined ? stop.signal : AbortSignal.any([stop.signal, until]))

@@ -16,6 +16,8 @@ export interface SecretFile extends Partial<PinnedSecret> {
 
 /**
  * A new task. It runs on the named node, or else on the ready worker with the fewest tasks, in one zone or in any zone.
+ * That worker can run the task, may have its secrets, is not drained, and is below its limit of tasks. A task waits on a
+ * named node that is away or at its limit.
  *
  * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
  * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.

@@ -6,8 +6,11 @@ import { errorCodeOf } from '../errors.ts'
 import { createDeadline } from '../system/deadline.ts'
 import { checkArgument, hasExpectedType, validateOptions } from '../system/options.ts'
 
-/** The pause before the next attempt while no worker is ready. */
-const RETRY_PAUSE_MS = 250
+/** The pause before the next attempt doubles within these bounds while no worker is ready. */
+const FIRST_RETRY_PAUSE_MS = 10
+const MAX_RETRY_PAUSE_MS = 250
+/** A manager hears of a function a moment after `node.run` has returned. */
+const HANDLER_READY_WITHIN_MS = 2_000
 
 /** Formats a secret of a task as the flag `--secret` takes it. */
 function formatSecretReference([target, given]: readonly [string, SecretFile | string]): string {
@@ -40,21 +43,27 @@ export const createTaskMethod =
     { clock, closed }: { readonly clock: Clock; readonly closed: AbortSignal },
   ): TaskMethods['create'] =>
   async (task, options = {}) => {
-    const { readyWithinMs = 0, signal } = validateOptions('tasks.create', options, {
+    const { readyWithinMs: givenMs, signal } = validateOptions('tasks.create', options, {
       readyWithinMs: 'a number?',
       signal: 'an AbortSignal?',
     })
     const until = signal === undefined ? closed : AbortSignal.any([closed, signal])
     const request = toTaskRequest(task)
+    const { handler, nodeId, zone } = Object(request) as TaskRequest
+    const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_WITHIN_MS)
+    // A worker of the zone that may have the secrets can still join.
+    const isWorthWaiting = (code: string | null): boolean =>
+      code === 'NO_NODE_READY' ||
+      (code === 'SECRET_WRONG_ZONE' && givenMs !== undefined && (nodeId ?? zone) === undefined)
     using deadline = createDeadline(until, readyWithinMs, clock)
-    for (;;) {
+    for (let pauseMs = FIRST_RETRY_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)) {
       until.throwIfAborted()
       const isLastTry = readyWithinMs <= 0 || deadline.signal.aborted
       try {
         return await call(runTask, {}, request)
       } catch (error) {
-        if (errorCodeOf(error) !== 'NO_NODE_READY' || isLastTry) throw error
-        await clock.sleep(RETRY_PAUSE_MS, { signal: deadline.signal }).catch(() => undefined)
+        if (!isWorthWaiting(errorCodeOf(error)) || isLastTry) throw error
+        await clock.sleep(pauseMs, { signal: deadline.signal }).catch(() => undefined)
       }
     }
   }

@@ -5,6 +5,7 @@ export type {
   ApprovedAnswer,
   EvictionsAnswer,
   NodeAnswer,
+  NodeDetails,
   RoleAnswer,
   WaitingNodeAnswer,
 } from '../contract/answers/nodes.ts'

@@ -61,6 +61,11 @@ export interface NodeOptions {
    * ```
    */
   readonly multiProcess?: boolean
+  /**
+   * The most tasks that the node runs at once. The default is no limit. At the limit, a manager chooses another node. A
+   * task that names this node waits here for its turn, and its `timeoutMs` counts from its start.
+   */
+  readonly maxTasks?: number
   /** The node's name in lists. The default is the host name of this machine. */
   readonly name?: string
   /**
@@ -87,6 +92,7 @@ export interface NodeOptions {
 const NODE_OPTION_TYPES = {
   directory: 'the path of a directory',
   managers: 'anything',
+  maxTasks: 'a whole number from 1 up?',
   multiProcess: 'true or false?',
   name: 'a string?',
   onEvent: 'a function?',

@@ -17,7 +17,7 @@ import type { NodeOptions } from './node-options.ts'
 import type { DeliveryPlace } from './secrets/delivery-place.ts'
 import { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 import type { NodeSecrets } from './secrets/node-secrets.ts'
-import type { TaskHandler } from './tasks/task-handler.ts'
+import type { HandlerRegistry } from './tasks/handler-registry.ts'
 import type { TaskHistory } from './tasks/task-history.ts'
 
 /** A node that has joined its cluster. */
@@ -58,8 +58,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly serveAt: Address | null
   /** Directories that tasks may access when the node does not run as root. */
   readonly share: readonly string[]
-  /** Runs the tasks that have a spec instead of a command. */
-  readonly handler?: Promise<TaskHandler>
+  /** The functions for tasks that have a handler or a spec instead of a command. */
+  readonly handlers?: HandlerRegistry
   /**
    * Receives the node's directory, and returns the operators whose signatures tasks need. By default tasks need no
    * signature.

@@ -11,6 +11,7 @@ import { describeSystemError } from '../system/data-directory.ts'
 import { sleepUntilWoken } from '../system/sleepers.ts'
 import { openTrustPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
+import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
 import { createDepartureAnnouncer } from './departure.ts'
 import { createManagerTime } from './manager-time.ts'
@@ -45,7 +46,7 @@ const describeThisNode = (labels: NodeDescription['labels'], name = hostname()):
  * @returns how the node ended.
  */
 export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
-  const { directory, serveAt, share, handler, echo = null, announce, joined } = settings
+  const { directory, serveAt, share, handlers, maxTasks, echo = null, announce, joined } = settings
   const { openHome = openNodeDirectory, openLink, clock = systemClock, observer } = settings
   const over = new AbortController()
   const refused = new AbortController()
@@ -65,7 +66,8 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
     const executor = createExecutor({
       ...home.place,
       share,
-      ...(handler === undefined ? {} : { handler }),
+      maxTasks,
+      ...(handlers === undefined ? {} : { handlers }),
       ...(policy === null ? {} : { admission: createAdmission(policy) }),
       dataDirectory: home.path,
       nodeId: credentials.nodeId,
@@ -124,7 +126,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
         managers: home.managers,
         ...(settings.findManagers === undefined ? {} : { findManagers: settings.findManagers }),
         description: describeThisNode(reading.labels, settings.name),
-        worker: reading.worker,
+        worker: { ...reading.worker, labels: createAbilityLabels(settings) },
         evictions,
         ...(recoveryKey === null ? {} : { recoveryKey }),
         saveRecoveryKey: home.saveRecoveryKey,

@@ -67,6 +67,12 @@ export interface Worker {
    * function rejects after the session has ended.
    */
   readonly onSession?: (askForSecrets: AskForSecrets) => void
+  /** Labels that can change during a session. They are added to those of the node's description. */
+  readonly labels?: {
+    readonly current: () => NodeDescription['labels']
+    /** Resolves when the labels may have changed, or when the signal fires. */
+    readonly changed: (options: { readonly signal: AbortSignal }) => Promise<void>
+  }
 }
 
 /** The events that an agent reports to the host application. */

@@ -146,10 +146,12 @@ export function dispatcherService(
 
   return {
     session,
-    heartbeat: async ({ sessionId, wantsTime }, context) => {
+    heartbeat: async ({ sessionId, wantsTime, description }, context) => {
       const live = sessionOf(context, sessionId)
       const period = sessions.beat(live.nodeId, live.sessionId, clock.now())
       if (live.rival?.(clock.now()) === 'certain') await manager.rival?.(live.nodeId)
+      if (description !== undefined)
+        manager.describe?.({ nodeId: live.nodeId, sessionId }, decodeDescription(description))
       return wantsTime === true ? { ...answerFor(period), timeMs: BigInt(Math.floor(clock.now())) } : answerFor(period)
     },
     updateTaskStatus: async (request, context) => {

@@ -170,6 +170,8 @@ export interface SwarmManager {
     description: NodeDescription,
     options: Waiting,
   ) => AsyncIterable<SessionUpdate>
+  /** Called when a node's description has changed during its session. Docker engines do not use it. */
+  readonly describe?: (session: NodeSession, description: NodeDescription) => void
   /** Yields the assignment sets for one registered node: first a complete set, and then incremental sets. */
   readonly assignments: (session: NodeSession, options: Waiting) => AsyncIterable<AssignmentSet>
   /**

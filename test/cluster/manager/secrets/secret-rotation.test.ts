@@ -5,8 +5,8 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { OperationContext } from '../../../../packages/cluster/src/manager/operations/operation-context.ts'
 import { listSecretReaders } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
-import { findSecret, secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
-import type { ManagerParts } from '../../../../packages/cluster/src/manager/ports/parts.ts'
+import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
+import { findSecret } from '../../../../packages/cluster/src/manager/secrets/find-secret.ts'
 import {
   listVersionHolders,
   secretRotationProgress,

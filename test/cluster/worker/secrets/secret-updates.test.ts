@@ -10,6 +10,7 @@ import {
   openTaskDirectories,
 } from '../../../../packages/cluster/src/worker/secrets/disk-mount.ts'
 import { openDeliveryPlace } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
+import { createHandlerRegistry } from '../../../../packages/cluster/src/worker/tasks/handler-registry.ts'
 import type { HandledTask, TaskHandler } from '../../../../packages/cluster/src/worker/tasks/task-handler.ts'
 import { openTaskHistory } from '../../../../packages/cluster/src/worker/tasks/task-history.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -39,14 +40,15 @@ async function startWorker(openPlace = inMemory, handler?: TaskHandler) {
   echo.on('data', (bytes: Buffer) => {
     printed += bytes.toString()
   })
-  const handlers = handler === undefined ? {} : { handler: Promise.resolve(handler) }
+  const handlers = createHandlerRegistry()
+  if (handler !== undefined) handlers.add(handler)
   const worker = await startExecutor(data, {
     ...place,
     dataDirectory: data,
     echo,
     clock: systemClock,
     share: [dirname(process.execPath)],
-    ...handlers,
+    handlers,
   })
   const reports: string[] = []
   const reading = new AbortController()

@@ -3,14 +3,17 @@ import type { RoleAnswer } from '../../contract/answers/nodes.ts'
 import { pinManagerKey } from '../../contract/operations/keys.ts'
 import {
   demoteNode,
+  drainNode,
   evictNode,
+  inspectNode,
   listNodes,
   promoteNode,
   readEvictions,
   renewNode,
+  undrainNode,
 } from '../../contract/operations/nodes.ts'
 import type { OperatorCommand } from '../flags/command.ts'
-import { formatNodes } from '../output/node-table.ts'
+import { formatNodeDetails, formatNodes } from '../output/node-table.ts'
 import type { CommandProfile } from '../profile.ts'
 import { defineCommand } from './define-command.ts'
 
@@ -58,6 +61,25 @@ export const nodeCommands: readonly OperatorCommand[] = [
     name: 'node ls',
     summary: 'list the members of the cluster',
     show: formatNodes,
+  }),
+  defineCommand(inspectNode, {
+    name: 'node inspect',
+    summary: 'show everything about a node: its state, how many tasks it has, and what it can run',
+    show: formatNodeDetails,
+  }),
+  defineCommand(drainNode, {
+    name: 'node drain',
+    summary: 'give a worker no new tasks; its tasks run to their end, and copies of services move',
+    show: ({ id }) => id,
+    notice: ({ id, activeTasks }, { command: called, givesHints }) =>
+      givesHints && activeTasks > 0
+        ? `${activeTasks} task(s) of the node have not ended yet; to see them: ${called} task ls --filter node=${id}`
+        : null,
+  }),
+  defineCommand(undrainNode, {
+    name: 'node undrain',
+    summary: 'end a drain: the worker gets new tasks again',
+    show: ({ id }) => id,
   }),
   defineCommand(pinManagerKey, {
     name: 'node pin',

@@ -102,6 +102,7 @@ export const workerFlags: readonly FlagDefinition<NodeOptions>[] = [
     'at the first start, wait that long for a manager that is not up yet',
     { option: 'waitForManagerMs' },
   ],
+  ['--max-tasks N', 'run at most so many tasks at once; no limit unless given', { option: 'maxTasks' }],
   ['--leave-on-stop', 'at SIGTERM or SIGINT, remove this node from the cluster and delete its identity'],
   ['--secrets DIR', 'where in memory the secrets of tasks lie; /dev/shm unless given'],
   ['--serve HOST:PORT', 'a service for the other nodes of the cluster, which says who asks'],

@@ -1,6 +1,6 @@
-import type { NodeAnswer } from '../../contract/answers/nodes.ts'
+import type { NodeAnswer, NodeDetails } from '../../contract/answers/nodes.ts'
 import type { OutputStyle } from '../flags/command.ts'
-import { formatHostName, formatTable, truncateMiddle } from './table.ts'
+import { formatFieldList, formatHostName, formatTable, truncateMiddle } from './table.ts'
 
 const LINE_WIDTH = 100
 /** A zone's name is never truncated to less than this width. */
@@ -8,6 +8,7 @@ const MIN_ZONE_COLUMN_WIDTH = 10
 const COLUMN_GAP = 2
 
 const formatNodeId = ({ id, thisManager }: NodeAnswer): string => (thisManager ? `${id} *` : id)
+const formatState = ({ state, drained }: NodeAnswer): string => (drained === true ? `${state},drained` : state)
 const maxCellWidth = (cells: readonly string[]): number =>
   cells.reduce((width, { length }) => Math.max(width, length), 0)
 const formatLastHeard = ({ state, heardAt }: NodeAnswer, { instant }: OutputStyle): string =>
@@ -30,7 +31,7 @@ const formatNodesForScripts = (nodes: readonly NodeAnswer[], style: OutputStyle)
 export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): string {
   if (style.isForScripts) return formatNodesForScripts(nodes, style)
   const column = (heading: string, cellOf: (node: NodeAnswer) => string): string[] => [heading, ...nodes.map(cellOf)]
-  const start = [column('ID', formatNodeId), column('ROLE', ({ role }) => role), column('STATE', ({ state }) => state)]
+  const start = [column('ID', formatNodeId), column('ROLE', ({ role }) => role), column('STATE', formatState)]
   const heard = column('LAST HEARD', (node) => formatLastHeard(node, style))
   const zones = column('ZONE', ({ zone }) => zone ?? '-')
   const hosts = column('HOST', ({ host }) => formatHostName(host, LINE_WIDTH))
@@ -58,3 +59,28 @@ export function formatNodes(nodes: readonly NodeAnswer[], style: OutputStyle): s
     'The cluster has no members.',
   )
 }
+
+function formatAbilities({ runs }: NodeDetails): string {
+  if (runs === undefined) return '-'
+  const functions = runs.handlers.map((name) => (name === '' ? 'a function without a name' : `function ${name}`))
+  const all = [...(runs.programs ? ['programs'] : []), ...(runs.containers ? ['containers'] : []), ...functions]
+  return all.join(', ') || 'nothing'
+}
+
+/** Formats the answer of `node inspect`. */
+export const formatNodeDetails = (node: NodeDetails, style: OutputStyle): string =>
+  formatFieldList([
+    ['ID', formatNodeId(node)],
+    ['ROLE', node.role],
+    ['STATE', formatState(node)],
+    ['ZONE', node.zone ?? '-'],
+    ['HOST', formatHostName(node.host, Infinity)],
+    ['HEARD', formatLastHeard(node, style)],
+    ['JOINED', style.instant(node.admittedAt)],
+    ['CERT', `${node.certificate}, serial ${node.serial}, valid until ${style.instant(node.notAfter)}`],
+    [
+      'TASKS',
+      `${node.activeTasks}${node.runs?.maxTasks === undefined ? '' : `, at most ${node.runs.maxTasks} at once`}`,
+    ],
+    ['RUNS', formatAbilities(node)],
+  ])

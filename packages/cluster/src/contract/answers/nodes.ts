@@ -17,6 +17,8 @@ export interface NodeAnswer {
   readonly tokenId?: string
   /** Present only for a temporary node. The node is removed after it has been disconnected for this long. */
   readonly removeAfterMs?: number
+  /** Present if an operator has drained the node. */
+  readonly drained?: true
   /** The host name that the node reports; null until this manager has received it. */
   readonly host: string | null
   /**
@@ -26,6 +28,24 @@ export interface NodeAnswer {
    * lost for each 1,000 nodes.
    */
   readonly heardAt: number | null
+}
+
+/** The details of one node. */
+export interface NodeDetails extends NodeAnswer {
+  /** The number of the node's tasks that have not ended. */
+  readonly activeTasks: number
+  /**
+   * What the node says that it can run. Absent for a manager, for a worker before release 0.3, and for a node that this
+   * manager has not seen since its start.
+   */
+  readonly runs?: {
+    readonly programs: boolean
+    readonly containers: boolean
+    /** The names of its functions. `''` stands for the function without a name. */
+    readonly handlers: readonly string[]
+    /** The most tasks that it runs at once. Absent if it has no limit. */
+    readonly maxTasks?: number
+  }
 }
 
 export const NODE_STATES: readonly NodeAnswer['state'][] = ['ready', 'disconnected', 'down', 'duplicated', 'unknown']

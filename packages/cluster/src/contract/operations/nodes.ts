@@ -1,6 +1,13 @@
 import type { RemovalAnswer } from '../answers/common.ts'
 import type { UnpinningAnswer } from '../answers/keys.ts'
-import type { ApprovedAnswer, EvictionsAnswer, NodeAnswer, RoleAnswer, WaitingNodeAnswer } from '../answers/nodes.ts'
+import type {
+  ApprovedAnswer,
+  EvictionsAnswer,
+  NodeAnswer,
+  NodeDetails,
+  RoleAnswer,
+  WaitingNodeAnswer,
+} from '../answers/nodes.ts'
 import type { BlastRadiusAnswer, RadiusStep } from '../answers/secrets.ts'
 import type { OperationCaller, Place, Reading } from '../caller.ts'
 import {
@@ -55,6 +62,15 @@ export const readEvictions: ReadOperation<NoFields, EvictionsAnswer> = {
   fields: {},
 }
 
+export const inspectNode: ReadOperation<NodeIdInput, NodeDetails> = {
+  path: 'node/inspect',
+  form: 'read',
+  method: 'nodes.inspect',
+  fields: NODE_ID_FIELDS,
+}
+
+export const drainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation('node/drain', 'nodes.drain')
+export const undrainNode: CallOperation<NodeIdInput, NodeDetails> = defineNodeOperation('node/undrain', 'nodes.undrain')
 export const promoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/promote', 'nodes.promote')
 export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOperation('node/demote', 'nodes.demote')
 export const approveNode: CallOperation<NodeIdInput, ApprovedAnswer> = defineNodeOperation(
@@ -90,6 +106,26 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * ```
    */
   readonly list: (filter?: NodeFilter) => Reading<Where, readonly NodeAnswer[]>
+  /** Describes one node, with the number of its tasks and what it can run. */
+  readonly inspect: (id: string) => Reading<Where, NodeDetails>
+  /**
+   * Gives a worker no new tasks, also none that name it, until `undrain`. The tasks that it has run to their end, and
+   * the copies of services move to other nodes. The call does not wait for either. A drain outlasts restarts, and takes
+   * no right from the node: use `evict` for a node that you do not trust.
+   *
+   * @throws ClusterError `MANAGER_TOO_OLD` while a manager runs a release before 0.3.
+   *
+   * @example
+   * ```ts
+   * await manager.nodes.drain(node.id)
+   * for (const { id } of manager.tasks.list({ node: node.id })) await manager.tasks.ended(id)
+   * assert.equal(manager.nodes.inspect(node.id).activeTasks, 0) // the machine can be serviced now
+   * await manager.nodes.undrain(node.id)
+   * ```
+   */
+  readonly drain: (id: string) => Promise<NodeDetails>
+  /** Ends a drain. The node gets new tasks again. */
+  readonly undrain: (id: string) => Promise<NodeDetails>
   /**
    * Removes the node. All managers and nodes refuse it at once. Its ended tasks stay in the list, and the others become
    * `orphaned`.
@@ -123,6 +159,9 @@ export const createNodeCalls = <Where extends Place>({
   list,
 }: OperationCaller<Where>): NodeMethods<Where> => ({
   list: (filter) => list(listNodes, filter),
+  inspect: (id) => read(inspectNode, { id }),
+  drain: async (id) => await call(drainNode, { id }),
+  undrain: async (id) => await call(undrainNode, { id }),
   evict: async (id) => {
     await call(evictNode, { id })
   },

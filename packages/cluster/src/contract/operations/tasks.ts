@@ -174,7 +174,8 @@ export const removeTask: CallOperation<TaskIdInput, RemovalAnswer> = {
 /** The calls for tasks. */
 export interface TaskMethods<Where extends Place = 'here'> {
   /**
-   * Starts a task. If no worker is ready, it waits for one, at most `readyWithinMs`.
+   * Starts a task. If no worker can take it, the call waits for one, at most `readyWithinMs`. The default is 0, and two
+   * seconds for a task with a `handler`, since a manager hears of `node.run` a moment later.
    *
    * @throws ClusterError `NO_NODE_READY` if there is still none; `TASK_KEY_IN_USE` if a different task has the `key`.
    *

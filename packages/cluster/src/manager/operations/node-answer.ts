@@ -1,6 +1,8 @@
 import type { NodeRecord } from '@leastwise/identity'
-import type { NodeAnswer } from '../../contract/answers/nodes.ts'
+import type { NodeAnswer, NodeDetails } from '../../contract/answers/nodes.ts'
 import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
+import { isDrained } from '../state/parts/drains.ts'
+import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
 import type { OperationContext } from './operation-context.ts'
 
 type NodeAnswerContext = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
@@ -25,6 +27,17 @@ export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): Node
     ...(zone === undefined ? {} : { zone }),
     ...(tokenId === undefined ? {} : { tokenId }),
     ...(removeAfterMs === undefined ? {} : { removeAfterMs }),
+    ...(isDrained(context.store.state().drains, nodeId) ? { drained: true } : {}),
     ...context.presence.seen(nodeId),
   }
+}
+
+export function toNodeDetails(context: NodeAnswerContext, node: NodeRecord): NodeDetails {
+  const activeTasks = countActiveTasksOnNode(context.store.state().tasks, node.nodeId)
+  const details = { ...toNodeAnswer(context, node), activeTasks }
+  const abilities = context.presence.abilitiesOf(node.nodeId)
+  if (abilities === null || abilities.kind === 'older' || node.role !== 'worker') return details
+  const { programs, containers, handlers, maxTasks } = abilities
+  const runs = { programs, containers, handlers: [...(handlers ?? [])], ...(maxTasks === null ? {} : { maxTasks }) }
+  return { ...details, runs }
 }

@@ -6,15 +6,18 @@ import {
   listNodes as nodesIn,
   recoveryClaimOf,
 } from '@leastwise/identity'
-import { NODE_STATES } from '../../contract/answers/nodes.ts'
+import { NODE_STATES, type NodeDetails } from '../../contract/answers/nodes.ts'
 import { pinManagerKey } from '../../contract/operations/keys.ts'
 import {
   approveNode,
+  drainNode,
   evictNode,
+  inspectNode,
   listNodes,
   listWaitingNodes,
   readEvictions,
   renewNode,
+  undrainNode,
 } from '../../contract/operations/nodes.ts'
 import { ClusterError } from '../../errors.ts'
 import { pinKey, unpinnedAnswerField } from '../ca/issuing/pinned-key.ts'
@@ -25,7 +28,7 @@ import { evictionCommands } from '../state/eviction-commands.ts'
 import { requestRenewalsOfIssuedNodes } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, answerUnpagedList, timeSortKey } from './lists.ts'
-import { nodeStateOf, toNodeAnswer } from './node-answer.ts'
+import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
 
 /** Removes a node, and returns its id and the number of connections that were cut. */
@@ -49,7 +52,18 @@ export async function removeNodeAndDisconnect(
 
 export function nodeOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, nodeId: self, identity, keys, presence } = context
+  const inspect = (id: string): NodeDetails => toNodeDetails(context, findNode(store.state(), id, { presence }))
+  const changeDrain = async (type: 'drain' | 'undrain', given: string): Promise<NodeDetails> => {
+    // A drained worker may have been promoted since.
+    const wanted = type === 'drain' ? ({ presence, role: 'worker' } as const) : { presence }
+    const { nodeId } = findNode(store.state(), given, wanted)
+    await store.commit((state) => [{ part: 'drains', command: { type, nodeId: findNode(state, nodeId).nodeId } }])
+    return inspect(nodeId)
+  }
   return [
+    defineHandler(inspectNode, ({ id }) => inspect(id)),
+    defineHandler(drainNode, async ({ id }) => await changeDrain('drain', id)),
+    defineHandler(undrainNode, async ({ id }) => await changeDrain('undrain', id)),
     defineHandler(listNodes, (input) =>
       answerListRequest(input, {
         items: nodesIn(store.state().membership),

@@ -10,7 +10,7 @@ import type { PresenceTracker } from '../state/presence-board.ts'
 export interface OperationContext extends Omit<ManagerParts, 'announce' | 'presence'> {
   /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceTracker, 'get' | 'isCurrent' | 'isEngine' | 'seen' | 'versionOf'>
+  readonly presence: Pick<PresenceTracker, 'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'untilChange' | 'versionOf'>
   /** The sources of secret values that are stored outside the cluster. */
   readonly outside: ExternalSources
   /** Reads the output of tasks. */

@@ -15,15 +15,18 @@ import {
 import { ClusterError } from '../../errors.ts'
 import { mapValues } from '../../storage/shared-map.ts'
 import { findNode } from '../nodes/find-node.ts'
+import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findTask, hasTaskEnded, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
-import { chooseNode } from '../tasks/choose-node.ts'
+import { checkNamedNode, chooseNode } from '../tasks/choose-node.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
-import { parseTask, taskCreationCommands } from '../tasks/new-task.ts'
+import { type ParsedTask, parseTask, taskCreationCommands } from '../tasks/new-task.ts'
+import { taskNeedsOf } from '../tasks/node-fit.ts'
 import { findRepeatedTask, parseTaskKey } from '../tasks/task-key.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
+import { createFunctionWait } from '../tasks/wait-for-functions.ts'
 import { defineHandler, type OperationHandler, withoutLogCatchUp } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import { nodeStateOf } from './node-answer.ts'
@@ -51,17 +54,26 @@ export const toTaskAnswer = (task: TaskRecord): TaskAnswer => ({
 })
 
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
-function createNodeChooser({ nodeId, zone }: TaskRequest, presence: OperationContext['presence']) {
+function createNodeChooser({ nodeId, zone }: TaskRequest, task: ParsedTask, presence: OperationContext['presence']) {
   if (nodeId !== undefined && zone !== undefined)
     throw new ClusterError('USAGE', 'name the node of the task or its zone, not both')
-  if (nodeId !== undefined)
-    return (state: ClusterState): string => findNode(state, nodeId, { role: 'worker', presence }).nodeId
-  const parsed = zone === undefined ? null : parseZone(zone)
-  return (state: ClusterState): string => chooseNode(state, parsed, presence)
+  const wanted = { ...task, zone: zone === undefined ? undefined : parseZone(zone) }
+  return (state: ClusterState, checkNode?: FetchedTaskSecrets['checkNode']): string => {
+    if (nodeId === undefined)
+      return chooseNode(
+        state,
+        taskNeedsOf(state, wanted, (id) => checkNode?.(state, id)),
+        presence,
+      )
+    const named = findNode(state, nodeId, { role: 'worker', presence }).nodeId
+    checkNamedNode(state, presence, named, task)
+    return named
+  }
 }
 
 export function taskOperations(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, outside } = context
+  const waitForFunctions = createFunctionWait(store, presence, { now, sleep })
   const awaited = (task: TaskRecord): TaskWithNodeState => {
     const nodeState = nodeStateOf(context, task.nodeId)
     // Without the reports of the other managers, the node may be connected to one of them.
@@ -78,11 +90,14 @@ export function taskOperations(context: OperationContext): readonly OperationHan
     const earlier = findRepeatedTask(store.state().tasks, key)
     if (earlier !== null) return awaited(earlier)
     const id = createId(systemRandom)
-    const place = createNodeChooser(request, presence)
+    const place = createNodeChooser(request, parsed, presence)
+    if (request.nodeId === undefined && (parsed.handler ?? parsed.spec) !== undefined) await waitForFunctions()
     const task = { ...parsed, id, ...(key === null ? {} : { key }) }
     try {
       await outside.takeForTask(parsed.references, { ...task, place }, async (own) => {
-        await store.commit((state) => taskCreationCommands(state, { ...task, nodeId: place(state), now: now() }, own))
+        await store.commit((state) =>
+          taskCreationCommands(state, { ...task, nodeId: place(state, own.checkNode), now: now() }, own),
+        )
       })
     } catch (error) {
       // Another call with the same key may have been faster. Its task may also have filled the last free node.

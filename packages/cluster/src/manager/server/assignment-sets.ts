@@ -207,16 +207,26 @@ const affectedNodeIds = (before: ClusterState, after: ClusterState): readonly st
   ),
 ]
 
+/** Selects the tasks that a node must not get. */
+export interface Withholding {
+  /** The answer for a task must not change while the node follows its assignments. */
+  readonly applies: (task: TaskRecord) => boolean
+  /** Called once for each such task. */
+  readonly onWithheld: (task: TaskRecord) => void
+}
+
 /** Tracks the tasks and secrets that were sent to one node. */
 class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
   readonly name: string
   readonly #held = new HeldSecrets()
   readonly #read = new SentReaderValues()
+  readonly #withholding: Withholding | undefined
   #tasks: SharedMap<TaskRecord> = emptySharedMap()
   #number = 0
 
-  constructor(nodeId: string) {
+  constructor(nodeId: string, withholding: Withholding | undefined) {
     this.name = nodeId
+    this.#withholding = withholding
   }
   look(state: ClusterState, before: ClusterState | null): AssignmentSet | null {
     const tasks = tasksOnNode(state.tasks, this.name)
@@ -227,9 +237,12 @@ class NodeAssignments implements Follower<ClusterState, AssignmentSet> {
     const read = this.#read.look(state, this.name, secretIds)
     const isSame = tasks === this.#tasks && changed.length + read.fresh.length + read.idle.length === 0
     if (this.#number > 0 && isSame) return null
-    const { gone, come } = diffActiveTasks(this.#tasks, tasks)
+    const isSent = (task: TaskRecord | null): boolean => isActiveTask(task) && this.#withholding?.applies(task) !== true
+    const difference = diffActiveTasks(this.#tasks, tasks)
+    const [gone, come] = [difference.gone.filter(isSent), difference.come.filter(isSent)]
+    for (const task of difference.come) if (!isSent(task)) this.#withholding?.onWithheld(task)
     this.#tasks = tasks
-    const following = [...(taskIds.get(this.name) ?? [])].filter((id) => isActiveTask(lookUpEntry(tasks, id)))
+    const following = [...(taskIds.get(this.name) ?? [])].filter((id) => isSent(lookUpEntry(tasks, id)))
     const { secrets } = assignmentsOf(state.secrets, this.name, [...come.map(({ id }) => id), ...following])
     const fresh = [...this.#held.take(come, secrets), ...read.fresh]
     const idle = [...this.#held.leave(gone), ...this.#held.withdraw(changed, secrets), ...read.idle]
@@ -261,4 +274,6 @@ export const followAssignmentSets = (
   store: Pick<ClusterStore, 'follow'>,
   nodeId: string,
   begin?: () => Promise<void>,
-): AsyncIterableIterator<AssignmentSet, void, void> => store.follow(affectedNodeIds, new NodeAssignments(nodeId), begin)
+  withholding?: Withholding,
+): AsyncIterableIterator<AssignmentSet, void, void> =>
+  store.follow(affectedNodeIds, new NodeAssignments(nodeId, withholding), begin)

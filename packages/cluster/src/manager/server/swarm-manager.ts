@@ -9,6 +9,7 @@ import type {
   SwarmManager,
   Waiting,
 } from '@leastwise/swarm'
+import { OLDER_WORKER } from '../../contract/abilities.ts'
 import { READER_LABEL } from '../../contract/grantee.ts'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import type { Follower } from '../../storage/follow.ts'
@@ -26,6 +27,7 @@ import { findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-board.ts'
 import { followAssignmentSets } from './assignment-sets.ts'
 import { createCertificateCalls } from './certificate-calls.ts'
+import { abilitiesInDescription, withholdUnknownFields } from './node-abilities.ts'
 
 /** The longest time until all managers know that a node has moved from one manager to another. */
 const MAX_NODE_MOVE_DELAY_MS = 25_000
@@ -34,7 +36,10 @@ const POLL_INTERVAL_MS = 250
 export interface SwarmManagerOptions extends Pick<ManagerParts, 'announce' | 'issuing' | 'now' | 'store'> {
   /** Returns the manager addresses that are sent to nodes. The list is never empty. */
   readonly managers: () => ManagerList
-  readonly presence: Pick<PresenceTracker, 'forget' | 'get' | 'managerOf' | 'named' | 'set'>
+  readonly presence: Pick<
+    PresenceTracker,
+    'abilitiesOf' | 'described' | 'forget' | 'get' | 'managerOf' | 'named' | 'set'
+  >
 }
 
 /** The number of task updates in one log entry. Each update may add a message of 3 KiB. */
@@ -142,21 +147,28 @@ export function createSwarmManager(options: SwarmManagerOptions): SwarmManager {
   return {
     ...createCertificateCalls(options),
 
-    session: ({ nodeId }, { hostname, labels, plugins }) => {
-      // Only Docker engines report this network driver. They reject any task that is not a container.
-      const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
-      presence.named(nodeId, hostname, isEngine)
+    session: ({ nodeId }, description) => {
+      const { hostname, labels } = description
+      presence.named(nodeId, hostname)
+      presence.described(nodeId, abilitiesInDescription(description))
       const begin = endEarlierReaders(options, nodeId, labels[READER_LABEL])
       return store.follow(affectedNodeIds, new SessionUpdateFollower(nodeId, commonNews), begin)
     },
 
-    assignments: ({ nodeId }, options) =>
-      followAssignmentSets(store, nodeId, async () => {
+    describe: ({ nodeId }, description) => {
+      presence.described(nodeId, abilitiesInDescription(description))
+    },
+
+    assignments: ({ nodeId }, options) => {
+      const begin = async (): Promise<void> => {
         await aloneHere(nodeId, options)
         // Another manager may have evicted the node, or revoked its access to a secret.
         await store.upToDate()
         checkIdentityNotDuplicated(store.state(), nodeId)
-      }),
+      }
+      const abilities = presence.abilitiesOf(nodeId) ?? OLDER_WORKER
+      return followAssignmentSets(store, nodeId, begin, withholdUnknownFields({ store, now }, abilities))
+    },
 
     taskStatus: async ({ nodeId }, updates) => {
       // A node confirms its assignments by an empty report. Another manager may have removed one of its tasks.

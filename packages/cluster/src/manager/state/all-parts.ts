@@ -1,4 +1,5 @@
 import { absencesPart } from './parts/absences.ts'
+import { drainsPart } from './parts/drains.ts'
 import { grantsPart } from './parts/grant-book.ts'
 import { hostStatesPart } from './parts/host-state.ts'
 import { authorityPart } from './parts/identity/authority.ts'
@@ -38,4 +39,5 @@ export const STATE_PARTS = {
   absences: absencesPart,
   grants: grantsPart,
   replicas: replicaIdentityPart,
+  drains: drainsPart,
 } as const

@@ -17,6 +17,7 @@ import type {
 import { decideMembership, decideOperators } from './decide-membership.ts'
 import { requiredGenerationOf } from './event-kinds.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
+import { withoutDrain } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
 import type { ListedManager } from './parts/manager-list.ts'
 import { afterTaskEvent, RECEIPTS_GENERATION } from './parts/receipt-book.ts'
@@ -100,6 +101,8 @@ function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   const after = evolvePart(state, change)
   if (change.event.type === 'secret-removed' || change.event.type === 'version-retired')
     return { ...after, lastDrop: change }
+  if (change.part === 'membership' && change.event.type === 'node-evicted')
+    return { ...after, drains: withoutDrain(after.drains, change.event.nodeId) }
   if (change.part !== 'tasks') return after
   const taskIdsOfNode = (): readonly string[] =>
     change.event.type === 'node-forgotten'

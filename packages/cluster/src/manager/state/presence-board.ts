@@ -1,6 +1,8 @@
 import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { NodePresence } from '@leastwise/swarm'
+import { formatAbilities, type NodeAbilities } from '../../contract/abilities.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
+import { readSharedAbilities, type SharedAbilities } from './shared-abilities.ts'
 
 /** The longest DNS name. A node may report a longer name. */
 const MAX_HOST_CHARS = 253
@@ -18,6 +20,8 @@ export interface PresenceReport {
   readonly nodes: readonly string[]
   /** The nodes' host names, in the same order. */
   readonly hosts?: readonly string[]
+  /** Managers before release 0.3 omit this field. */
+  readonly abilities?: SharedAbilities
   readonly version?: string
 }
 
@@ -36,9 +40,14 @@ export interface PresenceTracker {
    * use it.
    */
   readonly untilSighting: Trigger['wake']
-  /** Records a node's host name, and whether it is a Docker engine, which runs images and not programs. */
-  readonly named: (nodeId: string, host: string, isEngine?: boolean) => void
-  readonly isEngine: (nodeId: string) => boolean
+  /** Records a node's host name. */
+  readonly named: (nodeId: string, host: string) => void
+  /** Records what a node can run, as the node has told this manager. */
+  readonly described: (nodeId: string, abilities: NodeAbilities) => void
+  /** Returns what a node can run; null if that is not known. For a node that is away, it is the last known answer. */
+  readonly abilitiesOf: (nodeId: string) => NodeAbilities | null
+  /** Resolves when the signal fires, or when the connection state or the abilities of any node may have changed. */
+  readonly untilChange: (signal: AbortSignal) => Promise<void>
   /**
    * Records a connection state that this manager has observed. `heardAt` is the time of the last contact with a
    * disconnected node; the default is now.
@@ -78,7 +87,9 @@ export function createPresenceTracker(
 ): PresenceTracker {
   const own = new Map<string, NodePresence>()
   const hosts = new Map<string, string>()
-  const engines = new Set<string>()
+  const abilities = new Map<string, NodeAbilities>()
+  /** For each other manager, the abilities of its nodes. */
+  const abilitiesElsewhere = new Map<string, ReadonlyMap<string, NodeAbilities>>()
   /** The time of the last contact with each disconnected node. */
   const lastHeard = new Map<string, number>()
   /** For each other manager, the host names of its nodes. */
@@ -86,12 +97,13 @@ export function createPresenceTracker(
   const versions = new Map<string, string>()
   const sighted = createTrigger()
   const sleepers = new Set<() => void>()
+  const changeSleepers = new Set<() => void>()
   let changes = 0
   let currentFrom = 0
   const tell = (): void => {
     changes += 1
     sighted.request()
-    for (const wake of [...sleepers]) wake()
+    for (const wake of [...sleepers, ...changeSleepers]) wake()
   }
   const here = (): readonly string[] =>
     [...own].flatMap(([nodeId, presence]) => (presence === 'ready' ? [nodeId] : [])).sort()
@@ -124,15 +136,25 @@ export function createPresenceTracker(
       currentFrom = at
     },
     isCurrent: () => now() >= currentFrom,
-    isEngine: (nodeId) => engines.has(nodeId),
+    described: (nodeId, given) => {
+      const known = abilities.get(nodeId)
+      if (!isMember(nodeId) || (known !== undefined && formatAbilities(known) === formatAbilities(given))) return
+      abilities.set(nodeId, given)
+      tell()
+    },
+    abilitiesOf: (nodeId) => {
+      const managerId = own.get(nodeId) === 'ready' ? null : managerOf(nodeId)
+      return (managerId === null ? abilities : abilitiesElsewhere.get(managerId))?.get(nodeId) ?? null
+    },
+    untilChange: async (signal) => {
+      await sleepUntilWoken(changeSleepers, signal)
+    },
     seen: (nodeId) => ({
       host: (own.get(nodeId) === 'ready' ? null : hostElsewhere(nodeId)) ?? hosts.get(nodeId) ?? null,
       heardAt: get(nodeId) === 'ready' ? null : (lastHeard.get(nodeId) ?? null),
     }),
-    named: (nodeId, given, isEngine = false) => {
+    named: (nodeId, given) => {
       if (!isMember(nodeId)) return
-      if (isEngine) engines.add(nodeId)
-      else engines.delete(nodeId)
       const host = given.slice(0, MAX_HOST_CHARS)
       if (hosts.get(nodeId) === host) return
       hosts.set(nodeId, host)
@@ -146,7 +168,7 @@ export function createPresenceTracker(
     },
     forget: (nodeId) => {
       hosts.delete(nodeId)
-      engines.delete(nodeId)
+      abilities.delete(nodeId)
       lastHeard.delete(nodeId)
       if (own.delete(nodeId)) tell()
       else sighted.request()
@@ -157,13 +179,19 @@ export function createPresenceTracker(
       const hostAt = (at: number): string => report?.hosts?.[at]?.slice(0, MAX_HOST_CHARS) ?? ''
       const nodes = new Map(report?.nodes.map((nodeId, at) => [nodeId, hostAt(at)]))
       for (const [nodeId, host] of others.get(managerId) ?? [])
-        if (!nodes.has(nodeId) && own.get(nodeId) !== 'ready')
+        if (!nodes.has(nodeId) && own.get(nodeId) !== 'ready') {
           recall(nodeId, { host: host === '' ? null : host, heardAt: now() })
+          // The node has had a later session than the one that this manager knows.
+          abilities.delete(nodeId)
+        }
+      if (report === null) abilitiesElsewhere.delete(managerId)
+      else abilitiesElsewhere.set(managerId, readSharedAbilities(report.nodes, report.abilities))
       if (report === null) others.delete(managerId)
       else others.set(managerId, nodes)
       if (report?.version === undefined) versions.delete(managerId)
       else versions.set(managerId, report.version)
       sighted.request()
+      for (const wake of [...changeSleepers]) wake()
     },
     watchHere: async function* ({ signal }) {
       while (!signal.aborted) {

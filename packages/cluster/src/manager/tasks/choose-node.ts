@@ -1,45 +1,99 @@
-import { changedNodes, membership as life, listNodes, nodeOf, type Zone } from '@leastwise/identity'
+import { changedNodes, membership as life, listNodes } from '@leastwise/identity'
+import { UNNAMED_HANDLER } from '../../contract/abilities.ts'
 import { ClusterError } from '../../errors.ts'
-import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
+import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
-import type { PresenceTracker } from '../state/presence-board.ts'
+import {
+  canRun,
+  findObstacle,
+  lacksFunctions,
+  type NodeFacts,
+  type Obstacle,
+  type TaskNeeds,
+  type WorkKind,
+} from './node-fit.ts'
+
+const noNodeError = (message: string): ClusterError => new ClusterError('NO_NODE_READY', message)
+
+interface Candidate {
+  readonly id: string
+  readonly load: number
+}
+
+const lessLoaded = (a: Candidate | null, b: Candidate): Candidate =>
+  a === null || b.load < a.load || (b.load === a.load && b.id < a.id) ? b : a
+
+/** Names the ability that a task needs, and the remedy. */
+function describeWork({ handler, image, spec, timeoutMs }: WorkKind): string {
+  const limit = timeoutMs === undefined ? '' : ' with a time limit'
+  if (image !== undefined) return `containers${limit}; start a worker with --containers`
+  if (handler !== undefined) return `the function ${handler}; register it with node.run('${handler}', fn)`
+  if (spec !== undefined) return `a spec without a handler${limit}; register a function with node.run(fn)`
+  return `programs${limit}; use a worker of release 0.3 or later`
+}
+
+/** Explains why no node can take a task, by the obstacle that is most likely to end. */
+function explainNoNode(state: ClusterState, needs: TaskNeeds, presence: NodeFacts, met: ReadonlySet<Obstacle>): Error {
+  const { zone } = needs
+  const workers = listNodes(state.membership).filter(({ role }) => role === 'worker')
+  if (workers.length === 0) return noNodeError('the cluster has no worker yet; let one join with a join token')
+  const zones = new Set(workers.flatMap((node) => node.zone ?? []))
+  if (zone !== undefined && !workers.some((node) => node.zone === zone))
+    return noNodeError(
+      `no worker belongs to zone ${zone}${zones.size === 0 ? '' : `, but to ${[...zones].sort().join(', ')}`}; let one join with a join token of this zone`,
+    )
+  const worker = zone === undefined ? 'worker' : `worker of zone ${zone}`
+  const allowed = met.has('secrets') ? `${worker} that may have the secrets of the task` : worker
+  if (met.has('full'))
+    return noNodeError(`each ready ${worker} that can take the task is at its limit of tasks; wait until one has ended`)
+  if (met.has('away')) return noNodeError(`no ${allowed} is ready; look at the list of nodes`)
+  if (met.has('drained'))
+    return noNodeError(`no ${allowed} is ready, except for drained ones; end a drain with node undrain`)
+  if (met.has('unable')) return noNodeError(`no ${allowed} can run ${describeWork(needs)}`)
+  const ready = workers.find((node) => (zone ?? node.zone) === node.zone && presence.get(node.nodeId) === 'ready')
+  return (ready && needs.secretRefusalAt(ready)) ?? noNodeError(`no ${worker} is ready; look at the list of nodes`)
+}
 
 /**
- * Returns the ready worker that can run programs and has the fewest tasks: in one zone, or in any if `zone` is null. A
- * node's zone comes from its record, not from the node.
+ * Returns the node with the fewest tasks among those that can take the task. A node without any function gets a task
+ * with a `spec` only as a last resort, and not if a node that has the function is merely full or drained.
  *
- * @throws ClusterError `NO_NODE_READY`
+ * @throws ClusterError `NO_NODE_READY`; SecretsError `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` if no worker may
+ * have the task's secrets.
  */
-export function chooseNode(
-  state: ClusterState,
-  zone: Zone | null,
-  presence: Pick<PresenceTracker, 'get' | 'isEngine'>,
-): string {
-  let chosen: { readonly id: string; readonly load: number } | null = null
+export function chooseNode(state: ClusterState, needs: TaskNeeds, presence: NodeFacts): string {
+  let chosen: Candidate | null = null
+  let lastResort: Candidate | null = null
+  let isFunctionBusy = false
+  const met = new Set<Obstacle>()
   for (const id of changedNodes(life.initial, state.membership)) {
-    const node = nodeOf(state.membership, id)
-    if (
-      node === null ||
-      (zone !== null && node.zone !== zone) ||
-      node.role !== 'worker' ||
-      node.availability !== 'active'
-    )
+    const obstacle = findObstacle(state, presence, id, needs)
+    if (obstacle !== null) {
+      met.add(obstacle)
+      if (obstacle === 'full' || obstacle === 'drained')
+        isFunctionBusy ||= presence.abilitiesOf(id)?.handlers?.includes(UNNAMED_HANDLER) === true
       continue
-    if (presence.get(id) !== 'ready' || presence.isEngine(id) || hasDuplicatedIdentity(state, id)) continue
-    const load = countActiveTasksOnNode(state.tasks, id)
-    if (chosen === null || load < chosen.load || (load === chosen.load && id < chosen.id)) chosen = { id, load }
+    }
+    const node = { id, load: countActiveTasksOnNode(state.tasks, id) }
+    if (needs.spec !== undefined && lacksFunctions(presence.abilitiesOf(id))) lastResort = lessLoaded(lastResort, node)
+    else chosen = lessLoaded(chosen, node)
   }
-  if (chosen !== null) return chosen.id
-  const workers = listNodes(state.membership).filter(({ role }) => role === 'worker')
-  if (workers.length === 0)
-    throw new ClusterError('NO_NODE_READY', 'the cluster has no worker yet; let one join with a join token')
-  if (zone === null) throw new ClusterError('NO_NODE_READY', 'no worker is ready; look at the list of nodes')
-  const zones = new Set(workers.flatMap((node) => node.zone ?? []))
-  throw new ClusterError(
-    'NO_NODE_READY',
-    zones.has(zone)
-      ? `no worker of zone ${zone} is ready; look at the list of nodes`
-      : `no worker belongs to zone ${zone}${zones.size === 0 ? '' : `, but to ${[...zones].sort().join(', ')}`}; let one join with a join token of this zone`,
-  )
+  const id = (chosen ?? (isFunctionBusy ? null : lastResort))?.id
+  if (id === undefined) throw explainNoNode(state, needs, presence, met)
+  return id
+}
+
+/**
+ * Validates the node that a task names. The task may wait for a node that is away or full. The node itself rejects a
+ * command or a `spec` that it cannot run.
+ *
+ * @throws ClusterError `NO_NODE_READY` if the node is drained, or is known to lack an ability.
+ */
+export function checkNamedNode(state: ClusterState, presence: NodeFacts, nodeId: string, work: WorkKind): void {
+  if (isDrained(state.drains, nodeId))
+    throw noNodeError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
+  const abilities = presence.abilitiesOf(nodeId)
+  if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs) === undefined) return
+  if (!canRun(abilities, work)) throw noNodeError(`the node ${nodeId} cannot run ${describeWork(work)}`)
 }

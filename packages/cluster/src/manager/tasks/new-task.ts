@@ -1,5 +1,5 @@
 import { parseService } from '@leastwise/secrets'
-import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/handler-name.ts'
+import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/abilities.ts'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'

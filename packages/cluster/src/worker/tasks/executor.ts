@@ -36,7 +36,10 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const check = createAssignmentCheck(clock)
   const outputs = createOutputStore(clock.now)
   const reporter = createSecretReporter(clock.now)
-  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter })
+  const onEnded = (): void => {
+    if (waiting.size > 0) starting = starting.then(startWaiting)
+  }
+  const runs = createTaskRuns(options, { hold, board, check, outputs, reporter, onEnded })
   const { post } = runs
   const waiting = new Map<string, Waiting>()
   const stopping = new AbortController()
@@ -47,6 +50,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
    */
   const startWaiting = async (): Promise<void> => {
     for (const [taskId, turn] of waiting) {
+      if (runs.isFull()) return
       waiting.delete(taskId)
       await runs.start(turn)
       await nextTurn()

@@ -1,4 +1,4 @@
-import { SPEC_LABEL } from '../../contract/labels.ts'
+import { handlerNameOf } from './handler-registry.ts'
 import type { TaskRunOptions, Waiting } from './task-runs.ts'
 
 /**
@@ -17,13 +17,20 @@ export interface HandlerQueue {
   readonly clear: () => void
 }
 
-/** @param release - Called when the handler is set, with the waiting tasks in the order of their arrival. */
+/** @param release - Called when a function is registered, with its waiting tasks in the order of their arrival. */
 export function createHandlerQueue(
-  { handler, announce, clock }: Pick<TaskRunOptions, 'announce' | 'clock' | 'handler'>,
+  { handlers, announce, clock }: Pick<TaskRunOptions, 'announce' | 'clock' | 'handlers'>,
   release: (turns: readonly Waiting[]) => void,
 ): HandlerQueue {
   const kept = new Map<string, { readonly turn: Waiting; readonly timer: AbortController }>()
-  let isMissing = handler !== undefined
+  const mustWait = ({ task }: Waiting): boolean => {
+    const name = handlerNameOf(task)
+    return name !== null && handlers?.byName.has(name) === false
+  }
+  const remove = (taskId: string): void => {
+    kept.get(taskId)?.timer.abort()
+    kept.delete(taskId)
+  }
 
   const clear = (): void => {
     for (const { timer } of kept.values()) timer.abort()
@@ -39,22 +46,19 @@ export function createHandlerQueue(
     )
     return timer
   }
-  void handler?.then(() => {
-    isMissing = false
-    release([...kept.values()].map(({ turn }) => turn))
-    clear()
+  handlers?.listeners.add(() => {
+    const turns = [...kept.values()].flatMap(({ turn }) => (mustWait(turn) ? [] : [turn]))
+    for (const { task } of turns) remove(task.id)
+    release(turns)
   })
   return {
     keep: (turn) => {
-      const { id, container } = turn.task
-      if (!isMissing || container.labels[SPEC_LABEL] === undefined) return false
+      const { id } = turn.task
+      if (!mustWait(turn)) return false
       kept.set(id, { turn, timer: kept.get(id)?.timer ?? announceLater(id) })
       return true
     },
-    delete: (taskId) => {
-      kept.get(taskId)?.timer.abort()
-      kept.delete(taskId)
-    },
+    delete: remove,
     clear,
   }
 }

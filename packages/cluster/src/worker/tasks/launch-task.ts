@@ -5,7 +5,7 @@ import { filesOf, type SecretReader } from '@leastwise/secrets'
 import { type IsolationPlan, type RunningTask, startTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { HANDLER_LABEL, SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
+import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
 import { openOutputPipes } from '../output/output-pipes.ts'
@@ -15,16 +15,16 @@ import type { RestoreFiles } from '../secrets/restore-files.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { buildEnvironment } from '../secrets/task-environment.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
+import { type HandlerRegistry, handlerNameOf } from './handler-registry.ts'
 import { type PlanOptions, planTask } from './plan-task.ts'
 import { runHandler } from './run-handler.ts'
 import type { TaskWorkExit } from './task-end.ts'
-import type { TaskHandler } from './task-handler.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
 /** The options that a worker needs to start tasks. */
 export interface LaunchOptions extends PlanOptions {
-  /** Runs the tasks that have a spec instead of a command. */
-  readonly handler?: Promise<TaskHandler>
+  /** The functions for tasks that have a handler or a spec instead of a command. */
+  readonly handlers?: HandlerRegistry
   /** Receives a copy of the output of commands; null for no copy. */
   readonly echo: Writable | null
   readonly announce: AnnounceNode
@@ -74,16 +74,16 @@ export async function launchTask(
       'TASK_INVALID',
       `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
     )
-  if (container.labels[HANDLER_LABEL] !== undefined)
-    throw new ClusterError('TASK_INVALID', 'this worker has no function with a name; run the task on another node')
   // Each task of Docker's manager has an image and belongs to a service. Its command runs as a program.
   if (container.image !== '' && task.serviceId === '')
     throw new ClusterError('TASK_INVALID', 'this worker runs no containers; run the task on another node')
-  const spec = container.labels[SPEC_LABEL]
+  const specText = container.labels[SPEC_LABEL]
+  const handlerName = handlerNameOf(task)
+  const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)
   const signalText = container.labels[SIGNAL_LABEL]
   const signalName = signalText === undefined ? null : parseSignal(signalText)
   const { files, templates, variables, planProgram } = planTask(task, options, reader)
-  if (spec !== undefined && options.handler === undefined)
+  if (handlerName !== null && handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
   let tracked: TrackedTask | null = null
@@ -111,7 +111,7 @@ export async function launchTask(
   const begin = async (): Promise<TaskPrinter> => {
     const printer = createTaskPrinter(openOutput(), {
       secrets: secrets.printable,
-      echo: spec === undefined ? options.echo : null,
+      echo: handler === undefined ? options.echo : null,
     })
     const end = async (): Promise<void> => {
       await printer.end()
@@ -137,14 +137,14 @@ export async function launchTask(
       announce,
       clock,
     })
-  if (spec !== undefined && options.handler !== undefined) {
+  if (handler !== undefined) {
     const printer = await begin()
     tracked = track(() => {
       renewed()
     })
-    const { running, exited, renewed } = runHandler(options.handler, {
+    const { running, exited, renewed } = runHandler(Promise.resolve(handler), {
       id,
-      spec: JSON.parse(spec) as unknown,
+      spec: specText === undefined ? undefined : (JSON.parse(specText) as unknown),
       secrets,
       tracked,
       printer,

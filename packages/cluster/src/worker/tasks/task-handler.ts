@@ -7,7 +7,10 @@ export interface ProgramOutput extends ProgramEnd {
 /** A task, as your function receives it. */
 export interface HandledTask<Spec = unknown> {
   readonly id: string
-  /** The `spec` that the task was created with. */
+  /**
+   * The `spec` that the task was created with; undefined if a task with a `handler` has none. No signature covers it,
+   * so validate it.
+   */
   readonly spec: Spec
   /**
    * Returns the current value of one of the task's secrets, by its file name. The bytes are overwritten when the task

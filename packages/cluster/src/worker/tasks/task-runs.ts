@@ -27,6 +27,8 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly admission?: Admission
   /** The zone in this node's certificate. A task is refused if its secrets are limited to another zone. */
   readonly zone?: string | undefined
+  /** The most tasks that run at once. Further tasks wait in the order of their arrival. */
+  readonly maxTasks?: number | undefined
 }
 
 /** The parts that this module shares with the executor. */
@@ -36,6 +38,8 @@ interface WorkerParts {
   readonly check: AssignmentCheck
   readonly outputs: OutputStore
   readonly reporter: SecretReporter
+  /** Called when a started task has ended. */
+  readonly onEnded: () => void
 }
 
 /** A task that waits to start, and the number of its assignment set. */
@@ -53,6 +57,8 @@ export interface TaskRuns {
   readonly start: (turn: Waiting) => Promise<void>
   /** Whether the task was started, and its end is not reported yet. */
   readonly has: (taskId: string) => boolean
+  /** Whether the node has reached its limit. A task counts until its grace period is over. */
+  readonly isFull: () => boolean
   /** Call it when the task may have new secrets. */
   readonly renew: (taskId: string) => void
   /** Stops a task that the manager no longer wants. Resolves at its end. */
@@ -225,7 +231,10 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
             await reject(id, error, stopReason)
           },
         )
-        .finally(() => started.delete(id)),
+        .finally(() => {
+          started.delete(id)
+          parts.onEnded()
+        }),
     }
     started.set(id, run)
     await launching.catch(async () => {
@@ -252,6 +261,7 @@ export function createTaskRuns(options: TaskRunOptions, parts: WorkerParts): Tas
     start,
     wipeEarlierRun,
     has: (taskId) => started.has(taskId),
+    isFull: () => started.size >= (options.maxTasks ?? Infinity),
     renew: (taskId) => {
       const run = started.get(taskId)
       if (run === undefined) return

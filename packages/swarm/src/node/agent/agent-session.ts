@@ -16,6 +16,7 @@ import { decodeSessionMessage } from '../../wire/session-message.ts'
 import { errorCodeOf, eventCodeOf } from '../../wire/status.ts'
 import { encodeTaskStatus, splitStatusesIntoBatches } from '../../wire/task-status.ts'
 import { followEvictions } from './agent-evictions.ts'
+import { sendChangedLabels } from './agent-labels.ts'
 import { publishOutput } from './agent-output.ts'
 import { sendSecretReports } from './agent-secret-reports.ts'
 import { CALL_TIMEOUT_MS, runStreamingCall, runUnaryCall } from './manager-link.ts'
@@ -251,6 +252,7 @@ export async function runSession(options: AgentSessionOptions): Promise<void> {
     const { sessionId } = notice
     const jobs = [
       sendHeartbeats,
+      sendChangedLabels,
       followAssignments,
       reportTaskStatuses,
       publishOutput,

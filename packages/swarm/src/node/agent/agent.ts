@@ -81,7 +81,11 @@ function createSessions(options: RunAgentOptions, { pool, identity, renewal, not
           nodeId: began.nodeId,
           streams: links.streams,
           calls: links.calls,
-          description: { ...description, tls: description.tls ?? buildTlsReport(began) },
+          description: {
+            ...description,
+            labels: { ...description.labels, ...worker.labels?.current() },
+            tls: description.tls ?? buildTlsReport(began),
+          },
           lastSessionId,
           startTimeoutMs: isMove ? KNOWN_MANAGER_TIMEOUT_MS : sessionTimeout.take(),
           takeOver,

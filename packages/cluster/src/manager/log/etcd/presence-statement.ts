@@ -1,4 +1,5 @@
 import { encodePlainData, readTypedFields } from '../../../storage/plain-data.ts'
+import { isSharedAbilities, type SharedAbilities } from '../../state/shared-abilities.ts'
 import { decodeLabelledStatement } from './admission-statement.ts'
 
 /** A manager's list of the nodes that are connected to it. The manager signs it with its node key. */
@@ -11,6 +12,8 @@ export interface PresenceStatement {
    * the size limit.
    */
   readonly hosts?: readonly string[]
+  /** What the nodes can run. It is omitted in the same cases as `hosts`, but only if that is not enough. */
+  readonly abilities?: SharedAbilities
   /** The time of the statement, in epoch milliseconds. A later statement replaces an earlier one. */
   readonly at: number
   /**
@@ -29,11 +32,14 @@ export const MAX_PRESENCE_BYTES = 1024 * 1024
 /** The space for the signature and its certificates. */
 const SIGNATURE_BYTES = 16 * 1024
 
-export function encodePresence({ hosts, ...statement }: PresenceStatement): Uint8Array {
-  const whole = encodePlainData([PRESENCE_STATEMENT_LABEL, { ...statement, ...(hosts === undefined ? {} : { hosts }) }])
-  return whole.length <= MAX_PRESENCE_BYTES - SIGNATURE_BYTES
-    ? whole
-    : encodePlainData([PRESENCE_STATEMENT_LABEL, statement])
+export function encodePresence(whole: PresenceStatement): Uint8Array {
+  const { hosts: _hosts, ...withoutHosts } = whole
+  const { abilities: _abilities, ...bare } = withoutHosts
+  for (const statement of [whole, withoutHosts]) {
+    const bytes = encodePlainData([PRESENCE_STATEMENT_LABEL, statement])
+    if (bytes.length <= MAX_PRESENCE_BYTES - SIGNATURE_BYTES) return bytes
+  }
+  return encodePlainData([PRESENCE_STATEMENT_LABEL, bare])
 }
 
 const isStringArray = (value: unknown): value is readonly string[] =>
@@ -44,13 +50,14 @@ const isVersion = (value: unknown): value is string => typeof value === 'string'
 export function decodePresence(bytes: Uint8Array): PresenceStatement | null {
   const said = decodeLabelledStatement(bytes, PRESENCE_STATEMENT_LABEL, MAX_PRESENCE_BYTES)
   const known = readTypedFields(said, { clusterId: 'string', managerId: 'string', at: 'number' })
-  const { nodes, holder, hosts, version } = Object(said) as Readonly<Record<string, unknown>>
+  const { nodes, abilities, holder, hosts, version } = Object(said) as Readonly<Record<string, unknown>>
   if (known === null || !Number.isSafeInteger(known.at) || !isStringArray(nodes)) return null
   return {
     ...known,
     nodes,
     ...(typeof holder === 'string' ? { holder } : {}),
     ...(isStringArray(hosts) ? { hosts } : {}),
+    ...(isSharedAbilities(abilities) ? { abilities } : {}),
     ...(isVersion(version) ? { version } : {}),
   }
 }

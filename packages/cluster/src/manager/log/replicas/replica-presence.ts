@@ -6,6 +6,7 @@ import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
 import type { PresenceReport } from '../../state/presence-board.ts'
+import { isSharedAbilities, shareAbilities } from '../../state/shared-abilities.ts'
 import { MAX_PRESENCE_BYTES } from '../etcd/presence-statement.ts'
 import { PRESENCE_TTL_MS } from '../etcd/shared-presence.ts'
 import { holdLease } from './hold-lease.ts'
@@ -40,12 +41,13 @@ const isStringArray = (value: unknown): value is readonly string[] =>
 function decryptReplicaStatement({ keys }: Replica, key: string, value: Uint8Array): ReplicaStatement | null {
   const said = decryptRow(keys.identity().privateKey, key, value)
   const known = readTypedFields(said, { keyId: 'string', version: 'string' })
-  const { nodes, hosts, left } = Object(said) as Readonly<Record<string, unknown>>
+  const { abilities, nodes, hosts, left } = Object(said) as Readonly<Record<string, unknown>>
   if (known === null || !isStringArray(nodes) || !isStringArray(hosts) || !Array.isArray(left)) return null
   return {
     ...known,
     nodes,
     hosts,
+    ...(isSharedAbilities(abilities) ? { abilities } : {}),
     left: left.flatMap((one) => readTypedFields(one, { nodeId: 'string', heardAt: 'number' }) ?? []),
   }
 }
@@ -69,8 +71,10 @@ export async function publishPresence(
     // A later release needs `reads` to see that an older replica still runs.
     const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
-    const whole = seal({ left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
-    const value = whole.length <= MAX_PRESENCE_BYTES ? whole : seal({ left: [], hosts: [] })
+    const abilities = shareAbilities(nodes.map(presence.abilitiesOf))
+    let value = seal({ abilities, left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
+    if (value.length > MAX_PRESENCE_BYTES) value = seal({ abilities, left: [], hosts: [] })
+    if (value.length > MAX_PRESENCE_BYTES) value = seal({ left: [], hosts: [] })
     await client.txn({ compare: [], success: [{ kind: 'put', key, value, lease: lease.id }] }, lease)
     onTold()
     await systemClock.sleep(WRITE_DEBOUNCE_MS, lease)

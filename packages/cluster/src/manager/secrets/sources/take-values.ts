@@ -36,6 +36,8 @@ export interface FetchedTaskSecrets {
    * refuses the task.
    */
   readonly creations: (state: ClusterState, nodeId: string) => readonly ClusterCommand[]
+  /** Throws if a zone or service restriction refuses the values to a task on this node. */
+  readonly checkNode: (state: ClusterState, nodeId: string) => void
   /** Returns the new secret for a reference; null if the reference names an existing secret of the cluster. */
   readonly secretOf: (reference: SourcedReference) => { readonly id: string; readonly name: string } | null
 }
@@ -64,8 +66,8 @@ export interface ValueFetcher {
 
 interface NewTask extends Pick<ReceivingTask, 'service'> {
   readonly id: string
-  /** Chooses the node for the task, and returns the node's id. */
-  readonly place: (state: ClusterState) => string
+  /** Chooses the node for the task among those that `checkNode` accepts, and returns the node's id. */
+  readonly place: (state: ClusterState, checkNode?: FetchedTaskSecrets['checkNode']) => string
 }
 
 export interface ValueFetcherOptions extends Pick<ManagerParts, 'now' | 'store'> {
@@ -171,12 +173,15 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
     const own = references.filter(({ from }) => from !== null)
     const froms = own.flatMap(({ from }) => from ?? [])
     if (froms.length === 0) {
-      await commit({ creations: () => [], secretOf: () => null })
+      await commit({ creations: () => [], checkNode: () => undefined, secretOf: () => null })
       return
     }
-    const chosen = place(store.state())
+    const checkNode: FetchedTaskSecrets['checkNode'] = (state, nodeId) => {
+      for (const from of froms) limits.reachFor(state, from, { nodeId, service })
+    }
+    place(store.state())
     await limits.locate(froms, { withLimited: true })
-    for (const from of froms) limits.reachFor(store.state(), from, { nodeId: chosen, service })
+    checkNode(store.state(), place(store.state(), checkNode))
     const unfit = sourceFailedError('the source differs from the secrets of the task that follow it; try again later')
     for (let attempt = 1; ; attempt += 1) {
       const facts = { labels: {}, taskId, beside: namedIn(references), mayReuse: attempt === 1 }
@@ -195,7 +200,7 @@ export function createValueFetcher({ store, now, clientOf, index, limits, stored
         return secret === undefined ? null : { id: secret.id, name: secret.from }
       }
       try {
-        await settle(commit({ creations, secretOf }))
+        await settle(commit({ creations, checkNode, secretOf }))
         return
       } catch (error) {
         if (error !== unfit || attempt === MAX_ATTEMPTS) throw error

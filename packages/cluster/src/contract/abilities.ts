@@ -1,0 +1,71 @@
+/** The label of a node's description that says what the node can run. Workers before release 0.3 omit it. */
+export const ABILITIES_LABEL = 'leastwise.abilities'
+
+/** The name of the function that was registered without a name. */
+export const UNNAMED_HANDLER = ''
+
+// Limit (Secrets and tasks): name of a function | 64 characters | `TASK_INVALID`
+const HANDLER_NAME_PATTERN = /^[A-Za-z0-9][\w.:/-]{0,63}$/
+
+export const isHandlerName = (name: string): boolean => HANDLER_NAME_PATTERN.test(name)
+
+/** The rule for the name of a function, for messages. */
+export const HANDLER_NAME_RULE = '1 to 64 letters, digits and _ . : / -, with a letter or digit first'
+
+/** The names must fit into one label. */
+// Limit (Secrets and tasks): names of a node's functions | $ characters in all, and each name counts 2 more | `RangeError`
+export const MAX_HANDLER_NAMES_CHARS = 4000
+
+/** What a node can run. It is the node's own claim, so it must never decide which secrets the node may have. */
+export interface NodeAbilities {
+  /** `engine` is a stock Docker engine. `older` is a worker that does not say what it can run. */
+  readonly kind: 'engine' | 'older' | 'worker'
+  readonly programs: boolean
+  readonly containers: boolean
+  /** The names of the functions that are registered so far; null if the node cannot have any. */
+  readonly handlers: readonly string[] | null
+  /** The most tasks that the node runs at once; null for no limit. */
+  readonly maxTasks: number | null
+}
+
+export const OLDER_WORKER: NodeAbilities = {
+  kind: 'older',
+  programs: true,
+  containers: false,
+  handlers: [],
+  maxTasks: null,
+}
+
+export const STOCK_ENGINE: NodeAbilities = {
+  kind: 'engine',
+  programs: false,
+  containers: true,
+  handlers: null,
+  maxTasks: null,
+}
+
+/** Formats abilities as words, such as `worker programs functions =bill max=4`. Equal abilities give equal strings. */
+export const formatAbilities = ({ kind, programs, containers, handlers, maxTasks }: NodeAbilities): string =>
+  [
+    kind,
+    ...(programs ? ['programs'] : []),
+    ...(containers ? ['containers'] : []),
+    ...(handlers === null ? [] : ['functions', ...handlers.map((name) => `=${name}`).sort()]),
+    ...(maxTasks === null ? [] : [`max=${maxTasks}`]),
+  ].join(' ')
+
+/** Parses any string. It skips invalid names, and words that a later release may add. */
+export function parseAbilities(text: string): NodeAbilities {
+  const words = new Set(text.split(' '))
+  if (words.has('engine')) return STOCK_ENGINE
+  if (!words.has('worker')) return OLDER_WORKER
+  const names = [...words].flatMap((word) => (word.startsWith('=') ? [word.slice(1)] : []))
+  const limit = / max=([1-9]\d{0,15})(?: |$)/.exec(text)?.[1]
+  return {
+    kind: 'worker',
+    programs: words.has('programs'),
+    containers: words.has('containers'),
+    handlers: words.has('functions') ? names.filter((name) => name === UNNAMED_HANDLER || isHandlerName(name)) : null,
+    maxTasks: limit === undefined ? null : Number(limit),
+  }
+}

@@ -1,0 +1,40 @@
+import type { NodeDescription } from '@leastwise/swarm'
+import { ABILITIES_LABEL, type NodeAbilities, parseAbilities, STOCK_ENGINE } from '../../contract/abilities.ts'
+import type { ManagerParts } from '../ports/parts.ts'
+import { hasTaskStarted } from '../state/parts/task-list.ts'
+import { wouldIgnoreFields } from '../tasks/node-fit.ts'
+import type { Withholding } from './assignment-sets.ts'
+
+export function abilitiesInDescription({ labels, plugins }: NodeDescription): NodeAbilities {
+  // Only Docker engines report this network driver. They reject any task that is not a container.
+  const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
+  return isEngine ? STOCK_ENGINE : parseAbilities(labels[ABILITIES_LABEL] ?? '')
+}
+
+const WITHHELD_MESSAGE =
+  'TASK_INVALID: the node would ignore the handler, the image or the time limit of the task; use a worker of release 0.3 or later'
+
+/**
+ * Ends the tasks that a node would run without one of their fields, and keeps their secrets from it. Such a task has
+ * named the node while it was away, or the node was started again with an older release.
+ */
+export function withholdUnknownFields(
+  { store, now }: Pick<ManagerParts, 'now' | 'store'>,
+  abilities: NodeAbilities,
+): Withholding | undefined {
+  if (abilities.kind === 'worker') return undefined
+  return {
+    applies: (task) => wouldIgnoreFields(abilities, task),
+    onWithheld: (task) => {
+      const { id, nodeId } = task
+      const end = { state: hasTaskStarted(task) ? 'failed' : 'rejected', exitCode: null } as const
+      // If the write fails, the node's next stream of assignments repeats it.
+      store
+        .commit(() => [
+          { part: 'tasks', command: { type: 'report', id, nodeId, ...end, message: WITHHELD_MESSAGE, now: now() } },
+          { part: 'secrets', command: { type: 'release', taskId: id } },
+        ])
+        .catch(() => undefined)
+    },
+  }
+}

@@ -1,0 +1,49 @@
+import { formatAbilities, type NodeAbilities, parseAbilities } from '../../contract/abilities.ts'
+
+/**
+ * The abilities of the nodes in a manager's report. Each entry has the positions of all nodes with these abilities, so
+ * a fleet of equal nodes takes little space.
+ */
+export type SharedAbilities = readonly (readonly [abilities: string, positions: readonly number[]])[]
+
+/** Nodes choose their abilities, and must not be able to push the report over its size limit. */
+const MAX_ABILITIES_CHARS = 128 * 1024
+
+/** Groups the nodes by their abilities. If not all groups fit, the groups with the most nodes per character stay. */
+export function shareAbilities(nodes: readonly (NodeAbilities | null)[]): SharedAbilities {
+  const groups = new Map<string, number[]>()
+  for (const [position, abilities] of nodes.entries()) {
+    if (abilities === null) continue
+    const text = formatAbilities(abilities)
+    const positions = groups.get(text) ?? []
+    positions.push(position)
+    groups.set(text, positions)
+  }
+  let chars = 0
+  return [...groups]
+    .sort(([a, ofA], [b, ofB]) => a.length / ofA.length - b.length / ofB.length)
+    .filter(([text]) => (chars += text.length) <= MAX_ABILITIES_CHARS)
+}
+
+export const isSharedAbilities = (value: unknown): value is SharedAbilities =>
+  Array.isArray(value) &&
+  value.every(
+    (entry: unknown) =>
+      Array.isArray(entry) &&
+      typeof entry[0] === 'string' &&
+      Array.isArray(entry[1]) &&
+      entry[1].every(Number.isSafeInteger),
+  )
+
+/** Returns the abilities of a report's nodes, by node id. */
+export function readSharedAbilities(
+  nodes: readonly string[],
+  shared: SharedAbilities = [],
+): ReadonlyMap<string, NodeAbilities> {
+  const byNode = new Map<string, NodeAbilities>()
+  for (const [text, positions] of shared) {
+    const abilities = parseAbilities(text)
+    for (const position of positions) byNode.set(nodes[position] ?? '', abilities)
+  }
+  return byNode
+}

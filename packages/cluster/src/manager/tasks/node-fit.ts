@@ -1,0 +1,103 @@
+import { type NodeRecord, nodeOf } from '@leastwise/identity'
+import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwise/secrets'
+import { type NodeAbilities, OLDER_WORKER, UNNAMED_HANDLER } from '../../contract/abilities.ts'
+import { hasDuplicatedIdentity } from '../nodes/two-holders.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import { isDrained } from '../state/parts/drains.ts'
+import { countActiveTasksOnNode, type TaskRecord } from '../state/parts/task-list.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import type { ParsedTask } from './new-task.ts'
+
+/** The fields of a task that decide which abilities its node needs. */
+export type WorkKind = Pick<TaskRecord, 'handler' | 'image' | 'spec' | 'timeoutMs'>
+
+/** What a task requires of its node. It is valid for one state of the cluster. */
+export interface TaskNeeds extends WorkKind {
+  readonly zone?: string | undefined
+  /** Returns the error if the node may not have the task's secrets, and otherwise null. */
+  readonly secretRefusalAt: (node: NodeRecord) => SecretsError | null
+}
+
+/**
+ * Why a node cannot take a task. `role` also stands for a node that is no member. `away` and `full` are reported only
+ * if no other reason is known.
+ */
+export type Obstacle = 'role' | 'zone' | 'secrets' | 'drained' | 'unable' | 'away' | 'full'
+
+export type NodeFacts = Pick<PresenceTracker, 'abilitiesOf' | 'get'>
+
+/**
+ * Returns what a task requires of its node. A secret that does not exist sets no limit here.
+ *
+ * @param checkSources - Throws if the node may not have the values that the task reads from sources.
+ */
+export function taskNeedsOf(
+  { secrets }: ClusterState,
+  task: WorkKind & Pick<ParsedTask, 'references' | 'service'> & { readonly zone?: string | undefined },
+  checkSources?: (nodeId: string) => void,
+): TaskNeeds {
+  const limits = task.references.flatMap(({ source, from }) =>
+    from === null ? (inspectSecret(secrets, source) ?? secretByName(secrets, source) ?? []) : [],
+  )
+  const service = task.service === undefined ? {} : { service: task.service }
+  const findRefusal = ({ nodeId, zone }: NodeRecord): SecretsError | null => {
+    try {
+      for (const limit of limits) checkPlace(limit, { ...service, ...(zone === undefined ? {} : { zone }) })
+      checkSources?.(nodeId)
+      return null
+    } catch (error) {
+      if (error instanceof SecretsError) return error
+      throw error
+    }
+  }
+  // All nodes of a zone get the same answer.
+  const byZone = new Map<string | undefined, SecretsError | null>()
+  return {
+    ...task,
+    secretRefusalAt: (node) => {
+      if (!byZone.has(node.zone)) byZone.set(node.zone, findRefusal(node))
+      return byZone.get(node.zone) ?? null
+    },
+  }
+}
+
+/** Whether the node would run the task, but without one of its fields. */
+export const wouldIgnoreFields = ({ kind }: NodeAbilities, { handler, image, timeoutMs }: WorkKind): boolean =>
+  kind !== 'worker' && (handler !== undefined || timeoutMs !== undefined || (kind === 'older' && image !== undefined))
+
+/** A node without any function may still register the unnamed one, so a task with only a `spec` can wait there. */
+export function canRun(abilities: NodeAbilities, work: WorkKind): boolean {
+  const { containers, handlers, programs } = abilities
+  if (wouldIgnoreFields(abilities, work)) return false
+  if (work.image !== undefined) return containers
+  if (work.handler !== undefined) return handlers?.includes(work.handler) === true
+  if (work.spec !== undefined) return handlers?.length === 0 || handlers?.includes(UNNAMED_HANDLER) === true
+  return programs
+}
+
+/**
+ * Returns why a node cannot take one more task with these needs, or null if it can. Zone and secrets are decided by the
+ * node's record, never by the node's own claim. A stock engine is `unable`: it gets only tasks that name it.
+ */
+export function findObstacle(
+  state: ClusterState,
+  presence: NodeFacts,
+  nodeId: string,
+  needs: TaskNeeds,
+): Obstacle | null {
+  const node = nodeOf(state.membership, nodeId)
+  if (node?.role !== 'worker') return 'role'
+  if (needs.zone !== undefined && node.zone !== needs.zone) return 'zone'
+  if (needs.secretRefusalAt(node) !== null) return 'secrets'
+  if (node.availability !== 'active' || isDrained(state.drains, nodeId)) return 'drained'
+  const isReady = presence.get(nodeId) === 'ready' && !hasDuplicatedIdentity(state, nodeId)
+  // A manager of an earlier release does not report the abilities of its nodes.
+  const abilities = presence.abilitiesOf(nodeId) ?? (isReady ? OLDER_WORKER : null)
+  if (abilities !== null && (abilities.kind === 'engine' || !canRun(abilities, needs))) return 'unable'
+  if (!isReady) return 'away'
+  return countActiveTasksOnNode(state.tasks, nodeId) >= (abilities?.maxTasks ?? Infinity) ? 'full' : null
+}
+
+/** Whether the node can have functions, and has registered none so far. */
+export const lacksFunctions = (abilities: NodeAbilities | null): boolean =>
+  abilities?.kind === 'worker' && abilities.handlers?.length === 0

@@ -1,0 +1,40 @@
+import { type Clock, changedNodes, membership as life } from '@leastwise/identity'
+import { createDeadline } from '../../system/deadline.ts'
+import type { PresenceTracker } from '../state/presence-board.ts'
+import type { ClusterStore } from '../state/store.ts'
+import { lacksFunctions, type NodeFacts } from './node-fit.ts'
+
+/** The longest wait if no ready node has a function. Other managers report their nodes twice a second. */
+const FIRST_FUNCTION_WAIT_MS = 1_000
+/** The longest wait if a ready node has a function. The wait then only helps to spread the tasks. */
+const FURTHER_FUNCTION_WAIT_MS = 100
+
+/**
+ * Returns a function that waits for nodes to report their first function. A program may create a task right after its
+ * call of `node.run`, and the task must not go to another node that never makes this call. The function waits only once
+ * for each node.
+ */
+export function createFunctionWait(
+  store: Pick<ClusterStore, 'state'>,
+  presence: NodeFacts & Pick<PresenceTracker, 'untilChange'>,
+  clock: Clock,
+): () => Promise<void> {
+  let waitedFor: ReadonlySet<string> = new Set()
+  const lacks = (id: string): boolean => presence.get(id) === 'ready' && lacksFunctions(presence.abilitiesOf(id))
+  return async () => {
+    const hosts = [...changedNodes(life.initial, store.state().membership)].filter(
+      (id) => presence.get(id) === 'ready' && Array.isArray(presence.abilitiesOf(id)?.handlers),
+    )
+    const lacking = hosts.filter(lacks)
+    const awaited = lacking.filter((id) => !waitedFor.has(id))
+    if (hosts.length > 1 && awaited.length > 0) {
+      const waitUntil = async (isOver: () => boolean, ms: number): Promise<void> => {
+        using deadline = createDeadline(new AbortController().signal, ms, clock)
+        while (!isOver() && !deadline.signal.aborted) await presence.untilChange(deadline.signal)
+      }
+      if (lacking.length === hosts.length) await waitUntil(() => !lacking.every(lacks), FIRST_FUNCTION_WAIT_MS)
+      await waitUntil(() => !awaited.some(lacks), FURTHER_FUNCTION_WAIT_MS)
+    }
+    waitedFor = new Set(hosts.length > 1 ? lacking : [])
+  }
+}

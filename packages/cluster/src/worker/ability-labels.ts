@@ -1,0 +1,25 @@
+import { isWindows } from '@leastwise/base/node'
+import type { Worker } from '@leastwise/swarm'
+import { ABILITIES_LABEL, formatAbilities, UNNAMED_HANDLER } from '../contract/abilities.ts'
+import { sleepUntilWoken } from '../system/sleepers.ts'
+import type { NodeSettings } from './node-settings.ts'
+
+/** Returns the labels by which a node tells its manager what it can run. */
+export function createAbilityLabels({ handlers, maxTasks, trust }: NodeSettings): NonNullable<Worker['labels']> {
+  // A function without a name cannot be signed.
+  const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER
+  return {
+    current: () => ({
+      [ABILITIES_LABEL]: formatAbilities({
+        kind: 'worker',
+        programs: !isWindows(),
+        containers: false,
+        handlers: handlers === undefined ? null : [...handlers.byName.keys()].filter(mayRun),
+        maxTasks: maxTasks ?? null,
+      }),
+    }),
+    changed: async ({ signal }) => {
+      await sleepUntilWoken(handlers?.listeners ?? new Set(), signal)
+    },
+  }
+}

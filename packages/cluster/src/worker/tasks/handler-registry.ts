@@ -1,0 +1,43 @@
+import type { Task } from '@leastwise/swarm'
+import { HANDLER_NAME_RULE, isHandlerName, MAX_HANDLER_NAMES_CHARS, UNNAMED_HANDLER } from '../../contract/abilities.ts'
+import { HANDLER_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
+import { checkArgument } from '../../system/options.ts'
+import type { TaskHandler } from './task-handler.ts'
+
+/** The functions that a program has registered with `node.run`. None is ever removed. */
+export interface HandlerRegistry {
+  /** Validates the arguments of `node.run`, and registers the function. */
+  readonly add: (...given: readonly unknown[]) => void
+  readonly byName: ReadonlyMap<string, TaskHandler>
+  /** Each listener is called after a function was added. */
+  readonly listeners: Set<() => void>
+}
+
+export function createHandlerRegistry(): HandlerRegistry {
+  const byName = new Map<string, TaskHandler>()
+  const listeners = new Set<() => void>()
+  let chars = 0
+  return {
+    byName,
+    listeners,
+    add: (first, second) => {
+      const isNamed = typeof first === 'string' && second !== undefined
+      const [name, handler] = isNamed ? [first, second] : [UNNAMED_HANDLER, first]
+      checkArgument('node.run', 'handler', handler, 'a function')
+      if (isNamed && !isHandlerName(name)) throw new TypeError(`node.run: the name has ${HANDLER_NAME_RULE}`)
+      if (byName.has(name))
+        throw new TypeError(`node.run: the node has a handler ${isNamed ? `named ${name} ` : ''}already`)
+      if (chars + name.length + 2 > MAX_HANDLER_NAMES_CHARS)
+        throw new RangeError(
+          `node.run: the names of a node's functions have at most ${MAX_HANDLER_NAMES_CHARS} characters`,
+        )
+      chars += name.length + 2
+      byName.set(name, handler as TaskHandler)
+      for (const listener of [...listeners]) listener()
+    },
+  }
+}
+
+/** Returns the name of the function that runs a task; null if the task runs no function. */
+export const handlerNameOf = ({ container: { labels } }: Task): string | null =>
+  labels[HANDLER_LABEL] ?? (labels[SPEC_LABEL] === undefined ? null : UNNAMED_HANDLER)
