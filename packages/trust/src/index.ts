@@ -3,14 +3,16 @@ export {
   type Denial,
   type DenialCode,
   type ImageSignatures,
+  signedFieldsFor,
   type Task,
   type TaskNode,
   type Verdict,
 } from './admit/admit.ts'
 export { admitManager } from './admit/admit-manager.ts'
+export type { ExactFields } from './admit/exact-fields.ts'
 export { type ImageReference, parseImage } from './admit/image-reference.ts'
+export type { Permissions } from './admit/permissions.ts'
 export type { Policy, Rule } from './admit/policy.ts'
-export type { Permissions } from './admit/statement.ts'
 export { TRUST_ERROR_CODES, TrustError, type TrustErrorCode } from './errors.ts'
 export type { Json, JsonObject } from './json/json.ts'
 export type { Target } from './metadata.ts'

@@ -1,22 +1,30 @@
 import { TrustError, type TrustErrorCode } from '../errors.ts'
-import { matchesGlob } from '../glob.ts'
 import { CLOCK_TOLERANCE_MS } from '../limits.ts'
 import { findTarget, type Repository, type SignedTarget } from '../verify/repository.ts'
-import { type Candidate, imageCandidate, tagsOf } from './image-candidates.ts'
+import { compareTask } from './compare-task.ts'
+import type { ExactFields } from './exact-fields.ts'
+import { type Candidate, imageCandidate, namedImageCandidate, tagsOf } from './image-candidates.ts'
 import { parseImage } from './image-reference.ts'
+import type { Permissions } from './permissions.ts'
 import { isPem, type Rule } from './policy.ts'
-import { ruleFor } from './rules.ts'
-import { commandKey, signedWorkOf, statementOf } from './signed-work.ts'
-import type { Permissions, Statement } from './statement.ts'
+import { namedImages, ruleFor } from './rules.ts'
+import { signedWorkOf, statementOf, workKey } from './signed-work.ts'
+import type { Statement } from './statement.ts'
 
 /** What is to be run. */
 export interface Task {
   /** Such as `registry.example/app:1.2`, with or without a digest; `null` for a program of the machine. */
   readonly image: string | null
+  /** The name of the function that is to run. The task has no image and no command then. */
+  readonly handler?: string
   /** The program and its arguments; of an image, what is run instead of its own command. */
   readonly command: readonly string[]
   /** Everything that the task wants to have, by kind: `secrets`, `mounts`, `environment`, and whatever else a host grants. */
   readonly wants: Permissions
+  /** The task's secret files, templates and so on. Leave their secrets and variables out of `wants`. */
+  readonly fields?: ExactFields
+  /** Asks whether work that already runs is still signed. Expired metadata and old signatures count then. */
+  readonly isRunning?: boolean
   /** SHA-256 in hex of files, by path, as the node has them. See `FILE_UNKNOWN`. */
   readonly files?: Readonly<Record<string, string>>
   /** What the registry has of the image. See `SIGNATURES_UNKNOWN`. */
@@ -49,6 +57,7 @@ export type DenialCode =
   | 'SIGNED_IN_FUTURE'
   | 'OTHER_ZONE'
   | 'NOT_PERMITTED'
+  | 'FIELD_DIFFERS'
   | 'FILE_DIFFERS'
   | 'FILE_UNKNOWN'
   | 'SIGNATURES_UNKNOWN'
@@ -78,6 +87,11 @@ const deny = (code: DenialCode, subject: string | null = null): Verdict => ({
   reasons: [{ code, subject }],
 })
 
+function workKeyOf({ image, handler, command }: Task): string {
+  const kind = image === null ? (handler === undefined ? 'program' : 'function') : 'image'
+  return workKey({ kind, command, ...(handler === undefined ? {} : { handler }) })
+}
+
 /** The names under which a task could have been signed, each looked up on demand, and the digest that it insists on. */
 function candidatesOf(
   task: Task,
@@ -85,7 +99,7 @@ function candidatesOf(
   now: number,
 ): { readonly candidates: readonly (() => Candidate)[]; readonly sha256: string | null } {
   if (task.image === null) {
-    const names = [...(signedWorkOf(repository).byCommand.get(commandKey(task.command)) ?? [])]
+    const names = [...(signedWorkOf(repository).byWork.get(workKeyOf(task)) ?? [])]
     const candidates = names.map((name) => (): Candidate => {
       const rule = ruleFor(repository, name)
       return { name, found: findTarget(repository, name, now), rules: rule === undefined ? [] : [rule] }
@@ -97,20 +111,8 @@ function candidatesOf(
   const candidates = tagsOf(repository, image).map(
     (tag) => () => imageCandidate(repository, { ...image, tag }, task.signatures?.tag, now),
   )
-  return { candidates, sha256: image.sha256 }
-}
-
-const isPermitted = ({ may }: { readonly may: Permissions }, kind: string, item: string): boolean =>
-  Object.hasOwn(may, kind) && (may[kind] ?? []).some((pattern) => matchesGlob(pattern, item))
-
-/** What the task wants and not every statement permits. Without any statement nothing is permitted. */
-function* excess(wants: Permissions, statements: readonly { readonly may: Permissions }[]): Generator<Denial> {
-  for (const [kind, items] of Object.entries(wants)) {
-    for (const item of items) {
-      const permitted = statements.length > 0 && statements.every((each) => isPermitted(each, kind, item))
-      if (!permitted) yield { code: 'NOT_PERMITTED', subject: `${kind}: ${item}` }
-    }
-  }
+  const named = namedImages(repository, image).map((work) => () => namedImageCandidate(repository, work, now))
+  return { candidates: [...named, ...candidates], sha256: image.sha256 }
 }
 
 function* wrongFiles(files: Readonly<Record<string, string>>, { files: signed }: Statement): Generator<Denial> {
@@ -142,13 +144,25 @@ interface Case {
 
 /** Allows a task if every rule of the candidate allows it, with the same digest. */
 function judge(candidate: Candidate, given: Case): Verdict {
+  const { name, found, rules, image } = candidate
+  // Keys sign only a digest. So a role of the name's own rule must have signed that this name means this image.
+  const isNamedBy = (rule: Rule): boolean =>
+    agreeing(found, rule, given.repository.targets.name).some((target) => statementOf(target) !== null)
+  if (image !== undefined && !rules.slice(0, 1).every(isNamedBy)) return deny('NOT_SIGNED', name)
   const verdicts = candidate.rules.map((rule) => judgeByRule(candidate, rule, given))
   const first = verdicts.find(({ allowed }) => !allowed) ?? verdicts[0] ?? deny('NO_RULE', candidate.name)
   const differs = first.allowed && verdicts.some((each) => each.allowed && each.sha256 !== first.sha256)
   return differs ? deny('SIGNERS_MISSING', candidate.name) : first
 }
 
-function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, repository, sha256 }: Case): Verdict {
+/** Whether a statement is about the candidate's image. The name of a target may look like another image. */
+const isAboutImage = ({ image }: Statement, candidate: Candidate, task: Task): boolean =>
+  candidate.image === undefined
+    ? image === undefined || parseImage(image)?.name === parseImage(task.image ?? '')?.name
+    : image === candidate.image
+
+function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, repository, sha256 }: Case): Verdict {
+  const { name, found } = candidate
   const pems = task.image === null ? [] : rule.signers.filter(isPem)
   if (pems.length > 0 && task.signatures === undefined) return deny('SIGNATURES_UNKNOWN', name)
   const signed = agreeing(found, rule, repository.targets.name)
@@ -163,10 +177,9 @@ function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, 
   const said = signed.map(statementOf)
   if (said.includes('malformed')) return deny('METADATA_MALFORMED', name)
   const statements = said.filter((each) => each !== null && each !== 'malformed')
-  const [kind, command] = [task.image === null ? 'program' : 'image', commandKey(task.command)]
-  const isSaid = statements.every((each) => each.kind === kind && commandKey(each.command) === command)
+  const isSaid = statements.every((each) => workKey(each) === workKeyOf(task) && isAboutImage(each, candidate, task))
   // A signature over an image alone is one over the command that lies in it, and over no other.
-  const isOwn = kind === 'image' && task.command.length === 0
+  const isOwn = task.image !== null && task.handler === undefined && task.command.length === 0
   const vouching = [
     ...signed.filter((target) => isOwn || statementOf(target) !== null).map(({ role }) => role),
     ...(isOwn ? keys : []),
@@ -175,7 +188,8 @@ function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, 
   if (vouching.length < needed) return deny('SIGNERS_MISSING', name)
 
   const reasons: Denial[] = []
-  const { maxAgeMs, zones, may } = rule
+  const { zones, may } = rule
+  const maxAgeMs = task.isRunning === true ? undefined : rule.maxAgeMs
   // Who signed an image alone says neither when, nor what it may have.
   const isComplete = statements.length === vouching.length
   const signedAt = isComplete ? Math.min(...statements.map((each) => each.signed)) : 0
@@ -185,8 +199,9 @@ function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, 
     reasons.push({ code: 'SIGNED_IN_FUTURE', subject: name })
   if (zones !== undefined && (node.zone === null || !zones.includes(node.zone)))
     reasons.push({ code: 'OTHER_ZONE', subject: node.zone })
-  const permitting = isComplete ? statements : [...statements, { may: may ?? {} }]
-  reasons.push(...excess(task.wants, may === undefined ? permitting : [...permitting, { may }]))
+  const { different, excess } = compareTask(task, statements, isComplete ? may : (may ?? {}))
+  for (const subject of different) reasons.push({ code: 'FIELD_DIFFERS', subject })
+  for (const subject of excess) reasons.push({ code: 'NOT_PERMITTED', subject })
   for (const statement of statements) reasons.push(...wrongFiles(task.files ?? {}, statement))
   if (reasons.length > 0) return { allowed: false, reasons }
   return {
@@ -207,10 +222,11 @@ function judgeByRule({ name, found }: Candidate, rule: Rule, { task, node, now, 
  */
 export function admit(repository: Repository | null, task: Task, node: TaskNode, now: number): Verdict {
   if (repository === null) return deny('NOT_VERIFIED')
-  const { candidates, sha256 } = candidatesOf(task, repository, now)
+  const at = task.isRunning === true ? repository.checked : now
+  const { candidates, sha256 } = candidatesOf(task, repository, at)
   const reasons: Denial[] = []
   for (const candidate of candidates) {
-    const verdict = coded(() => judge(candidate(), { repository, task, sha256, node, now }))
+    const verdict = coded(() => judge(candidate(), { repository, task, sha256, node, now: at }))
     if (verdict.allowed) return verdict
     reasons.push(...verdict.reasons)
   }
@@ -218,6 +234,14 @@ export function admit(repository: Repository | null, task: Task, node: TaskNode,
   // An invalid reference is not repeated, since it may be a URL with a password.
   return deny('NOT_SIGNED', parseImage(task.image ?? '') === null ? null : task.image)
 }
+
+/**
+ * Returns the exact fields of each signature with the task's kind, handler and command. They are not checked against
+ * the policy. A host that gets only parsed templates can find their texts here, and pass those to {@link admit}.
+ */
+export const signedFieldsFor = (repository: Repository, task: Task): readonly ExactFields[] => [
+  ...(signedWorkOf(repository).fieldsByWork.get(workKeyOf(task)) ?? []),
+]
 
 function coded(work: () => Verdict): Verdict {
   try {

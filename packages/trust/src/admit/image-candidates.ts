@@ -1,8 +1,8 @@
 import { findTarget, type Repository, type Role, type SignedTarget } from '../verify/repository.ts'
 import { canonicalTargetName, type ImageReference, parseImage, taggedName } from './image-reference.ts'
 import { isPem, type Rule } from './policy.ts'
-import { imageRules } from './rules.ts'
-import { signedWorkOf } from './signed-work.ts'
+import { imageRules, namedImageRules } from './rules.ts'
+import { type NamedImage, signedWorkOf } from './signed-work.ts'
 
 /** A name under which a task could run. */
 export interface Candidate {
@@ -11,7 +11,17 @@ export interface Candidate {
   readonly found: readonly SignedTarget[]
   /** The task must satisfy all of these. */
   readonly rules: readonly Rule[]
+  /** The image that the signers must have named. Absent if the candidate's name is the image, or it is no image. */
+  readonly image?: string
 }
+
+/** @throws {@link TrustError} The codes of {@link findTarget}. */
+export const namedImageCandidate = (repository: Repository, work: NamedImage, now: number): Candidate => ({
+  name: work.name,
+  found: findTarget(repository, work.name, now),
+  rules: namedImageRules(repository, work),
+  image: taggedName(work.image),
+})
 
 const indexes = new WeakMap<Role, ReadonlyMap<string, ReadonlySet<string>>>()
 

@@ -1,7 +1,7 @@
 import { TrustError } from '../errors.ts'
 import { checkMembers, countIn, isObject, isSha256, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'
-import { type Permissions, readPermissions } from './statement.ts'
+import { type Permissions, readPermissions } from './permissions.ts'
 
 /**
  * Which signed work may run. The first rule whose names fit decides; what no rule fits does not run.

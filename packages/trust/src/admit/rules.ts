@@ -2,12 +2,12 @@ import { matchesGlob } from '../glob.ts'
 import type { Repository } from '../verify/repository.ts'
 import { canonicalHost, HUB, type ImageReference, isHost, parseImage } from './image-reference.ts'
 import type { Rule } from './policy.ts'
-import { signedWorkOf } from './signed-work.ts'
+import { type NamedImage, signedWorkOf } from './signed-work.ts'
 
 /** Docker's own rule. It applies to a Notary collection without a policy. */
 const NOTARY_RULE: Rule = { signers: ['targets/releases', 'targets'], atLeast: 1 }
 
-/** Returns the rule that decides about work that is not an image. */
+/** Returns the rule that decides about the name of signed work. */
 export const ruleFor = (repository: Repository, name: string): Rule | undefined =>
   signedWorkOf(repository).policy?.rules.find(
     ({ names }) => names === undefined || names.some((pattern) => matchesGlob(pattern, name)),
@@ -68,10 +68,27 @@ export function imageRules(repository: Repository, image: Pick<ImageReference, '
   return isDecided || image.tag !== null ? rules : []
 }
 
+/** Returns the named work that a reference could mean. A digest matches work that was signed without a tag, too. */
+export const namedImages = (repository: Repository, { name, tag, sha256 }: ImageReference): readonly NamedImage[] =>
+  [...(signedWorkOf(repository).byImage.get(name) ?? [])].filter(({ image }) =>
+    sha256 === null ? image.tag === tag : image.sha256 === sha256 && (image.tag ?? tag) === (tag ?? image.tag),
+  )
+
+/**
+ * Returns the rules for named work: first the rule for its name, then the rules that name its image. So a name is no
+ * way around the rule for an image.
+ */
+export function namedImageRules(repository: Repository, { name, image }: NamedImage): readonly Rule[] {
+  const own = ruleFor(repository, name)
+  const others = searchRules(repository, image).rules.filter((rule) => rule.names !== undefined && rule !== own)
+  return own === undefined ? others : [own, ...others]
+}
+
 /** Returns every rule that `admit` may apply to a reference. A tag beside a digest is only a claim of the task. */
 export const possibleImageRules = (repository: Repository, image: ImageReference): readonly Rule[] => [
   ...new Set([
     ...imageRules(repository, image),
+    ...namedImages(repository, image).flatMap((work) => namedImageRules(repository, work)),
     ...(image.sha256 === null ? [] : searchRules(repository, { name: image.name, tag: null }).rules),
   ]),
 ]

@@ -1,26 +1,39 @@
 import { TrustError } from '../errors.ts'
 import type { Target, Targets } from '../metadata.ts'
 import type { Repository, Role } from '../verify/repository.ts'
+import type { ExactFields } from './exact-fields.ts'
+import { type ImageReference, parseImage } from './image-reference.ts'
 import { POLICY_NAME, type Policy, readPolicy } from './policy.ts'
 import { contentOf, readStatement, type Statement } from './statement.ts'
+
+/** An image that is signed under a name of the operators' choice. */
+export interface NamedImage {
+  readonly name: string
+  readonly image: ImageReference
+}
 
 // Table (signed work):
 // - a program | `{ command }` | its command and arguments are the same, word for word
 // - a program with its files | `{ command, files }`: SHA-256 by path | the node has these files
-// - an image | `{ image: { sha256, length } }` of its manifest, by name and tag | it asks for that tag or digest, and for no command of its own
-// - an image with a command | `{ image, command }` | it asks for that image and that command
+// - a function | `{ handler }` | it names that handler, with any `spec`
+// - an image | `{ image: 'NAME:TAG' }`, with or without `command` | it asks for that tag or digest, with that command
 /** Where to look for signed work. It says only where: who signed it, and whether that counts, is looked up each time. */
 export interface SignedWork {
   /** `null` when there is none, or none that can be read. */
   readonly policy: Policy | null
-  /** The names of programs by their command, see {@link commandKey}. */
-  readonly byCommand: ReadonlyMap<string, ReadonlySet<string>>
+  /** The names of programs and functions, by {@link workKey}. */
+  readonly byWork: ReadonlyMap<string, ReadonlySet<string>>
+  /** The work that names an image, by the image's name without its tag. */
+  readonly byImage: ReadonlyMap<string, ReadonlySet<NamedImage>>
+  /** The exact fields of all statements, by {@link workKey}. */
+  readonly fieldsByWork: ReadonlyMap<string, ReadonlySet<ExactFields>>
   /** The names of targets by their digest. */
   readonly byDigest: ReadonlyMap<string, ReadonlySet<string>>
 }
 
-/** One text for one command. */
-export const commandKey = (command: readonly string[]): string => JSON.stringify(command)
+/** Returns one string for the kind, the function and the command of work. */
+export const workKey = ({ kind, handler, command }: Pick<Statement, 'command' | 'handler' | 'kind'>): string =>
+  JSON.stringify([kind, handler, command])
 
 const known = new WeakMap<Role, SignedWork>()
 const statements = new WeakMap<Target, Statement | 'malformed' | null>()
@@ -57,28 +70,36 @@ export function policyOf({ targets }: Targets): Policy | null {
   return policy === 'malformed' ? null : policy
 }
 
+function add<Item>(index: Map<string, Set<Item>>, key: string, item: Item): void {
+  index.set(key, (index.get(key) ?? new Set<Item>()).add(item))
+}
+
 /** Reads a repository once, however often it is asked. */
 export function signedWorkOf({ targets: top }: Repository): SignedWork {
   const before = known.get(top)
   if (before !== undefined) return before
-  const [byCommand, byDigest] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()]
-  const add = (index: Map<string, Set<string>>, key: string, name: string): void => {
-    const names = index.get(key)
-    if (names === undefined) index.set(key, new Set([name]))
-    else names.add(name)
+  const work = {
+    policy: policyOf(top.metadata),
+    byWork: new Map<string, Set<string>>(),
+    byImage: new Map<string, Set<NamedImage>>(),
+    byDigest: new Map<string, Set<string>>(),
+    fieldsByWork: new Map<string, Set<ExactFields>>(),
   }
   const roles = new Set([top])
   for (const { name: role, metadata, delegated } of roles) {
     for (const [name, target] of metadata.targets) {
       if (role === top.name && name === POLICY_NAME) continue
-      add(byDigest, target.sha256, name)
+      add(work.byDigest, target.sha256, name)
       const statement = statementOf(target)
-      if (statement !== null && statement !== 'malformed' && statement.kind === 'program')
-        add(byCommand, commandKey(statement.command), name)
+      if (statement === null || statement === 'malformed') continue
+      if (statement.kind !== 'image') add(work.byWork, workKey(statement), name)
+      // With a digest, a missing tag is not read as `latest`.
+      const image = statement.image === undefined ? null : parseImage(`${statement.image}@sha256:${target.sha256}`)
+      if (image !== null) add(work.byImage, image.name, { name, image })
+      if (statement.exact !== undefined) add(work.fieldsByWork, workKey(statement), statement.exact)
     }
     for (const { role: next } of delegated) if (typeof next !== 'string') roles.add(next)
   }
-  const work = { policy: policyOf(top.metadata), byCommand, byDigest }
   known.set(top, work)
   return work
 }

@@ -1,15 +1,22 @@
 import { TrustError } from '../errors.ts'
-import { checkMembers, countIn, isObject, isSha256, listIn, namesIn, objectIn, textIn } from '../json/fields.ts'
+import { checkMembers, countIn, isObject, isSha256, listIn, objectIn, textIn } from '../json/fields.ts'
 import type { Json, JsonObject } from '../json/json.ts'
 import { jsonOf } from '../json/json-of.ts'
+import { type ExactFields, readExactFields } from './exact-fields.ts'
+import { type Permissions, readPermissions } from './permissions.ts'
 
-/** Texts that are allowed, by kind, such as `secrets`, `mounts` or `environment`. In each, `*` stands for any characters but a slash. */
-export type Permissions = Readonly<Record<string, readonly string[]>>
-
-/** What signers say of work. */
+/**
+ * What signers say of work. The optional members and the kind `function` are new in release 0.3. An older node cannot
+ * read a statement that has one of them, and so refuses the work.
+ */
 export interface Statement {
-  /** A program is run by the machine itself. What was signed as one never runs as the other. */
-  readonly kind: 'program' | 'image'
+  /** A program is run by the machine itself. Work that was signed as one kind never runs as another. */
+  readonly kind: 'program' | 'image' | 'function'
+  /** The name of a function. */
+  readonly handler?: string
+  /** The canonical `NAME` or `NAME:TAG` of an image. Without it, the name of the target is the name of the image. */
+  readonly image?: string
+  readonly exact?: ExactFields
   /** The program and its arguments, exactly. For an image, what is run instead of its own command; empty for that. */
   readonly command: readonly string[]
   /** SHA-256 in hex of files that the work needs, by path: the program itself, or its scripts. */
@@ -32,14 +39,11 @@ export function contentOf(custom: Json): JsonObject | null {
   return objectIn(custom, MEMBER)
 }
 
-/** @throws {@link TrustError} `METADATA_MALFORMED` */
-export function readPermissions(members: JsonObject): Permissions {
-  return Object.fromEntries([...members.keys()].map((kind) => [kind, namesIn(members, kind)]))
-}
+const MEMBERS = ['command', 'exact', 'files', 'handler', 'image', 'kind', 'may', 'signed']
 
 /** @throws {@link TrustError} `METADATA_MALFORMED` */
 export function readStatement(content: JsonObject): Statement {
-  checkMembers(content.keys(), ['command', 'files', 'kind', 'may', 'signed'], 'signed work')
+  checkMembers(content.keys(), MEMBERS, 'signed work')
   const kind = textIn(content, 'kind')
   const command = listIn(content, 'command')
   const files = [...objectIn(content, 'files')].map(([path, sha256]) => {
@@ -47,13 +51,20 @@ export function readStatement(content: JsonObject): Statement {
       throw new TrustError('METADATA_MALFORMED', 'a signed file has no SHA-256')
     return [path, sha256.toLowerCase()] as const
   })
-  if (!command.every((word) => typeof word === 'string') || (kind !== 'program' && kind !== 'image'))
-    throw new TrustError(
-      'METADATA_MALFORMED',
-      'signed work is neither a program nor an image, or its command no list of texts',
-    )
+  if (!command.every((word) => typeof word === 'string'))
+    throw new TrustError('METADATA_MALFORMED', 'the command of signed work is not a list of strings')
+  const handler = content.has('handler') ? textIn(content, 'handler') : undefined
+  const image = content.has('image') ? textIn(content, 'image') : undefined
+  const isProgram = kind === 'program' && handler === undefined && image === undefined
+  const isImage = kind === 'image' && handler === undefined
+  const isFunction = kind === 'function' && (handler ?? '') !== '' && image === undefined && command.length === 0
+  if (!isProgram && !isImage && !isFunction)
+    throw new TrustError('METADATA_MALFORMED', 'signed work is one command, one image or one handler; give one of them')
   return {
     kind,
+    ...(handler === undefined ? {} : { handler }),
+    ...(image === undefined ? {} : { image }),
+    ...(content.has('exact') ? { exact: readExactFields(objectIn(content, 'exact')) } : {}),
     command,
     files: Object.fromEntries(files),
     may: readPermissions(objectIn(content, 'may')),

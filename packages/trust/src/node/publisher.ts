@@ -31,10 +31,11 @@ import {
   rolesOf,
   signDraft,
 } from './edition.ts'
+import type { Credentials } from './fetch-as.ts'
 import { fileMemory } from './file-memory.ts'
 import { bodyOf, dialect, type Publication, readPublication, writePublication } from './publication.ts'
 import { readPublicKey, signingKeys } from './signing-keys.ts'
-import { policyTarget, type WorkToSign, workTarget } from './work-to-sign.ts'
+import { type ListedWork, listWork, policyTarget, resolveWork, type WorkToSign, workTarget } from './work-to-sign.ts'
 
 const NAME = /^[^\p{C}]{1,512}$/u
 const TOP = 'targets'
@@ -52,6 +53,8 @@ export interface PublisherOptions {
   readonly wrapper: KeyWrapper
   /** Keys that lie elsewhere, such as in an HSM. */
   readonly signers?: readonly Signer[]
+  /** The logins for the registries of images that are signed by name. Each needs its `host`. */
+  readonly credentials?: Credentials | readonly Credentials[]
   /** The present, in ms since 1970; the machine's clock unless it is given. */
   readonly now?: () => number
 }
@@ -88,6 +91,8 @@ export interface PublisherStatus {
 export interface Publisher {
   /** Signs work by name; `null` withdraws it. `role` signs, `targets` unless given. */
   readonly sign: (work: Readonly<Record<string, WorkToSign | null>>, role?: string) => Promise<DraftFacts | null>
+  /** Lists the published work of all roles, by name. The policy decides which of these signatures count. */
+  readonly list: () => Promise<readonly ListedWork[]>
   /** Sets which signatures work needs, and which managers nodes believe. Without `managers` the present list stays. With `null`, nodes believe all managers of the CA. */
   readonly setPolicy: (
     policy: Pick<Policy, 'rules'> & { readonly managers?: readonly string[] | null },
@@ -119,7 +124,8 @@ export interface Workshop {
 }
 
 /** Works in a directory that is there. */
-export function workshop({ directory, wrapper, signers = [], now = Date.now }: PublisherOptions): Workshop {
+export function workshop(options: PublisherOptions): Workshop {
+  const { directory, wrapper, signers = [], credentials = [], now = Date.now } = options
   const places = { open: join(directory, 'public'), draft: join(directory, 'draft'), keys: join(directory, 'keys') }
   const memory = fileMemory(join(places.keys, 'seen'))
   const keys = signingKeys(places.keys, wrapper, signers)
@@ -205,17 +211,18 @@ export function workshop({ directory, wrapper, signers = [], now = Date.now }: P
 
   const publisher: Publisher = {
     sign: async (work, role = TOP) =>
-      await change((published) => {
+      await change(async (published) => {
         const body = listOf(published, role)
         checkNames(Object.keys(work), role, published)
         const signed = objectIn(body, 'targets')
         if (Object.entries(work).some(([name, one]) => one === null && !signed.has(name)))
           throw refuse('NAME_INVALID', 'this role has signed no work with this name; look at the name')
-        const targets = Object.entries(work).map(
-          ([name, one]) => [name, one === null ? null : workTarget(one, now())] as const,
-        )
+        const targets: (readonly [string, object | null])[] = []
+        for (const [name, one] of Object.entries(work))
+          targets.push([name, one === null ? null : workTarget(await resolveWork(one, { credentials }), now())])
         return new Map([[role, withTargets(body, targets)]])
       }),
+    list: async () => await inTurn(async () => listWork(lists(await read()))),
     setPolicy: async ({ managers: given, ...rules }) =>
       await change((published) => {
         const managers = given === undefined ? presentPolicy(published).managers : (given ?? undefined)

@@ -1,41 +1,85 @@
 import { createHash } from 'node:crypto'
-import { type Policy, readPolicy } from '../admit/policy.ts'
-import { contentOf, customOf, type Permissions, readStatement } from '../admit/statement.ts'
+import { EXACT_FIELD_NAMES, type ExactFields, readExactFields } from '../admit/exact-fields.ts'
+import { taggedName } from '../admit/image-reference.ts'
+import type { Permissions } from '../admit/permissions.ts'
+import { POLICY_NAME, type Policy, readPolicy } from '../admit/policy.ts'
+import { statementOf } from '../admit/signed-work.ts'
+import { customOf, readStatement } from '../admit/statement.ts'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import { checkMembers } from '../json/fields.ts'
 import type { Json, JsonObject } from '../json/json.ts'
 import { jsonOf } from '../json/json-of.ts'
+import type { Target, Targets } from '../metadata.ts'
+import { type ImageSearch, resolveImage } from './images/resolve-image.ts'
 
-/** Work to be signed. */
-export interface WorkToSign {
+/**
+ * Work to be signed: a command, a named function or an image. Its fields are written as for `tasks.create`. They are
+ * exact, and a task must have them all. Only `may` holds permissions that a task can leave unused.
+ *
+ * A worker of release 0.2 refuses work that is signed with more than `command`, `files` and `may`.
+ *
+ * @example
+ * ```ts no-run needs a publisher
+ * await publisher.sign({
+ *   shop: { command: ['/opt/shop'], secrets: { db: 'db-password' }, templates: { 'shop.env': 'PASSWORD={{ db }}' } },
+ *   bill: { handler: 'bill', secrets: { key: 'stripe-key' } },
+ *   mysql: { image: 'registry.example/mariadb:10', may: { secrets: ['mysql-*'] } },
+ * })
+ * ```
+ */
+export interface WorkToSign extends ExactFields {
   /** The program and its arguments. Of an image: what is to run instead of its own command. */
   readonly command?: readonly string[]
-  /** An image, by the SHA-256 (hex) and the length of its manifest. Its name is that by which tasks ask for it, with its tag. */
-  readonly image?: { readonly sha256: string; readonly length: number }
+  /** The name of a function, as in `node.run(NAME, fn)`. The `spec` of its tasks is not signed. */
+  readonly handler?: string
+  /**
+   * An image, as tasks name it. Its registry is asked for the digest of the tag, and that digest is signed.
+   *
+   * Without a registry, give the SHA-256 (hex) and the length of its manifest. The name of the work must then be the
+   * name of the image, with its tag.
+   */
+  readonly image?: string | { readonly sha256: string; readonly length: number }
   /** SHA-256 (hex) of files that have to be on the node as they were signed, by path. */
   readonly files?: Readonly<Record<string, string>>
-  /** What the work may have besides; nothing unless it is said. */
+  /** What the work may have besides; nothing unless it is said. A secret's file can then have any owner and mode. */
   readonly may?: Permissions
 }
 
-/** `custom` that nodes can read, or the reason why they could not. */
-function checked(content: object, read: (content: JsonObject) => unknown): Json {
-  let custom: Json
+/** Work that a role has signed. */
+export interface ListedWork {
+  readonly name: string
+  readonly role: string
+  /** In ms since 1970; `null` if another tool has signed only a digest. */
+  readonly signedAt: number | null
+  /** As `sign` takes it. The name of an image ends in its digest. `null` if this release cannot read the work. */
+  readonly work: WorkToSign | null
+}
+
+/** Work whose image, if it has one, is known by its manifest. */
+interface ResolvedWork extends WorkToSign {
+  readonly image?: { readonly sha256: string; readonly length: number; readonly name?: string }
+}
+
+const WORK_MEMBERS = ['command', 'files', 'handler', 'image', 'may', ...EXACT_FIELD_NAMES]
+
+function toJson(content: object): JsonObject {
   try {
-    custom = customOf(content)
+    return jsonOf(content) as JsonObject
   } catch (cause) {
     throw new TrustError(
       'METADATA_MALFORMED',
       'signed work and policies have only texts, whole numbers, lists and objects; correct the value',
-      {
-        cause,
-      },
+      { cause },
     )
   }
-  const written = contentOf(custom)
-  if (written !== null) read(written)
-  return custom
+}
+
+/** Returns the `custom` of a target, if nodes can read it. */
+function checked(content: object, read: (content: JsonObject) => unknown): Json {
+  const written = toJson(content)
+  read(written)
+  return customOf(written)
 }
 
 const factsOf = (content: Json): object => {
@@ -44,21 +88,65 @@ const factsOf = (content: Json): object => {
 }
 
 /**
+ * Asks the registry for the digest of an image that is given by name.
+ *
+ * @throws {@link TrustError} `METADATA_MALFORMED`, and the codes of {@link resolveImage}.
+ */
+export async function resolveWork(work: WorkToSign, search: ImageSearch): Promise<ResolvedWork> {
+  // A word that was mistyped may forbid something.
+  checkMembers(Object.keys(work), WORK_MEMBERS, 'work to sign')
+  const { image, ...rest } = work
+  if (image === undefined) return rest
+  if (typeof image !== 'string') return { ...rest, image: { sha256: image.sha256, length: image.length } }
+  const { sha256, length, ...reference } = await resolveImage(image, search)
+  return { ...rest, image: { sha256, length, name: taggedName(reference) } }
+}
+
+/**
  * A target that says what work it is. All who sign the same work give it the same digest, whenever they do.
  *
  * @throws {@link TrustError} `METADATA_MALFORMED`
  */
-export function workTarget(work: WorkToSign, signed: number): object {
-  // A word that was mistyped may forbid something.
-  checkMembers(Object.keys(work), ['command', 'files', 'image', 'may'], 'work to sign')
-  const { command = [], image, files = {}, may = {} } = work
-  const content = { kind: image === undefined ? 'program' : 'image', command, files, may }
+export function workTarget(work: ResolvedWork, signed: number): object {
+  const { command = [], handler, image, files = {}, may = {}, ...fields } = work
+  const exact = readExactFields(toJson(fields))
+  const kind = image === undefined ? (handler === undefined ? 'program' : 'function') : 'image'
+  // Undefined members are left out. So work without the newer fields stays readable for older nodes.
+  const newer = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
+  const content = { kind, command, files, may, ...newer }
   const custom = checked({ ...content, signed }, readStatement)
-  if (image === undefined && command.length === 0)
+  if (kind === 'program' && command.length === 0)
     throw new TrustError('METADATA_MALFORMED', 'a program to be signed needs a command')
   if (image === undefined) return { custom, ...factsOf(jsonOf(content)) }
   return { custom, length: image.length, hashes: { sha256: image.sha256 } }
 }
+
+function describeTarget(target: Target): Pick<ListedWork, 'signedAt' | 'work'> {
+  const { sha256, length } = target
+  const statement = statementOf(target)
+  if (statement === 'malformed') return { signedAt: null, work: null }
+  if (statement === null) return { signedAt: null, work: { image: { sha256, length } } }
+  const { kind, handler, image, command, exact, files, may, signed } = statement
+  const work = {
+    ...(handler === undefined ? {} : { handler }),
+    ...(kind === 'image' ? { image: image === undefined ? { sha256, length } : `${image}@sha256:${sha256}` } : {}),
+    ...(command.length === 0 ? {} : { command }),
+    ...exact,
+    ...(Object.keys(files).length === 0 ? {} : { files }),
+    ...(Object.keys(may).length === 0 ? {} : { may }),
+  }
+  return { signedAt: signed, work }
+}
+
+/** Lists the work in the roles' lists of targets, sorted by name and role. */
+export const listWork = (lists: readonly (readonly [role: string, list: Targets])[]): readonly ListedWork[] =>
+  lists
+    .flatMap(([role, { targets }]) =>
+      [...targets]
+        .filter(([name]) => role !== 'targets' || name !== POLICY_NAME)
+        .map(([name, target]) => ({ name, role, ...describeTarget(target) })),
+    )
+    .sort((one, other) => (`${one.name}\0${one.role}` < `${other.name}\0${other.role}` ? -1 : 1))
 
 /** @throws {@link TrustError} `METADATA_MALFORMED` */
 export const policyTarget = (policy: Policy): object => {

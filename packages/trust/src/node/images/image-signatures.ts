@@ -1,37 +1,15 @@
 import type { ImageSignatures } from '../../admit/admit.ts'
-import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
+import { type ImageReference } from '../../admit/image-reference.ts'
 import { isPem, type Rule } from '../../admit/policy.ts'
 import { namesRegistry, possibleImageRules } from '../../admit/rules.ts'
 import { TrustError } from '../../errors.ts'
 import type { Repository } from '../../verify/repository.ts'
-import type { Credentials } from '../fetch-as.ts'
 import { httpSource } from '../sources.ts'
 import { type ImageKey, openImageKey } from './image-key.ts'
 import { findNotarySigners, type NotarySigned } from './notary-signatures.ts'
 import { digestOf, type ImageRegistry, registryOf } from './registry.ts'
 import { findRegistrySigners } from './registry-signatures.ts'
-
-/** Options of {@link imageSignatures}. */
-export interface ImageSearch {
-  /** For servers that ask for them. Each is sent only to its `host`. */
-  readonly credentials?: Credentials | readonly Credentials[]
-  /** How long the servers have for everything; 30 seconds unless it is given. */
-  readonly timeoutMs?: number
-  /** Ends the requests. */
-  readonly signal?: AbortSignal
-  /** The present, in ms since 1970; the machine's clock unless it is given. */
-  readonly now?: () => number
-}
-
-const TIMEOUT_MS = 30_000
-
-/** Returns the credentials of a host. Those without a `host` count only if the operators have chosen that host. */
-function credentialsFor(host: string, given: ImageSearch['credentials'], isChosen: boolean): Credentials | undefined {
-  const all = [given ?? []].flat()
-  const canonical = (text: string): string => canonicalHost(text) ?? text
-  const own = all.find((each) => each.host !== undefined && canonical(each.host) === canonical(host))
-  return own ?? (isChosen ? all.find((each) => each.host === undefined) : undefined)
-}
+import { credentialsFor, type ImageSearch, requireImage, signalOf } from './resolve-image.ts'
 
 function keysOf(rules: readonly Rule[], now: number): readonly ImageKey[] {
   const pems = rules.flatMap(({ signers }) => signers.filter(isPem))
@@ -77,16 +55,15 @@ async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference)
 export async function imageSignatures(
   repository: Repository | null,
   image: string,
-  { credentials, timeoutMs = TIMEOUT_MS, signal: outer, now = Date.now }: ImageSearch = {},
+  search: ImageSearch = {},
 ): Promise<ImageSignatures | null> {
-  const reference = parseImage(image)
-  if (reference === null)
-    throw new TrustError('NAME_INVALID', 'the name of the image is invalid; write it as REGISTRY/PATH:TAG')
+  const { credentials, now = Date.now } = search
+  const reference = requireImage(image)
   const rules = repository === null ? [] : possibleImageRules(repository, reference)
   if (!rules.some(({ signers }) => signers.some(isPem))) return null
   const keys = keysOf(rules, now())
   const { name } = reference
-  const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(outer === undefined ? [] : [outer])])
+  const signal = signalOf(search)
   const askNotary = async (server: string | undefined): Promise<NotarySigned | null> => {
     if (server === undefined) return null
     const url = new URL(`${server.replace(/\/$/, '')}/v2/${name}/_trust/tuf/`)

@@ -1,1 +1,2 @@
-export { type ImageSearch, imageSignatures } from './image-signatures.ts'
+export { imageSignatures } from './image-signatures.ts'
+export { type ImageSearch, resolveImage } from './resolve-image.ts'

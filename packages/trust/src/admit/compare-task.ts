@@ -1,0 +1,46 @@
+import { type ExactFields, type Setting, settingsOf } from './exact-fields.ts'
+import { excessOf, type Permissions } from './permissions.ts'
+import type { Statement } from './statement.ts'
+
+/** The ways in which a task departs from its signatures. Each entry is the subject of a denial. */
+export interface Departures {
+  /** The signed settings that the task lacks, or has with another value. */
+  readonly different: readonly string[]
+  /** The task's rights and settings that are neither signed nor permitted. */
+  readonly excess: readonly string[]
+}
+
+const isReloadSignal = ({ subject, value }: Setting): boolean => subject === 'secretSignal' && value === 'SIGHUP'
+
+/** Releases before 0.3 could not sign a signal. Their signatures, and signatures of a digest alone, allow SIGHUP. */
+const allowsReload = (statement: Statement | undefined): boolean =>
+  (statement?.exact ?? statement?.handler ?? statement?.image) === undefined
+
+/**
+ * Compares a task with the statements of its signers. Each of them must allow the task.
+ *
+ * @param limit - The most that the task may have, whatever the statements say.
+ */
+export function compareTask(
+  { wants, fields }: { readonly wants: Permissions; readonly fields?: ExactFields },
+  statements: readonly Statement[],
+  limit: Permissions | undefined,
+): Departures {
+  const settings = settingsOf(fields)
+  const values = new Map(settings.map(({ subject, value }) => [subject, value]))
+  const [different, excess] = [new Set<string>(), new Set<string>()]
+  const checkWants = (wanted: Permissions = {}, may: Permissions | undefined): void => {
+    if (may !== undefined) for (const subject of excessOf(wanted, may)) excess.add(subject)
+  }
+  for (const statement of statements.length === 0 ? [undefined] : statements) {
+    const signed = new Map(settingsOf(statement?.exact).map(({ subject, value }) => [subject, value]))
+    for (const [subject, value] of signed) if (values.get(subject) !== value) different.add(subject)
+    checkWants(wants, statement?.may)
+    for (const setting of settings.filter(({ subject }) => !signed.has(subject))) {
+      if (setting.needsSignature !== true) checkWants(setting.wants, statement?.may)
+      else if (!isReloadSignal(setting) || !allowsReload(statement)) excess.add(setting.subject)
+    }
+  }
+  for (const each of [{ wants }, ...settings]) checkWants(each.wants, limit)
+  return { different: [...different], excess: [...excess] }
+}

@@ -1,0 +1,153 @@
+import { TrustError } from '../errors.ts'
+import { checkMembers, countIn, isObject, objectIn, textIn } from '../json/fields.ts'
+import type { JsonObject } from '../json/json.ts'
+import type { Permissions } from './permissions.ts'
+
+/**
+ * The fields of a task that a signature can fix. They are written as for `tasks.create`. A task must have each signed
+ * field with the same value. Signed metadata is public, and so are these values.
+ */
+export interface ExactFields {
+  /** The secret in each file, with the file's owner and mode. The default mode is `0o400`. */
+  readonly secrets?: Readonly<
+    Record<
+      string,
+      string | { readonly name: string; readonly uid?: number; readonly gid?: number; readonly mode?: number }
+    >
+  >
+  /** The text of each template, by file name. A task can have no other template. */
+  readonly templates?: Readonly<Record<string, string | { readonly text: string; readonly format?: string }>>
+  readonly env?: Readonly<Record<string, string>>
+  /** A task can have no other signal. A command that is signed with only `may` and `files` can have `SIGHUP`. */
+  readonly secretSignal?: string
+  /** Unless this field is signed, a task can belong to any service. */
+  readonly service?: string
+  /** Unless this field is signed, a task can have any grace period. */
+  readonly stopGraceMs?: number
+  /** Unless this field is signed, a task can have any time limit, or none. */
+  readonly timeoutMs?: number
+}
+
+/** One secret file, template, variable or single value of a task. */
+export interface Setting {
+  /** The field and the name within it, such as `secrets: password`. */
+  readonly subject: string
+  /** Equal settings have equal values. */
+  readonly value: string
+  /** The permissions that the setting needs, unless it is signed. A rule's `may` limits them in any case. */
+  readonly wants?: Permissions
+  /** If true, no permission can replace a signature of this value. */
+  readonly needsSignature?: true
+}
+
+interface FieldRules<Value> {
+  /** Validates the field, and returns its one stored form. */
+  readonly read: (fields: JsonObject, name: string) => Value
+  readonly settings: (value: Value, name: string) => readonly Setting[]
+}
+
+type Fields = Required<ExactFields>
+
+const DEFAULT_MODE = 0o400
+const MAX_MODE = 0o777
+
+function readText(members: JsonObject, name: string): string {
+  const text = textIn(members, name)
+  if (text === '') throw new TrustError('METADATA_MALFORMED', 'signed work has an empty string; give a value')
+  return text
+}
+
+const byName =
+  <Value>(read: (members: JsonObject, name: string) => Value) =>
+  (fields: JsonObject, field: string): Readonly<Record<string, Value>> => {
+    const members = objectIn(fields, field)
+    return Object.fromEntries([...members.keys()].map((name) => [name, read(members, name)]))
+  }
+
+function readSecret(secrets: JsonObject, file: string): Fields['secrets'][string] {
+  const given = secrets.get(file)
+  if (!isObject(given)) return readText(secrets, file)
+  checkMembers(given.keys(), ['gid', 'mode', 'name', 'uid'], 'a signed secret')
+  const name = readText(given, 'name')
+  const mode = given.has('mode') ? countIn(given, 'mode', 0) : DEFAULT_MODE
+  if (mode > MAX_MODE) throw new TrustError('METADATA_MALFORMED', 'the mode of a signed secret is above 0o777')
+  const access = {
+    ...(given.has('uid') ? { uid: countIn(given, 'uid', 0) } : {}),
+    ...(given.has('gid') ? { gid: countIn(given, 'gid', 0) } : {}),
+    ...(mode === DEFAULT_MODE ? {} : { mode }),
+  }
+  return Object.keys(access).length === 0 ? name : { name, ...access }
+}
+
+function readTemplate(templates: JsonObject, file: string): Fields['templates'][string] {
+  const given = templates.get(file)
+  if (!isObject(given)) return readText(templates, file)
+  checkMembers(given.keys(), ['format', 'text'], 'a signed template')
+  const text = readText(given, 'text')
+  return given.has('format') ? { text, format: readText(given, 'format') } : text
+}
+
+function toSecretSetting([file, given]: readonly [string, Fields['secrets'][string]]): Setting {
+  const { name, uid, gid, mode = DEFAULT_MODE } = typeof given === 'string' ? { name: given } : given
+  // The names of a cluster's secrets ignore case. The paths of sources, `SOURCE:PATH`, do not.
+  const value = JSON.stringify([name.includes(':') ? name : name.toLowerCase(), uid, gid, mode])
+  // A program finds a secret by the name of its file, so a permission must cover that name, too.
+  return { subject: `secrets: ${file}`, value, wants: { secrets: [name, file] } }
+}
+
+function toTemplateSetting([file, given]: readonly [string, Fields['templates'][string]]): Setting {
+  const { text, format } = typeof given === 'string' ? { text: given } : given
+  const value = JSON.stringify([text, format])
+  return { subject: `templates: ${file}`, value, wants: { secrets: [file] }, needsSignature: true }
+}
+
+const withSignalPrefix = (signal: string): string => (signal.startsWith('SIG') ? signal : `SIG${signal}`)
+
+const singleValue = (value: number | string, name: string): readonly Setting[] => [
+  { subject: name, value: String(value) },
+]
+
+/** A new member of {@link ExactFields} needs one entry here. Older nodes refuse work that is signed with it. */
+const FIELDS: { readonly [Name in keyof Fields]: FieldRules<Fields[Name]> } = {
+  secrets: { read: byName(readSecret), settings: (secrets) => Object.entries(secrets).map(toSecretSetting) },
+  templates: { read: byName(readTemplate), settings: (templates) => Object.entries(templates).map(toTemplateSetting) },
+  env: {
+    read: byName(textIn),
+    settings: (env) =>
+      Object.entries(env).map(([name, value]) => ({
+        subject: `env: ${name}`,
+        value,
+        wants: { environment: [`${name}=${value}`] },
+      })),
+  },
+  secretSignal: {
+    read: (fields, name) => withSignalPrefix(readText(fields, name)),
+    settings: (signal, name) => [{ subject: name, value: withSignalPrefix(signal), needsSignature: true }],
+  },
+  service: { read: readText, settings: singleValue },
+  stopGraceMs: { read: (fields, name) => countIn(fields, name, 0), settings: singleValue },
+  timeoutMs: { read: (fields, name) => countIn(fields, name, 1), settings: singleValue },
+}
+
+export const EXACT_FIELD_NAMES = Object.keys(FIELDS) as readonly (keyof ExactFields)[]
+
+const settingsOfField = <Name extends keyof Fields>(name: Name, value: Fields[Name] | undefined): readonly Setting[] =>
+  value === undefined ? [] : FIELDS[name].settings(value, name)
+
+export const settingsOf = (fields: ExactFields = {}): readonly Setting[] =>
+  EXACT_FIELD_NAMES.flatMap((name) => settingsOfField(name, fields[name]))
+
+/**
+ * Validates fields, and returns them in one form. Empty fields are left out.
+ *
+ * @throws {@link TrustError} `METADATA_MALFORMED`
+ */
+export function readExactFields(members: JsonObject): ExactFields {
+  checkMembers(members.keys(), EXACT_FIELD_NAMES, 'signed work')
+  return Object.fromEntries(
+    EXACT_FIELD_NAMES.filter((name) => members.has(name)).flatMap((name) => {
+      const value = FIELDS[name].read(members, name)
+      return settingsOfField(name, value).length === 0 ? [] : [[name, value]]
+    }),
+  )
+}

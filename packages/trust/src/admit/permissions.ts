@@ -1,0 +1,21 @@
+import { matchesGlob } from '../glob.ts'
+import { namesIn } from '../json/fields.ts'
+import type { JsonObject } from '../json/json.ts'
+
+/**
+ * Texts that are allowed, by kind, such as `secrets`, `mounts` or `environment`. In each, `*` stands for any characters
+ * but a slash.
+ */
+export type Permissions = Readonly<Record<string, readonly string[]>>
+
+/** @throws {@link TrustError} `METADATA_MALFORMED` */
+export function readPermissions(members: JsonObject): Permissions {
+  return Object.fromEntries([...members.keys()].map((kind) => [kind, namesIn(members, kind)]))
+}
+
+/** Returns each wanted item that no pattern permits, as `KIND: ITEM`. */
+export const excessOf = (wants: Permissions, may: Permissions): readonly string[] =>
+  Object.entries(wants).flatMap(([kind, items]) => {
+    const patterns = Object.hasOwn(may, kind) ? (may[kind] ?? []) : []
+    return items.flatMap((item) => (patterns.some((pattern) => matchesGlob(pattern, item)) ? [] : `${kind}: ${item}`))
+  })

@@ -1,0 +1,69 @@
+import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
+import { TrustError } from '../../errors.ts'
+import type { Credentials } from '../fetch-as.ts'
+import { digestOf, registryOf } from './registry.ts'
+
+/** Options of {@link imageSignatures} and {@link resolveImage}. */
+export interface ImageSearch {
+  /** For servers that ask for them. Each is sent only to its `host`. */
+  readonly credentials?: Credentials | readonly Credentials[]
+  /** How long the servers have for everything; 30 seconds unless it is given. */
+  readonly timeoutMs?: number
+  /** Ends the requests. */
+  readonly signal?: AbortSignal
+  /** The present, in ms since 1970; the machine's clock unless it is given. */
+  readonly now?: () => number
+}
+
+const TIMEOUT_MS = 30_000
+
+/** Returns the credentials of a host. Those without a `host` count only if the operators have chosen that host. */
+export function credentialsFor(
+  host: string,
+  given: ImageSearch['credentials'],
+  isChosen: boolean,
+): Credentials | undefined {
+  const all = [given ?? []].flat()
+  const canonical = (text: string): string => canonicalHost(text) ?? text
+  const own = all.find((each) => each.host !== undefined && canonical(each.host) === canonical(host))
+  return own ?? (isChosen ? all.find((each) => each.host === undefined) : undefined)
+}
+
+export const signalOf = ({ timeoutMs = TIMEOUT_MS, signal }: ImageSearch): AbortSignal =>
+  AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])])
+
+/** @throws {@link TrustError} `NAME_INVALID` */
+export function requireImage(image: string): ImageReference {
+  const reference = parseImage(image)
+  if (reference === null)
+    throw new TrustError('NAME_INVALID', 'the name of the image is invalid; write it as REGISTRY/PATH:TAG')
+  return reference
+}
+
+/**
+ * Asks a registry for the SHA-256 (hex) and the length of an image's manifest. It verifies no signature.
+ *
+ * @param search - Only credentials with a `host` are sent.
+ * @throws {@link TrustError} `NAME_INVALID` if there is no such image, `SOURCE_UNREACHABLE` if the registry cannot be
+ * asked.
+ */
+export async function resolveImage(
+  image: string,
+  search: ImageSearch = {},
+): Promise<ImageReference & { readonly sha256: string; readonly length: number }> {
+  const { name, tag, sha256 } = requireImage(image)
+  const credentials = credentialsFor(name.slice(0, name.indexOf('/')), search.credentials, false)
+  const manifest = await registryOf(name, credentials, signalOf(search))
+    .manifest(sha256 === null ? (tag ?? '') : `sha256:${sha256}`)
+    .catch((cause: unknown) => {
+      if (cause instanceof TrustError) throw cause
+      const message = 'the registry of the image cannot be asked; check its name, and the login if it needs one'
+      throw new TrustError('SOURCE_UNREACHABLE', message, { cause })
+    })
+  if (manifest === null)
+    throw new TrustError(
+      'NAME_INVALID',
+      'the registry has no image with this name and tag; push it, or correct the name',
+    )
+  return { name, tag, sha256: digestOf(manifest).slice('sha256:'.length), length: manifest.length }
+}
