@@ -61,6 +61,35 @@ describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipp
     await expect(manager.tasks.create(handled)).rejects.toMatchObject({ code: 'TASK_INVALID' })
   })
 
+  it('task run --timeout stops a program, and --key gives the same task again', async () => {
+    const options = ['--timeout', '1s', '--key', 'nightly']
+    const id = await run('sleep 600', ...options)
+    const again = await ask(['task', 'run', '--zone', 'jobs', '--wait', ...options, '--', '/bin/sh', '-c', 'sleep 600'])
+    expect(again.code).not.toBe(0)
+    expect(again.stderr).toMatch(new RegExp(`the task ${id} ended as failed: .* after its time limit of 1s`))
+    expect((await ask(['task', 'inspect', id])).stdout).toContain('TIMEOUT  1s\nKEY      nightly\n')
+    expect(refusalCode(await askForData(['task', 'run', ...options, '--', 'true']))).toBe('TASK_KEY_IN_USE')
+  })
+
+  it('task run --handler calls a function, and node inspect shows it with a drain until node undrain', async () => {
+    const human = async (...args: readonly string[]) =>
+      (await operate([...args, '--data', join(directory, 'manager')], '', 'leastwise')).stdout
+    node.run<{ readonly code: number }>('exit', ({ spec }) => ({ exitCode: spec.code }))
+    await until('the function', () => manager.nodes.inspect(node.id).runs?.handlers.length === 1)
+    const task = ['task', 'run', '--handler', 'exit', '--wait', '--spec']
+    expect((await ask([...task, '{"code":7}'])).code).toBe(7)
+    expect(refusalCode(await askForData([...task, '{']))).toBe('USAGE')
+    expect(await human('node', 'drain', node.id.slice(0, 8))).toBe(`${node.id}\n`)
+    try {
+      expect(await human('node', 'ls')).toContain('ready,drained')
+      expect(await human('node', 'inspect', node.id)).toContain('RUNS     programs, function exit')
+      expect(refusalCode(await askForData(['task', 'run', '--', 'true']))).toBe('NO_NODE_READY')
+    } finally {
+      await human('node', 'undrain', node.id)
+    }
+    expect(await human('node', 'ls')).not.toContain('drained')
+  })
+
   it('task logs --follow prints until the task ends, and reports an unknown task with a code', async () => {
     const id = await run('for n in 1 2 3; do echo $n; sleep 0.1; done')
     expect(answerOf(await ask(['task', 'logs', id, '--follow']), (text) => text)).toBe('1\n2\n3\n')

@@ -43,6 +43,22 @@ async function serve(node: Node): Promise<(caller: Node) => Promise<string>> {
 }
 
 describe('a node with multiProcess', () => {
+  it('runs a named function in the process that holds the session, also after a takeover', async () => {
+    await using manager = await startManager()
+    const options = { ...(await nodeOptions(manager)), multiProcess: true }
+    await using holder = await openNode(options)
+    await using follower = await openNode(options)
+    holder.run('bill', () => ({ message: 'holder' }))
+    follower.run('bill', () => ({ message: 'follower' }))
+    const run = async (): Promise<string> => {
+      const { id } = await manager.tasks.create({ handler: 'bill' }, { readyWithinMs: PATIENT.timeout })
+      return (await manager.tasks.ended(id)).message
+    }
+    expect(await run()).toBe('holder')
+    await holder.close()
+    expect(await run()).toBe('follower')
+  })
+
   it('follows roots, evictions and secrets, and keeps its server through a takeover', async () => {
     await using manager = await startManager()
     const options = { ...(await nodeOptions(manager)), multiProcess: true }

@@ -72,6 +72,13 @@ describe('the limits of a secret', () => {
     await setsOf(await run('web', { db: 'above:plain/db' }), 'stork')
   })
 
+  it('decide the node of a task that names the path and no zone', async () => {
+    const { manager, run } = await cluster()
+    await manager.secrets.create({ name: 'db', from: 'k8s:db', zone: 'api' })
+    const { nodeId } = await run('api', { db: 'db' })
+    expect(await manager.tasks.create({ spec: [], secrets: { db: 'k8s:db' } })).toMatchObject({ nodeId })
+  })
+
   it('apply to services and to leases, and no lease is created for a refused task', async () => {
     const { manager, leased, run, setsOf } = await cluster()
     await manager.secrets.create({ name: 'app', from: 'leased:app', service: 'shop' })

@@ -1,0 +1,133 @@
+import { memoryLog } from '@leastwise/raftlog'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import {
+  formatAbilities,
+  OLDER_WORKER,
+  parseAbilities,
+  STOCK_ENGINE,
+} from '../../../../packages/cluster/src/contract/abilities.ts'
+import { followAssignmentSets } from '../../../../packages/cluster/src/manager/server/assignment-sets.ts'
+import { withholdUnknownFields } from '../../../../packages/cluster/src/manager/server/node-abilities.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+} from '../../../../packages/cluster/src/manager/state/cluster-decider.ts'
+import { evictionCommands } from '../../../../packages/cluster/src/manager/state/eviction-commands.ts'
+import { isDrained } from '../../../../packages/cluster/src/manager/state/parts/drains.ts'
+import { findTask } from '../../../../packages/cluster/src/manager/state/parts/task-list.ts'
+import { createPresenceTracker } from '../../../../packages/cluster/src/manager/state/presence-board.ts'
+import { shareAbilities } from '../../../../packages/cluster/src/manager/state/shared-abilities.ts'
+import { openStore } from '../../../../packages/cluster/src/manager/state/store.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../../packages/cluster/src/manager/state/validate-events.ts'
+import { checkNamedNode, chooseNode } from '../../../../packages/cluster/src/manager/tasks/choose-node.ts'
+import { parseTask, taskCreationCommands } from '../../../../packages/cluster/src/manager/tasks/new-task.ts'
+import { taskNeedsOf, type WorkKind } from '../../../../packages/cluster/src/manager/tasks/node-fit.ts'
+import { findRepeatedTask, parseTaskKey } from '../../../../packages/cluster/src/manager/tasks/task-key.ts'
+import { until } from '../../../support/until.ts'
+import stored from '../../../vectors/cluster/jobs.json' with { type: 'json' }
+import { createSecretWithId } from '../../support/cluster-support.ts'
+import { idOf, joinCommands } from '../../support/fleet-support.ts'
+
+const NOW = Date.UTC(2026, 11, 1)
+const NEW_WORK = [{ handler: 'bill' }, { image: 'mariadb' }, { command: ['true'], timeoutMs: 1000 }] as const
+
+async function storeWithWorkers(...numbers: readonly number[]) {
+  const store = await openStore(memoryLog())
+  await store.commit(() => [...numbers.flatMap((number) => joinCommands(number, NOW)), createSecretWithId('s1', 'db')])
+  return store
+}
+
+describe('the abilities that a node claims', () => {
+  it('are parsed from any string, and hold only valid names', () => {
+    const word = fc.oneof(fc.constantFrom('worker', 'functions', 'programs', '=', '=bill', 'max=3'), fc.string())
+    fc.assert(
+      fc.property(fc.array(word), (words) => {
+        const text = formatAbilities(parseAbilities(words.join(' ')))
+        expect(formatAbilities(parseAbilities(text))).toBe(text)
+      }),
+    )
+    expect(parseAbilities('worker later functions =bill =\u001B[31m max=-1')).toEqual({
+      ...{ kind: 'worker', programs: false, containers: false },
+      ...{ handlers: ['bill'], maxTasks: null },
+    })
+  })
+
+  it('reach other managers, also beside many nodes with very long claims', () => {
+    const honest = parseAbilities('worker functions =bill max=4')
+    const names = (node: number) => Array.from({ length: 60 }, (_, at) => `${node}-${at}`.padEnd(64, 'x'))
+    const all = [...Array.from({ length: 300 }, (_, node) => ({ ...honest, handlers: names(node) })), honest]
+    const abilities = shareAbilities(all)
+    expect(JSON.stringify(abilities).length).toBeLessThan(150_000)
+    const there = createPresenceTracker()
+    there.elsewhere('other', { nodes: all.map((_, at) => idOf(at)), abilities })
+    expect(there.abilitiesOf(idOf(300))).toEqual(honest)
+  })
+})
+
+describe('a worker of an earlier release', () => {
+  it('is chosen for commands and specs, and for no task with a field that it would ignore', async () => {
+    const state = (await storeWithWorkers(1, 2)).state()
+    const presence = createPresenceTracker()
+    for (const [at, abilities] of [STOCK_ENGINE, OLDER_WORKER].entries()) {
+      presence.set(idOf(at + 1), 'ready')
+      presence.described(idOf(at + 1), abilities)
+    }
+    const choose = (work: WorkKind) => chooseNode(state, taskNeedsOf(state, { ...work, references: [] }), presence)
+    const name = (number: number, work: WorkKind) => () => {
+      checkNamedNode(state, presence, idOf(number), work)
+    }
+    expect([choose({}), choose({ spec: '1' })]).toEqual([idOf(2), idOf(2)])
+    for (const work of NEW_WORK) {
+      expect(() => choose(work)).toThrowCode('NO_NODE_READY')
+      expect(name(2, work)).toThrowCode('NO_NODE_READY')
+    }
+    expect(name(1, { image: 'mariadb' })).not.toThrow()
+    expect(name(1, { image: 'mariadb', timeoutMs: 1000 })).toThrowCode('NO_NODE_READY')
+  })
+
+  it.each(NEW_WORK)('gets neither the task %j that has waited for it, nor its secret', async (work) => {
+    const store = await storeWithWorkers(1)
+    const create = async (id: string, request: Parameters<typeof parseTask>[0]) => {
+      const task = { ...(await parseTask(request)), id, nodeId: idOf(1), now: NOW }
+      await store.commit((state) => taskCreationCommands(state, task))
+    }
+    await create('new', { ...work, secrets: ['source=db'] })
+    await create('plain', { command: ['true'] })
+    const withholding = withholdUnknownFields({ store, now: () => NOW }, OLDER_WORKER)
+    const sets = followAssignmentSets(store, idOf(1), undefined, withholding)
+    expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'plain' } } }])
+    await until('the rejection', () => findTask(store.state().tasks, 'new')?.state === 'rejected')
+    await create('next', { command: ['true'] })
+    expect((await sets.next()).value?.changes).toMatchObject([{ item: { task: { id: 'next' } } }])
+    await sets.return?.()
+  })
+})
+
+it('drains and the new fields of a task are refused beside a manager of release 0.2', async () => {
+  const older = { type: 'manager-announced', nodeId: idOf(9), address: '10.0.0.2:4242', reads: 2 } as const
+  const state = evolveCluster((await storeWithWorkers(1)).state(), { part: 'managers', event: older })
+  const run = { type: 'run', id: 't1', nodeId: idOf(1), command: [], secrets: [], now: NOW } as const
+  for (const work of [...NEW_WORK, { spec: '1', key: { name: 'k', digest: 'd' } }])
+    expect(() => decideCluster(state, [{ part: 'tasks', command: { ...run, ...work } }])).toThrowCode('MANAGER_TOO_OLD')
+  const drain = { part: 'drains', command: { type: 'drain', nodeId: idOf(1) } } as const
+  expect(() => decideCluster(state, [drain])).toThrowCode('MANAGER_TOO_OLD')
+})
+
+it('the drain of a node ends with its removal', async () => {
+  const store = await storeWithWorkers(1)
+  await store.commit(() => [{ part: 'drains', command: { type: 'drain', nodeId: idOf(1) } }])
+  expect(store.state().drains.size).toBe(1)
+  expect((await store.commit((state) => evictionCommands(state, idOf(1), 'test', NOW))).drains.size).toBe(0)
+})
+
+it('stored drains and tasks open from the log and from a snapshot, and a key still matches its request', async () => {
+  const log = stored.entries.reduce((state, entry) => applyEntry(state, Buffer.from(entry)).state, emptyCluster)
+  const key = parseTaskKey(stored.request, await parseTask(stored.request))
+  for (const { drains, tasks } of [log, decodeClusterSnapshot(Buffer.from(stored.snapshot))]) {
+    expect([isDrained(drains, idOf(1)), isDrained(drains, idOf(2))]).toEqual([true, false])
+    expect(findRepeatedTask(tasks, key)).toMatchObject({ id: 't1', handler: 'bill', timeoutMs: 60_000 })
+    expect(findTask(tasks, 't2')).toMatchObject({ image: 'registry.example/mariadb:10', command: [] })
+  }
+})
