@@ -6,6 +6,7 @@ import type { OperationContext } from '../../../../packages/cluster/src/manager/
 import { listSecretReaders } from '../../../../packages/cluster/src/manager/operations/reach/explain-secret.ts'
 import { rotationOperations } from '../../../../packages/cluster/src/manager/operations/rotation-operations.ts'
 import { secretOperations } from '../../../../packages/cluster/src/manager/operations/secret-operations.ts'
+import type { ManagerParts } from '../../../../packages/cluster/src/manager/ports/parts.ts'
 import { findSecret } from '../../../../packages/cluster/src/manager/secrets/find-secret.ts'
 import {
   listVersionHolders,

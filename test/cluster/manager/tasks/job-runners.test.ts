@@ -128,7 +128,7 @@ describe('a task with only a spec', () => {
 
 it('a task goes only to a node that may have its secrets, whichever functions other nodes claim', async () => {
   const { manager, join } = await cluster()
-  await manager.secrets.create({ name: 'db', value: 'heron', zones: ['api'] })
+  await manager.secrets.create({ name: 'db', value: 'heron', zone: 'api' })
   const [web, jobs] = [await join('web', { zone: 'web' }), createJobs()]
   web.run('bill', jobs.handler)
   const task = { handler: 'bill', secrets: { db: 'db' } }
