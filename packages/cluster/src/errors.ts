@@ -26,6 +26,12 @@ export const CLUSTER_ERROR_CODES = [
   'CLUSTER_EXISTS',
   // Secrets and tasks would take more than 640 MiB. Cause: Large files are kept as secrets. Remedy: Remove some. Keep a key as the secret, and the data elsewhere.
   'CLUSTER_FULL',
+  // The container engine does not answer. Cause: It is stopped, the socket is wrong, or the worker's user may not open
+  // it. Remedy: Start the engine, and check `--containers`.
+  'CONTAINER_ENGINE_UNREACHABLE',
+  // The container engine cannot create, start or remove a container. The message has its reason. Cause: A port is in
+  // use, the network is missing, or the image has no command. Remedy: Correct the task, or the worker's options.
+  'CONTAINER_REFUSED',
   // The data directory belongs to another user. Cause: The command runs as root and the manager does not, or the other way round. Remedy: Run the command as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The data directory is behind a link that leads nowhere, or `leastwise-orchestrator` misses its parent. Cause: A typing error, or a volume is not mounted. Remedy: Create it first.
@@ -45,6 +51,9 @@ export const CLUSTER_ERROR_CODES = [
   'EXTERNAL_CA_DIFFERS',
   // The cluster does not have the key of its root. Cause: `--external-ca`, `--hsm-library` or `--root-key-file` was left out. Remedy: Say where the key is, or use `--issue-from intermediate`.
   'EXTERNAL_CA_NEEDED',
+  // The container engine cannot pull the image. Cause: The name is wrong, or the registry is away or wants a login.
+  // Remedy: Correct the name, or give the worker `--registry-auth`.
+  'IMAGE_UNAVAILABLE',
   // Standard input, a request or an answer is over its limit. Cause: A large file is given as a secret. Remedy: Send less.
   'INPUT_TOO_LARGE',
   // This manager has no intermediate to issue from yet. Cause: No manager with the root key was running to sign the

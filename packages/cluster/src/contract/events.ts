@@ -221,11 +221,12 @@ export type NodeAnnouncement =
       readonly secrets: number
       readonly tasks: number
     }
-  /** A task has started. `pid` is missing if a function runs the task. */
+  /** A task has started. `pid` is missing if a function runs the task. `image` names the content of a container. */
   | {
       readonly event: 'task-started'
       readonly taskId: string
       readonly pid?: number
+      readonly image?: string
       readonly isolation?: string
       readonly secretsDirectory?: string
       readonly deliveredTo: string
@@ -281,6 +282,18 @@ export type NodeAnnouncement =
     }
   /** The node has removed secrets that a killed worker had left on this machine. */
   | { readonly event: 'leftovers-wiped'; readonly root: string }
+  /** The node removes the containers that a killed worker has left. */
+  | { readonly event: 'leftover-containers'; readonly count: number }
+  /**
+   * The container engine is away, or has failed to remove a container; the node tries again. With `IMAGE_UNAVAILABLE`,
+   * the task runs the image that the engine had.
+   */
+  | {
+      readonly event: 'container-engine-failed'
+      readonly taskId: string
+      readonly code: string
+      readonly message: string
+    }
   /** The node has ended. `held` and `files` count the secrets and files that could not be removed. */
   | { readonly event: 'wiped'; readonly held: number; readonly files: number }
 

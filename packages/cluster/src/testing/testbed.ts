@@ -131,7 +131,9 @@ export function createTestbed(): Testbed {
 
   const openNodeHere = async (options: NodeOptions): Promise<Node> => {
     over.signal.throwIfAborted()
-    const { directory, signal = over.signal } = validateNodeOptions(options)
+    const { containers, directory, signal = over.signal } = validateNodeOptions(options)
+    if (containers !== undefined)
+      throw new ClusterError('USAGE', 'a testbed has no container engine; leave the option containers out')
     const path = resolve(directory)
     const { memory, connections } = nodes.get(path) ?? {
       memory: createEmptyNodeMemory(),

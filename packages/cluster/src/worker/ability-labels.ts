@@ -5,7 +5,12 @@ import { sleepUntilWoken } from '../system/sleepers.ts'
 import type { NodeSettings } from './node-settings.ts'
 
 /** Returns the labels by which a node tells its manager what it can run. */
-export function createAbilityLabels({ handlers, maxTasks, trust }: NodeSettings): NonNullable<Worker['labels']> {
+export function createAbilityLabels({
+  containers,
+  handlers,
+  maxTasks,
+  trust,
+}: NodeSettings): NonNullable<Worker['labels']> {
   // A function without a name cannot be signed.
   const mayRun = (name: string): boolean => trust === undefined || name !== UNNAMED_HANDLER
   return {
@@ -13,7 +18,7 @@ export function createAbilityLabels({ handlers, maxTasks, trust }: NodeSettings)
       [ABILITIES_LABEL]: formatAbilities({
         kind: 'worker',
         programs: !isWindows(),
-        containers: false,
+        containers: containers !== undefined,
         handlers: handlers === undefined ? null : [...handlers.byName.keys()].filter(mayRun),
         maxTasks: maxTasks ?? null,
       }),

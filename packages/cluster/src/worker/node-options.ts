@@ -2,6 +2,7 @@ import type { NodeEvent } from '../contract/events.ts'
 import { parseOrigins } from '../node-to-node/proofs/proof-url.ts'
 import { validateOptions } from '../system/options.ts'
 import { isNodeTrust, type NodeTrust } from '../trust/node-trust.ts'
+import type { ContainerOptions } from './containers/container-options.ts'
 import type { dangerouslyWriteSecretsToDisk } from './secrets/disk-mount.ts'
 
 /**
@@ -73,6 +74,11 @@ export interface NodeOptions {
    * proxy removes a prefix from each path, append that prefix to the origin.
    */
   readonly origin?: string | readonly string[]
+  /**
+   * Runs tasks with an `image` on the Docker Engine at this socket. The node does not open while the engine is away, or
+   * on a system without tmpfs.
+   */
+  readonly containers?: ContainerOptions | string
   /** Directories that tasks may access when this process does not run as root. */
   readonly share?: readonly string[]
   /**
@@ -90,6 +96,7 @@ export interface NodeOptions {
 }
 
 const NODE_OPTION_TYPES = {
+  containers: 'anything?',
   directory: 'the path of a directory',
   managers: 'anything',
   maxTasks: 'a whole number from 1 up?',

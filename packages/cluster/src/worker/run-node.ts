@@ -13,6 +13,7 @@ import { openTrustPolicy } from '../trust/node-trust.ts'
 import { restrictLinksToSignedManagers } from '../trust/signed-managers.ts'
 import { createAbilityLabels } from './ability-labels.ts'
 import { toNodeAnnouncement } from './agent-announcement.ts'
+import { connectContainers } from './containers/prepare-container.ts'
 import { createDepartureAnnouncer } from './departure.ts'
 import { createManagerTime } from './manager-time.ts'
 import { openNodeDirectory } from './node-directory.ts'
@@ -58,13 +59,19 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
   }
   try {
     const life = AbortSignal.any([signal, over.signal])
+    const openContainers = await connectContainers(settings.containers, { announce, clock, signal })
     const home = await openHome({ ...settings, token: useToken }, async (path, mark, managers) => {
       const trust = settings.trust?.(path)
       return await openTrustPolicy(trust && { ...trust, sleep: clock.sleep }, mark, life, managers)
     })
     const { credentials, evictions, history, recoveryKey, policy } = home
+    const containers = await openContainers?.(credentials.nodeId, home.place.mount).catch(async (error: unknown) => {
+      await home.leave('stopped')
+      throw error
+    })
     const executor = createExecutor({
       ...home.place,
+      ...(containers === undefined ? {} : { containers, mount: containers.mount }),
       share,
       maxTasks,
       ...(handlers === undefined ? {} : { handlers }),
@@ -171,6 +178,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       endService()
       own.close()
       const left = await executor.wipe()
+      containers?.close()
       await home.leave(evicted ? 'evicted' : 'stopped')
       announce({ event: 'wiped', ...left })
     }

@@ -111,6 +111,14 @@ export const workerFlags: readonly FlagDefinition<NodeOptions>[] = [
     'a directory that tasks may use although the worker is not root; may be repeated',
     { multiple: true },
   ],
+  ['--containers SOCKET', 'run tasks with an image on the Docker Engine at this socket'],
+  ['--container-network NAME', "the network of those containers, such as host or none; the engine's unless given"],
+  [
+    '--container-port SERVICE=[IP:]HOST_PORT:PORT',
+    'publish a port of the containers of this service; may be repeated',
+    { multiple: true },
+  ],
+  ['--registry-auth FILE', 'the logins for private registries, as docker login writes them'],
   [
     '--trust-root FILE',
     'run only what the operators with this root have signed; also its SHA-256, which trust status prints',

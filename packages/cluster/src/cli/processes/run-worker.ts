@@ -12,6 +12,7 @@ import { readJoinToken } from '../flags/token-flags.ts'
 import { readTrustFlags } from '../flags/trust-flags.ts'
 import { createEventPrinter } from '../output/announce.ts'
 import type { CommandProfile } from '../profile.ts'
+import { readContainerFlags } from './container-flags.ts'
 
 export const workerOptions = toParserOptions(workerFlags)
 
@@ -22,7 +23,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   if (data === undefined || address === undefined || given.positionals.length > 0) {
     throw new ClusterError(
       'USAGE',
-      `${describeUsageProblem(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
+      `${describeUsageProblem(given, ['data', 'join'])}usage: ${profile.command} worker --data DIR --join HOST:PORT [--token TOKEN | --token-file FILE] [--secrets DIR] [--serve HOST:PORT] [--share DIR]... [--containers SOCKET] [--trust-root FILE [--trust-source PLACE] [--trust-zone ZONE]]`,
     )
   }
   const serveText = readStringOption(given, 'serve')
@@ -42,6 +43,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
   const end = await runNode({
     ...resolveNodeOptions({ ...readOptionsFromFlags(workerFlags, given), directory: data, managers: [address], share }),
+    ...readContainerFlags(given),
     token: (need) => readJoinToken(given, need),
     secrets: readStringOption(given, 'secrets') ?? null,
     serveAt,

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createHold, type RefusedValue } from '@leastwise/secrets'
 import type { AssignmentSet, Task, Worker } from '@leastwise/swarm'
+import { isContainerTask } from '../../contract/container-task.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
 import { createOutputStore } from '../output/output-store.ts'
 import { type HeldTask, isPartialSet, toSecretSet, wipeSet } from '../secrets/held-set.ts'
@@ -52,7 +53,10 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     for (const [taskId, turn] of waiting) {
       if (runs.isFull()) return
       waiting.delete(taskId)
-      await runs.start(turn)
+      const started = runs.start(turn)
+      // The pull of an image can take minutes, and must not delay other tasks.
+      if (isContainerTask(turn.task)) void started
+      else await started
       await nextTurn()
     }
   }

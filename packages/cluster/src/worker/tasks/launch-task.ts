@@ -2,13 +2,13 @@ import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import type { Clock } from '@leastwise/identity'
 import { filesOf, type SecretReader } from '@leastwise/secrets'
-import { type IsolationPlan, type RunningTask, startTask } from '@leastwise/secrets/node'
+import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { AnnounceNode } from '../../contract/events.ts'
 import { SIGNAL_LABEL, SPEC_LABEL } from '../../contract/labels.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
 import { ClusterError } from '../../errors.ts'
-import { openOutputPipes } from '../output/output-pipes.ts'
+import type { PreparedContainer } from '../containers/container-runtime.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskPrinter, type TaskPrinter } from '../output/task-output.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
@@ -19,6 +19,7 @@ import { type HandlerRegistry, handlerNameOf } from './handler-registry.ts'
 import { type PlanOptions, planTask } from './plan-task.ts'
 import { runHandler } from './run-handler.ts'
 import type { TaskWorkExit } from './task-end.ts'
+import { containerStarter, programStarter, type StartTaskProcess } from './task-process.ts'
 import { type TrackedTask, trackTask } from './track-task.ts'
 
 /** The options that a worker needs to start tasks. */
@@ -35,6 +36,8 @@ export interface LaunchOptions extends PlanOptions {
 /** The callbacks for starting one task. */
 export interface LaunchCallbacks {
   readonly reader: SecretReader
+  /** The task's container; null for a program or a function. */
+  readonly prepared: PreparedContainer | null
   /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
   readonly openOutput: () => OutputWriter
@@ -65,18 +68,16 @@ const FILES_LOST_MESSAGE =
 export async function launchTask(
   task: Task,
   options: LaunchOptions,
-  { reader, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
+  { reader, prepared, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
 ): Promise<LaunchedTask> {
   const { id, container } = task
-  const { mount, announce, reporter, clock } = options
+  const { announce, reporter, clock } = options
+  const { mount } = prepared ?? options
   if (container.unsupported !== undefined)
     throw new ClusterError(
       'TASK_INVALID',
       `this worker runs no task with ${container.unsupported.join(', ')}; leave that out, or run it on stock engines`,
     )
-  // Each task of Docker's manager has an image and belongs to a service. Its command runs as a program.
-  if (container.image !== '' && task.serviceId === '')
-    throw new ClusterError('TASK_INVALID', 'this worker runs no containers; run the task on another node')
   const specText = container.labels[SPEC_LABEL]
   const handlerName = handlerNameOf(task)
   const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)
@@ -156,49 +157,35 @@ export async function launchTask(
     announce({ event: 'task-started', taskId: id, deliveredTo: join(mount.root, id) })
     return { running, exited: exited.finally(tracked.end), printer, renew: tracked.renew }
   }
-  const [command = '', ...args] = [...container.command, ...container.args]
-  const prepare = async (): Promise<IsolationPlan> => {
+  const prepare = async (): Promise<StartTaskProcess> => {
     await placeOnce()
+    if (prepared !== null) return containerStarter(prepared)
+    const [command = '', ...args] = [...container.command, ...container.args]
     const inVariables = [...variables.values()].flatMap(filesOf)
     reporter.fixed(id, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
     const env = buildEnvironment(container.env, variables, secrets.valueOf)
-    return planProgram(command, args, { env })
+    return programStarter(planProgram(command, args, { env }), signal)
   }
-  const plan = await prepare().catch((error: unknown) => {
+  const start = await prepare().catch((error: unknown) => {
     secrets.end()
     throw error
   })
   const printer = await begin()
-  const start = async (): Promise<RunningTask> => {
-    // If the machine has no space or no `mkfifo` for the pipes, the command uses Node's pipes.
-    using pipes = await openOutputPipes().catch(() => null)
-    signal.throwIfAborted()
-    const started = await startTask(plan, { stdio: [...(pipes?.stdio ?? (['ignore', 'pipe', 'pipe'] as const))] })
-    printer.take(pipes ?? started.child)
-    return started
-  }
-  const running = await start().catch(async (error: unknown) => {
+  const running = await start(printer).catch(async (error: unknown) => {
     await printer.end()
     throw error
   })
-  announce({
-    event: 'task-started',
-    taskId: id,
-    pid: running.pid,
-    isolation: plan.level,
-    secretsDirectory: plan.secretsDirectory,
-    deliveredTo: join(mount.root, id),
-  })
+  announce({ event: 'task-started', taskId: id, pid: running.pid, ...running.facts, deliveredTo: join(mount.root, id) })
   let isInterrupted = false
   const stop = (name: NodeJS.Signals): void => {
-    isInterrupted ||= running.child.exitCode === null && running.child.signalCode === null
+    isInterrupted ||= !running.hasEnded()
     running.signal(name)
   }
   tracked = track(() => undefined)
-  tracked.started({ ...running, signal: stop }, { level: plan.level, versions: secrets.versions() })
+  tracked.started({ ...running, signal: stop }, { level: running.level, versions: secrets.versions() })
   const exited = running.exited.then((exit) => ({
     ...exit,
-    message: hasLostFiles ? FILES_LOST_MESSAGE : '',
+    message: hasLostFiles ? FILES_LOST_MESSAGE : (exit.message ?? ''),
     isInterrupted,
   }))
   return {

@@ -1,8 +1,9 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
+import { type DeliveryPlan, planDelivery, readTemplates, type SecretReader, withTemplates } from '@leastwise/secrets'
 import { drawTaskUser, type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
+import { containerFileMode, isContainerTask } from '../../contract/container-task.ts'
 import { ENV_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
 import { ClusterError } from '../../errors.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
@@ -37,8 +38,19 @@ function resolveDirectory(path: string): string {
   )
 }
 
+/** Opens the files to the users of a container. The directory above them keeps the users of the machine out. */
+const planForContainer = ({ taskId, files }: DeliveryPlan): DeliveryPlan => ({
+  taskId,
+  directory: { uid: null, gid: null, mode: 0o555 },
+  files: files.map((file) => ({
+    ...file,
+    mode: containerFileMode({ uid: String(file.uid ?? ''), gid: String(file.gid ?? ''), mode: file.mode }),
+  })),
+})
+
 /** Chooses a task's user, and plans its secret files and the isolation of its programs. */
-export function planTask({ id, container }: Task, options: PlanOptions, reader: SecretReader) {
+export function planTask(task: Task, options: PlanOptions, reader: SecretReader) {
+  const { id, container } = task
   const { mount, capabilities } = options
   const number = drawTaskUser()
   const user = capabilities.root ? { uid: number, gid: number } : null
@@ -54,7 +66,9 @@ export function planTask({ id, container }: Task, options: PlanOptions, reader: 
   const { references } = withTemplates({ references: secretFiles, reader }, templates)
   // Only the task can enter the directory, regardless of who owns the files in it.
   const access = user === null ? { gid: null, mode: 0o500 } : { gid: user.gid, mode: 0o550 }
-  const files = { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
+  const files = isContainerTask(task)
+    ? planForContainer(planDelivery(id, references, null))
+    : { ...planDelivery(id, references, user), directory: { uid: null, ...access } }
   const planProgram = (
     command: string,
     args: readonly string[],

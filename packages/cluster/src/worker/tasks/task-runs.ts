@@ -6,6 +6,8 @@ import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
 import { createDeadline } from '../../system/deadline.ts'
 import { sleepUntilWoken } from '../../system/sleepers.ts'
+import type { ContainerRuntime } from '../containers/container-runtime.ts'
+import { prepareContainer } from '../containers/prepare-container.ts'
 import type { OutputStore } from '../output/output-store.ts'
 import type { HeldTask } from '../secrets/held-set.ts'
 import { createFileRemover } from '../secrets/remove-files.ts'
@@ -25,6 +27,8 @@ export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
   /** Called before a task starts or gets its secrets. By default every task may run. */
   readonly admission?: Admission
+  /** Runs the tasks that have an image. By default they are refused. */
+  readonly containers?: ContainerRuntime | undefined
   /** The zone in this node's certificate. A task is refused if its secrets are limited to another zone. */
   readonly zone?: string | undefined
   /** The most tasks that run at once. Further tasks wait in the order of their arrival. */
@@ -116,11 +120,14 @@ function createLauncher(
     checkSecretRestrictions(task, options.zone)
     // An invalid limit refuses the task before it starts.
     timeLimitOf(task)
+    const image = options.admission === undefined ? task.container.image : null
+    const prepared = await prepareContainer(task, { containers: options.containers, image, post, signal })
     return await launchTask(
       task,
       { ...options, reporter },
       {
         reader: hold.reader(id),
+        prepared,
         versions: () => hold.versions(id),
         openOutput: () => outputs.open(id),
         delivered: (place) => {

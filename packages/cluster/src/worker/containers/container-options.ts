@@ -1,0 +1,104 @@
+import { isIP } from 'node:net'
+import { resolve } from 'node:path'
+import { ClusterError } from '../../errors.ts'
+import { validateOptions } from '../../system/options.ts'
+
+/**
+ * How a node runs tasks with an `image`. The manager has no say in any of these options.
+ *
+ * - **The words of a task** replace the command of the image. Its entry point stays, as with `docker run`.
+ * - **Rights:** a container has the engine's default capabilities without `NET_RAW` and `MKNOD`, and cannot gain
+ *   privileges. It writes no core dumps. The health check of the image does not run.
+ * - **Secret files** without `uid`, `gid` and `mode` can be read by every user of the container. With any of them, the
+ *   file has the given mode, and belongs to the given user or else to the user of the worker.
+ * - **The engine's init** is the first process, unless the image has its own init or the task has a `secretSignal`. A
+ *   stop sends the stop signal of the image, which is SIGTERM by default.
+ * - **A `secretSignal`** goes to the first process of the container. If the worker can see that process, it reports the
+ *   task as held back until the process handles the signal.
+ * - **Without content trust** a tag is pulled at each start. If that fails, the engine's image of that tag runs.
+ * - **A pull** fails after two minutes without progress. Other tasks start meanwhile.
+ * - **While the engine is away,** new tasks are rejected and output is lost. A task fails if its container has not
+ *   survived, or after one minute.
+ * - **A worker in a container** needs `--secrets DIR` with a tmpfs that has the same path on the engine's machine.
+ *
+ * @example
+ * ```ts no-run needs a Docker engine
+ * const containers = { socket: '/run/docker.sock', ports: ['mysql=127.0.0.1:3306:3306'] }
+ * const node = await openNode({ directory: 'node', managers: ['10.0.0.1:4242'], containers })
+ * ```
+ */
+export interface ContainerOptions {
+  /** The path of the Docker Engine's socket. */
+  readonly socket: string
+  /** The network of all containers: `host`, `none`, or the name of a network. The default is that of the engine. */
+  readonly network?: string
+  /**
+   * The ports that the containers of a service publish, each as `SERVICE=[IP:]HOST_PORT:CONTAINER_PORT[/udp]`. Without
+   * an IP address the port is open on all addresses. Only one container of a machine can have a port.
+   */
+  readonly ports?: readonly string[]
+  /**
+   * The path of a file with logins for private registries, as `docker login` writes it without a credential helper. It
+   * is read for each task. Each login is used for its own registry only.
+   */
+  readonly registryAuth?: string
+}
+
+/** A port of the machine that leads to the containers of one service. */
+export interface PublishedPort {
+  readonly service: string
+  /** Empty for all addresses. */
+  readonly hostIp: string
+  readonly hostPort: string
+  /** With its protocol, such as `3306/tcp`. */
+  readonly containerPort: string
+}
+
+/** {@link ContainerOptions} after parsing. */
+export interface ContainerSettings {
+  readonly socket: string
+  readonly network: string
+  readonly ports: readonly PublishedPort[]
+  readonly registryAuth: string | null
+}
+
+const PORT_PATTERN = /^([\w.-]+)=(?:([\d.]+):|\[([\da-f:.]+)\]:)?([1-9]\d*):([1-9]\d*)(?:\/(tcp|udp))?$/i
+const MAX_PORT = 65_535
+
+function parsePort(text: string): PublishedPort {
+  const [, service, ipv4, ipv6, hostPort = '', port = '', protocol = 'tcp'] = PORT_PATTERN.exec(text) ?? []
+  const hostIp = ipv4 ?? ipv6 ?? ''
+  if (service === undefined || (hostIp !== '' && isIP(hostIp) === 0) || Math.max(+hostPort, +port) > MAX_PORT)
+    throw new ClusterError(
+      'USAGE',
+      `${JSON.stringify(text)} is not a port for containers; write SERVICE=[IP:]HOST_PORT:CONTAINER_PORT[/udp]`,
+    )
+  return { service, hostIp, hostPort, containerPort: `${port}/${protocol.toLowerCase()}` }
+}
+
+/**
+ * Validates and parses the option `containers`.
+ *
+ * @throws TypeError for a wrong type, and ClusterError `USAGE` for a wrong port.
+ */
+export function parseContainerOptions(given: ContainerOptions | string): ContainerSettings {
+  const options: ContainerOptions = typeof given === 'string' ? { socket: given } : given
+  const { socket, network, ports, registryAuth } = validateOptions('openNode: containers', options, {
+    socket: 'the path of a file',
+    network: 'a name or id?',
+    ports: 'a list of strings?',
+    registryAuth: 'the path of a file?',
+  })
+  const path = socket.replace(/^unix:\/\//, '')
+  if (/^\w+:\/\//.test(path))
+    throw new ClusterError('USAGE', 'the container engine has to run on this machine; give the path of its socket')
+  const published = (ports ?? []).map(parsePort)
+  if (published.length > 0 && (network === 'host' || network === 'none'))
+    throw new ClusterError('USAGE', `containers on the network ${network} cannot publish ports; leave the ports out`)
+  return {
+    socket: resolve(path),
+    network: network ?? 'default',
+    ports: published,
+    registryAuth: registryAuth === undefined ? null : resolve(registryAuth),
+  }
+}

@@ -1,0 +1,40 @@
+import { once } from 'node:events'
+import type { Writable } from 'node:stream'
+
+/** A frame starts with the number of its stream, three zero bytes, and the length of its data. */
+const HEADER_BYTES = 8
+const STDOUT = 1
+
+/**
+ * Splits the engine's stream of a container's output into its two parts. Resolves when the stream ends or breaks. The
+ * container waits while a part is not read.
+ */
+export async function splitOutput(
+  frames: AsyncIterable<Buffer>,
+  { stdout, stderr }: Readonly<Record<'stderr' | 'stdout', Writable>>,
+  signal: AbortSignal,
+): Promise<void> {
+  let header = Buffer.alloc(0)
+  let target = stdout
+  let missingBytes = 0
+  try {
+    for await (const chunk of frames) {
+      for (let at = 0; at < chunk.length; ) {
+        const part = chunk.subarray(at, at + (missingBytes > 0 ? missingBytes : HEADER_BYTES - header.length))
+        at += part.length
+        if (missingBytes > 0) {
+          missingBytes -= part.length
+          if (!target.write(part)) await once(target, 'drain', { signal })
+          continue
+        }
+        header = Buffer.concat([header, part])
+        if (header.length < HEADER_BYTES) continue
+        target = header[0] === STDOUT ? stdout : stderr
+        missingBytes = header.readUInt32BE(HEADER_BYTES - 4)
+        header = Buffer.alloc(0)
+      }
+    }
+  } catch {
+    // The connection is lost. The wait for the container's exit notices that, too.
+  }
+}

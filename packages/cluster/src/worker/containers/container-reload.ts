@@ -1,0 +1,50 @@
+import { readFileSync } from 'node:fs'
+import { constants } from 'node:os'
+
+/** These pass a signal on to their child without a handler of their own. */
+const FORWARDING_INIT = /^Name:\s+(?:catatonit|docker-init|dumb-init|tini(?:-static)?)$/m
+
+function readProcessFile(pid: number | string, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+function handlesSignal(pid: number | string, signal: NodeJS.Signals): boolean {
+  const status = readProcessFile(pid, 'status')
+  if (FORWARDING_INIT.test(status))
+    return handlesSignal(readProcessFile(pid, `task/${pid}/children`).split(' ', 1)[0] ?? '', signal)
+  const caught = BigInt(`0x${/^SigCgt:\s+([\da-f]+)$/m.exec(status)?.[1] ?? '0'}`)
+  return ((caught >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
+}
+
+/**
+ * Brings one change of secrets to the first process of a container. Call the result until it returns null. Until then
+ * it returns the reason for the delay.
+ *
+ * @param send - Sends the signal through the engine, and resolves to whether the engine has accepted it.
+ */
+export function createContainerReload(
+  { id, pid }: { readonly id: string; readonly pid: number },
+  signal: NodeJS.Signals,
+  send: () => Promise<boolean>,
+): () => string | null {
+  let state: 'due' | 'sending' | 'sent' = 'due'
+  return () => {
+    if (state === 'sent') return null
+    if (state === 'due') {
+      // A worker in another process namespace cannot see the process. The kernel drops a signal that the first process
+      // of a container does not handle, so sending it is harmless.
+      const isVisible = readProcessFile(pid, 'cgroup').includes(id)
+      if (isVisible && !handlesSignal(pid, signal))
+        return `the first process of the container does not handle the signal ${signal}`
+      state = 'sending'
+      void send().then((isSent) => {
+        state = isSent ? 'sent' : 'due'
+      })
+    }
+    return `the container engine has not passed the signal ${signal} on`
+  }
+}

@@ -1,0 +1,137 @@
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import type { Clock } from '@leastwise/identity'
+import type { Task } from '@leastwise/swarm'
+import { parseImage } from '@leastwise/trust'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { ClusterError, toPublicError } from '../../errors.ts'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import type { DeliveryMount } from '../secrets/delivery-place.ts'
+import { containerNameOf, OWNER_LABELS, toContainerConfig, validateContainerTask } from './container-config.ts'
+import { openContainerFiles } from './container-files.ts'
+import { startContainerKeeper } from './container-keeper.ts'
+import { type ContainerOptions, parseContainerOptions } from './container-options.ts'
+import { createEngineApi } from './engine-api.ts'
+import { pullImage } from './pull-image.ts'
+import { type RegistryLogin, readRegistryLogins, registryHostOf } from './registry-logins.ts'
+import { createContainerRemover, deviceAbove, isOrphaned, listWorkerContainers } from './remove-containers.ts'
+import { type RunningContainer, runContainer } from './run-container.ts'
+
+/** A task whose image the engine has. */
+export interface PreparedContainer {
+  /** The image by its digest, or by the engine's id. */
+  readonly image: string
+  /** The place for the task's secret files. They have to be there before `start`. */
+  readonly mount: DeliveryMount
+  readonly start: () => Promise<RunningContainer>
+}
+
+/** Runs the containers of one node. */
+export interface ContainerRuntime {
+  /** The node's place for secret files. It also lists and wipes those of containers. */
+  readonly mount: DeliveryMount
+  /** Returns the login for the registry of an image, if the worker has one. */
+  readonly loginFor: (image: string) => RegistryLogin | undefined
+  /**
+   * Validates a task, and pulls its image.
+   *
+   * @param image - The reference that admission has verified. Without content trust it is the task's own.
+   * @param signal - Cancels the pull and the start.
+   */
+  readonly prepare: (task: Task, image: string, signal: AbortSignal) => Promise<PreparedContainer>
+  /** Call it after the tasks were killed, and their files were wiped. */
+  readonly close: () => void
+}
+
+/** Removes the containers of the node's earlier runs and of dead workers, and returns the node's runtime. */
+export type OpenContainerRuntime = (nodeId: string, mount: DeliveryMount) => Promise<ContainerRuntime>
+
+export interface EnginePorts {
+  readonly announce: AnnounceNode
+  readonly clock: Clock
+  /** Cancels the start of the node. */
+  readonly signal: AbortSignal
+}
+
+const RUN_ID_BYTES = 6
+
+/**
+ * Checks the options and the engine. Call it before the node joins, so that a mistake does not use up a token.
+ *
+ * @throws ClusterError `CONTAINER_ENGINE_UNREACHABLE`, `CONTAINER_REFUSED` or `USAGE`
+ */
+export async function connectContainerEngine(
+  options: ContainerOptions | string,
+  { announce, clock, signal }: EnginePorts,
+): Promise<OpenContainerRuntime> {
+  const settings = parseContainerOptions(options)
+  const { socket, registryAuth } = settings
+  const loginFor = (image: string): RegistryLogin | undefined =>
+    registryAuth === null
+      ? undefined
+      : readRegistryLogins(registryAuth).get(registryHostOf(parseImage(image)?.name ?? ''))
+  if (registryAuth !== null) readRegistryLogins(registryAuth)
+  const api = createEngineApi(socket, clock)
+  const earlier = await listWorkerContainers(api, signal)
+
+  return async (nodeId, outer) => {
+    const files = openContainerFiles(outer)
+    const closed = createSharedAbort()
+    const owner = {
+      node: nodeId,
+      run: randomBytes(RUN_ID_BYTES).toString('hex'),
+      root: outer.root,
+      device: deviceAbove(outer.root),
+    }
+    const remover = createContainerRemover(api, { announce, clock, signal: closed.signal })
+    // The previous process of this node may have created containers while this one waited for the directory.
+    const listed = await listWorkerContainers(api, signal).catch(() => earlier)
+    const leftovers = listed.filter((container) => container.node === nodeId || isOrphaned(container))
+    await Promise.all(leftovers.map(remover.remove))
+    if (leftovers.length > 0) announce({ event: 'leftover-containers', count: leftovers.length })
+    const keeper = startContainerKeeper(socket, `${OWNER_LABELS.run}=${owner.run}`)
+    /** The tasks that may have a container whose removal has not begun. */
+    const active = new Set<string>()
+
+    const prepare: ContainerRuntime['prepare'] = async (task, reference, cancelled) => {
+      const taskId = task.id
+      validateContainerTask(task)
+      const wanted = parseImage(reference)
+      if (wanted === null)
+        throw new ClusterError('TASK_INVALID', 'the image of the task has no valid name; write REGISTRY/NAME:TAG')
+      const warn = (error: unknown): void => {
+        announce({ event: 'container-engine-failed', taskId, ...toPublicError(error) })
+      }
+      const login = (): RegistryLogin | undefined => loginFor(reference)
+      const image = await pullImage(wanted, { api, login, onStale: warn, clock, signal: cancelled })
+      const start = async (): Promise<RunningContainer> => {
+        active.add(taskId)
+        return await runContainer({
+          api,
+          name: containerNameOf(taskId, owner.run),
+          config: toContainerConfig(task, { image, directory: join(files.own.root, taskId), owner, settings }),
+          stopSignal: image.stopSignal,
+          remove: async () => {
+            active.delete(taskId)
+            await remover.remove({ task: taskId, run: owner.run })
+          },
+          onEngineLost: warn,
+          clock,
+          signal: cancelled,
+          closed: closed.signal,
+        })
+      }
+      return { image: image.reference, mount: files.own, start }
+    }
+    return {
+      mount: files.all,
+      loginFor,
+      prepare,
+      close: () => {
+        keeper.release(active.size > 0 || remover.hasPending())
+        closed.abort()
+        files.close()
+      },
+    }
+  }
+}

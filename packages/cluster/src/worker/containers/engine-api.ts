@@ -1,0 +1,125 @@
+import { type IncomingMessage, request } from 'node:http'
+import type { Clock } from '@leastwise/identity'
+import { ClusterError, errorCodeOf } from '../../errors.ts'
+import { createDeadline } from '../../system/deadline.ts'
+
+/** One request of the Docker Engine API. */
+export interface EngineRequest {
+  readonly method: 'DELETE' | 'GET' | 'POST'
+  readonly path: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: object
+  readonly signal: AbortSignal
+}
+
+export interface EngineAnswer {
+  readonly status: number
+  /** The parsed JSON; null if the answer has none. */
+  readonly body: unknown
+}
+
+/** A client of one engine. Both methods throw `CONTAINER_ENGINE_UNREACHABLE`, or the reason of the signal. */
+export interface EngineApi {
+  /** Resolves with the whole answer, whatever its status. */
+  readonly call: (request: EngineRequest, timeoutMs?: number) => Promise<EngineAnswer>
+  /** Resolves when the headers of the answer have arrived. The signal also ends its body. */
+  readonly stream: (request: EngineRequest, timeoutMs?: number) => Promise<IncomingMessage>
+}
+
+export const NOT_FOUND = 404
+export const CONFLICT = 409
+
+const ANSWER_TIMEOUT_MS = 30_000
+const MAX_ANSWER_BYTES = 32 * 1024 * 1024
+const MAX_REASON_CHARS = 300
+
+export const isSuccess = (status: number | undefined): boolean => status !== undefined && status >= 200 && status < 300
+
+/** Returns a nested field of parsed JSON, or undefined. */
+export const fieldOf = (value: unknown, ...names: readonly string[]): unknown =>
+  names.reduce((inner, name) => (Object(inner) as Readonly<Record<string, unknown>>)[name], value)
+
+export function parseJsonOrNull(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+/** Shortens an error message of the engine to one line. A registry may have written a part of it. */
+export const shortenReason = (message: string): string => message.replace(/\p{C}+/gu, ' ').slice(0, MAX_REASON_CHARS)
+
+export function reasonOf({ status, body }: EngineAnswer): string {
+  const message = fieldOf(body, 'message')
+  return typeof message === 'string' ? shortenReason(message) : `status ${status}`
+}
+
+export const engineRefusedError = (action: string, answer: EngineAnswer): ClusterError =>
+  new ClusterError(
+    'CONTAINER_REFUSED',
+    `the container engine cannot ${action} (${reasonOf(answer)}); check the image, the command and the worker's options`,
+  )
+
+export const engineUnreachableError = (why: string): ClusterError =>
+  new ClusterError(
+    'CONTAINER_ENGINE_UNREACHABLE',
+    `the container engine does not answer (${why}); start it, and check that the worker may use its socket`,
+  )
+
+/** @throws ClusterError `CONTAINER_ENGINE_UNREACHABLE` if the answer breaks off. */
+export async function readEngineAnswer(response: IncomingMessage): Promise<EngineAnswer> {
+  const chunks: Buffer[] = []
+  let size = 0
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      size += chunk.length
+      if (size > MAX_ANSWER_BYTES) throw new RangeError('the answer is too large')
+      chunks.push(chunk)
+    }
+  } catch {
+    throw engineUnreachableError('its answer broke off')
+  }
+  return { status: response.statusCode ?? 0, body: parseJsonOrNull(Buffer.concat(chunks).toString()) }
+}
+
+/** The paths have no API version, because no version is served by both old and new engines. */
+export function createEngineApi(socketPath: string, clock: Clock): EngineApi {
+  const exchange = async <Result>(
+    { method, path, query, headers, body, signal }: EngineRequest,
+    timeoutMs: number,
+    read: (response: IncomingMessage) => Promise<Result> | Result,
+  ): Promise<Result> => {
+    signal.throwIfAborted()
+    using deadline = createDeadline(signal, timeoutMs, clock)
+    const sent = request({
+      socketPath,
+      method,
+      path: query === undefined ? path : `${path}?${String(new URLSearchParams(query))}`,
+      headers: { 'content-type': 'application/json', ...headers },
+      agent: false,
+      signal,
+    })
+    deadline.signal.addEventListener('abort', () => sent.destroy())
+    try {
+      return await read(
+        await new Promise<IncomingMessage>((resolve, reject) => {
+          sent.on('error', reject).on('response', (response) => {
+            // A reader that starts later still sees the error.
+            resolve(response.on('error', () => undefined))
+          })
+          sent.end(body === undefined ? undefined : JSON.stringify(body))
+        }),
+      )
+    } catch (error) {
+      signal.throwIfAborted()
+      if (deadline.signal.aborted) throw engineUnreachableError('timeout')
+      throw error instanceof ClusterError ? error : engineUnreachableError(errorCodeOf(error) ?? 'no answer')
+    }
+  }
+  return {
+    call: async (asked, timeoutMs = ANSWER_TIMEOUT_MS) => await exchange(asked, timeoutMs, readEngineAnswer),
+    stream: async (asked, timeoutMs = ANSWER_TIMEOUT_MS) => await exchange(asked, timeoutMs, (response) => response),
+  }
+}

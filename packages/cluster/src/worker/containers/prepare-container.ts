@@ -1,0 +1,36 @@
+import type { Task } from '@leastwise/swarm'
+import { isContainerTask } from '../../contract/container-task.ts'
+import { ClusterError } from '../../errors.ts'
+import type { ContainerOptions } from './container-options.ts'
+import type { ContainerRuntime, EnginePorts, OpenContainerRuntime, PreparedContainer } from './container-runtime.ts'
+
+// Every node loads this file. The other files of this folder are loaded only by a node that has a container engine.
+
+/** Checks the node's container engine, if the node has one. */
+export async function connectContainers(
+  options: ContainerOptions | string | undefined,
+  ports: EnginePorts,
+): Promise<OpenContainerRuntime | null> {
+  if (options === undefined) return null
+  const { connectContainerEngine } = await import('./container-runtime.ts')
+  return await connectContainerEngine(options, ports)
+}
+
+interface PrepareOptions {
+  readonly containers: ContainerRuntime | undefined
+  /** The reference to start. It is null if the node has content trust, and admission has verified no image. */
+  readonly image: string | null
+  readonly post: (taskId: string, state: 'preparing') => void
+  readonly signal: AbortSignal
+}
+
+/** Pulls the image of a task. Returns null for a task without one. */
+export async function prepareContainer(task: Task, options: PrepareOptions): Promise<PreparedContainer | null> {
+  const { containers, image, post, signal } = options
+  if (!isContainerTask(task)) return null
+  if (containers === undefined)
+    throw new ClusterError('TASK_INVALID', 'this worker runs no containers; start it with --containers SOCKET')
+  if (image === null) throw new ClusterError('TASK_UNTRUSTED', 'NOT_SIGNED: the image of the task is not verified')
+  post(task.id, 'preparing')
+  return await containers.prepare(task, image, signal)
+}

@@ -1,0 +1,155 @@
+import type { IncomingMessage } from 'node:http'
+import type { Clock } from '@leastwise/identity'
+import type { ImageReference } from '@leastwise/trust'
+import { ClusterError } from '../../errors.ts'
+import { createDeadline } from '../../system/deadline.ts'
+import {
+  type EngineApi,
+  engineUnreachableError,
+  fieldOf,
+  isSuccess,
+  parseJsonOrNull,
+  readEngineAnswer,
+  reasonOf,
+  shortenReason,
+} from './engine-api.ts'
+import { type RegistryLogin, registryHostOf } from './registry-logins.ts'
+
+/** An image that the engine has. */
+export interface PulledImage {
+  /** Names the content, by digest or by the engine's id. It is never a tag. */
+  readonly reference: string
+  /** The program that the image starts first; null if the words of the task decide that. */
+  readonly entryPoint: string | null
+  /** The first word of the image's own command. */
+  readonly command: string | null
+  readonly stopSignal: string
+}
+
+interface PullOptions {
+  readonly api: EngineApi
+  readonly login: () => RegistryLogin | undefined
+  /** Called if a tag cannot be pulled, and the engine's image of that tag is used. */
+  readonly onStale: (error: ClusterError) => void
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+// Limit (Secrets and tasks): pull of an image without progress | 2 minutes | `IMAGE_UNAVAILABLE`
+const PULL_STALL_TIMEOUT_MS = 120_000
+const MAX_LINE_CHARS = 65_536
+
+const unavailableError = (why: string): ClusterError =>
+  new ClusterError(
+    'IMAGE_UNAVAILABLE',
+    `the image cannot be pulled (${why}); check its name, its registry and the login`,
+  )
+
+const stringOrNull = (value: unknown): string | null => (typeof value === 'string' && value !== '' ? value : null)
+
+async function inspectImage(reference: string, { api, signal }: PullOptions) {
+  const { status, body } = await api.call({ method: 'GET', path: `/images/${reference}/json`, signal })
+  const id = stringOrNull(fieldOf(body, 'Id'))
+  if (!isSuccess(status) || id === null) return null
+  const image: PulledImage = {
+    reference,
+    entryPoint: stringOrNull(fieldOf(body, 'Config', 'Entrypoint', '0')),
+    command: stringOrNull(fieldOf(body, 'Config', 'Cmd', '0')),
+    stopSignal: stringOrNull(fieldOf(body, 'Config', 'StopSignal')) ?? 'SIGTERM',
+  }
+  return { id, image }
+}
+
+/** Go's decoder needs the padding that Node's `base64url` leaves out. */
+const encodeLogin = (login: RegistryLogin, name: string): string =>
+  Buffer.from(JSON.stringify({ ...login, serveraddress: registryHostOf(name) }))
+    .toString('base64')
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+
+/** Yields the lines of an answer. The start of an overlong line is dropped. */
+async function* readLines(response: IncomingMessage): AsyncGenerator<string> {
+  let rest = ''
+  for await (const text of response.setEncoding('utf8') as AsyncIterable<string>) {
+    const lines = (rest + text).split('\n')
+    rest = (lines.pop() ?? '').slice(-MAX_LINE_CHARS)
+    yield* lines
+  }
+  yield rest
+}
+
+/** Pulls a tag or a digest. Returns the digest that the engine reports, if it reports one. */
+async function pull(name: string, version: string, options: PullOptions): Promise<string | null> {
+  const { api, clock, signal } = options
+  const login = options.login()
+  const stalled = new AbortController()
+  const watch = (): Disposable => {
+    const deadline = createDeadline(signal, PULL_STALL_TIMEOUT_MS, clock)
+    deadline.signal.addEventListener('abort', () => {
+      stalled.abort()
+    })
+    return deadline
+  }
+  signal.throwIfAborted()
+  let watching = watch()
+  try {
+    const response = await api.stream(
+      {
+        method: 'POST',
+        path: '/images/create',
+        query: { fromImage: name, tag: version },
+        headers: login === undefined ? {} : { 'x-registry-auth': encodeLogin(login, name) },
+        signal: stalled.signal,
+      },
+      2 * PULL_STALL_TIMEOUT_MS,
+    )
+    if (!isSuccess(response.statusCode)) throw unavailableError(reasonOf(await readEngineAnswer(response)))
+    let digest: string | null = null
+    for await (const line of readLines(response)) {
+      watching[Symbol.dispose]()
+      watching = watch()
+      const progress = parseJsonOrNull(line)
+      // The engine reports a failure in the body, after the status 200.
+      const failure = stringOrNull(fieldOf(progress, 'errorDetail', 'message') ?? fieldOf(progress, 'error'))
+      if (failure !== null) throw unavailableError(shortenReason(failure))
+      digest ??= /^Digest: (sha256:[\da-f]{64})$/.exec(stringOrNull(fieldOf(progress, 'status')) ?? '')?.[1] ?? null
+    }
+    return digest
+  } catch (error) {
+    signal.throwIfAborted()
+    if (stalled.signal.aborted) throw unavailableError('no progress for two minutes')
+    throw error instanceof ClusterError ? error : engineUnreachableError('the pull broke off')
+  } finally {
+    watching[Symbol.dispose]()
+    stalled.abort()
+  }
+}
+
+/**
+ * Makes sure that the engine has an image. A digest is pulled only if it is missing, and a tag each time.
+ *
+ * @throws ClusterError `IMAGE_UNAVAILABLE` or `CONTAINER_ENGINE_UNREACHABLE`
+ */
+export async function pullImage({ name, tag, sha256 }: ImageReference, options: PullOptions): Promise<PulledImage> {
+  const findPulled = async (digest: string): Promise<PulledImage> => {
+    const found = await inspectImage(`${name}@${digest}`, options)
+    if (found === null) throw unavailableError('the engine lacks its digest after the pull')
+    return found.image
+  }
+  if (sha256 !== null) {
+    const present = await inspectImage(`${name}@sha256:${sha256}`, options)
+    if (present !== null) return present.image
+    await pull(name, `sha256:${sha256}`, options)
+    return await findPulled(`sha256:${sha256}`)
+  }
+  const version = tag ?? 'latest'
+  const pulled = await pull(name, version, options).catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'IMAGE_UNAVAILABLE') return error
+    throw error
+  })
+  if (typeof pulled === 'string') return await findPulled(pulled)
+  const local = await inspectImage(`${name}:${version}`, options)
+  if (local === null) throw pulled ?? unavailableError('the engine lacks its tag after the pull')
+  if (pulled !== null) options.onStale(pulled)
+  return { ...local.image, reference: local.id }
+}

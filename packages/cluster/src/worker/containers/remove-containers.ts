@@ -1,0 +1,95 @@
+import { statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type { Clock } from '@leastwise/identity'
+import type { AnnounceNode } from '../../contract/events.ts'
+import { toPublicError } from '../../errors.ts'
+import { type ContainerOwner, containerNameOf, OWNER_LABELS } from './container-config.ts'
+import { CONFLICT, type EngineApi, engineRefusedError, fieldOf, isSuccess, NOT_FOUND } from './engine-api.ts'
+
+/** A container that some worker has created. */
+export interface WorkerContainer extends ContainerOwner {
+  readonly task: string
+}
+
+/** Removes containers with their anonymous volumes. A container that runs is killed. */
+export interface ContainerRemover {
+  /** Settles after the first attempt, and never rejects. A failure is announced, and the removal is retried. */
+  readonly remove: (container: Pick<WorkerContainer, 'run' | 'task'>) => Promise<void>
+  /** Whether a removal has not succeeded yet. */
+  readonly hasPending: () => boolean
+}
+
+/** How often and how many times to ask again while the engine itself removes a container. */
+const BUSY_PAUSE_MS = 50
+const MAX_BUSY_ANSWERS = 100
+const FIRST_RETRY_PAUSE_MS = 1_000
+const LONGEST_RETRY_PAUSE_MS = 30_000
+
+/** Lists the containers of all workers that use this engine. */
+export async function listWorkerContainers(api: EngineApi, signal: AbortSignal): Promise<readonly WorkerContainer[]> {
+  const query = { all: '1', filters: JSON.stringify({ label: [OWNER_LABELS.run] }) }
+  const answer = await api.call({ method: 'GET', path: '/containers/json', query, signal })
+  if (!isSuccess(answer.status) || !Array.isArray(answer.body)) throw engineRefusedError('list containers', answer)
+  return answer.body.flatMap((one: unknown) => {
+    const label = (name: keyof typeof OWNER_LABELS): string => String(fieldOf(one, 'Labels', OWNER_LABELS[name]))
+    const found = {
+      node: label('node'),
+      run: label('run'),
+      root: label('root'),
+      device: label('device'),
+      task: label('task'),
+    }
+    // A container also inherits the labels of its image, but not its name.
+    const names = fieldOf(one, 'Names')
+    return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`) ? [found] : []
+  })
+}
+
+export const deviceAbove = (root: string): string => String(statSync(dirname(root)).dev)
+
+/**
+ * Whether the directory of a container's worker is gone. A starting worker wipes the directories of dead workers. The
+ * device is compared, since a worker in another mount namespace has a directory that this one cannot see.
+ */
+export function isOrphaned({ root, device }: WorkerContainer): boolean {
+  try {
+    return deviceAbove(root) === device && statSync(root, { throwIfNoEntry: false }) === undefined
+  } catch {
+    return false
+  }
+}
+
+/** @param signal - Ends the retries. */
+export function createContainerRemover(
+  api: EngineApi,
+  { announce, clock, signal }: { readonly announce: AnnounceNode; readonly clock: Clock; readonly signal: AbortSignal },
+): ContainerRemover {
+  const pending = new Set<string>()
+  const attempt = async (name: string): Promise<void> => {
+    for (let busy = 0; pending.has(name); busy += 1) {
+      const query = { force: '1', v: '1' }
+      const answer = await api.call({ method: 'DELETE', path: `/containers/${name}`, query, signal })
+      if (isSuccess(answer.status) || answer.status === NOT_FOUND) pending.delete(name)
+      else if (answer.status === CONFLICT && busy < MAX_BUSY_ANSWERS) await clock.sleep(BUSY_PAUSE_MS, { signal })
+      else throw engineRefusedError('remove a container', answer)
+    }
+  }
+  const retry = async (name: string): Promise<void> => {
+    for (let ms = FIRST_RETRY_PAUSE_MS; pending.has(name); ms = Math.min(2 * ms, LONGEST_RETRY_PAUSE_MS)) {
+      await clock.sleep(ms, { signal })
+      await attempt(name).catch(() => undefined)
+    }
+  }
+  return {
+    remove: async ({ task, run }) => {
+      const name = containerNameOf(task, run)
+      pending.add(name)
+      await attempt(name).catch((error: unknown) => {
+        if (signal.aborted) return
+        announce({ event: 'container-engine-failed', taskId: task, ...toPublicError(error) })
+        retry(name).catch(() => undefined)
+      })
+    },
+    hasPending: () => pending.size > 0,
+  }
+}

@@ -1,0 +1,208 @@
+import type { IncomingMessage } from 'node:http'
+import { constants } from 'node:os'
+import { PassThrough, type Readable } from 'node:stream'
+import type { Clock } from '@leastwise/identity'
+import type { RunningTask, TaskExit } from '@leastwise/secrets/node'
+import { createSharedAbort } from '../../system/shared-abort.ts'
+import { splitOutput } from './container-output.ts'
+import { createContainerReload } from './container-reload.ts'
+import {
+  CONFLICT,
+  type EngineApi,
+  engineRefusedError,
+  engineUnreachableError,
+  fieldOf,
+  isSuccess,
+  NOT_FOUND,
+  readEngineAnswer,
+} from './engine-api.ts'
+
+/** How a container ended. The message is empty unless the exit code is unknown. */
+export interface ContainerExit extends TaskExit {
+  readonly message: string
+}
+
+/** A container that runs, or ran. */
+export interface RunningContainer extends Pick<RunningTask, 'pid' | 'reload' | 'signal'> {
+  /** Resolves when the container has ended and the first attempt to remove it is over. Never rejects. */
+  readonly exited: Promise<ContainerExit>
+  /** Whether the container is known to have ended. */
+  readonly hasEnded: () => boolean
+  readonly output: Readonly<Record<'stderr' | 'stdout', Readable>>
+}
+
+interface RunOptions {
+  readonly api: EngineApi
+  readonly name: string
+  readonly config: object
+  /** The signal that the image wants in place of SIGTERM. */
+  readonly stopSignal: string
+  readonly remove: () => Promise<void>
+  /** Called once each time that the connection to the engine is lost. */
+  readonly onEngineLost: (error: unknown) => void
+  readonly clock: Clock
+  /** Cancels the start. */
+  readonly signal: AbortSignal
+  /** Aborts when the worker has ended. */
+  readonly closed: AbortSignal
+}
+
+/** An engine without overlay file systems copies the whole image for each container. */
+const START_TIMEOUT_MS = 300_000
+const RETRY_PAUSE_MS = 1_000
+// Limit (Secrets and tasks): time that a task outlasts its container engine | 1 minute | the task fails
+const MAX_ENGINE_ABSENCE_MS = 60_000
+const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
+/** How long an ended container's output may take. The task's printer has given up on it by then. */
+const OUTPUT_TIMEOUT_MS = 5_000
+
+const unknownExit = (why: string): ContainerExit => ({ code: null, signal: null, message: why })
+
+/** The connections to one container. */
+function createContainerLink({ api, name }: RunOptions, signal: AbortSignal) {
+  const path = `/containers/${name}`
+  const output = { stdout: new PassThrough(), stderr: new PassThrough() }
+  let copying = Promise.resolve()
+  const open = async (action: string, query: Readonly<Record<string, string>>): Promise<IncomingMessage> => {
+    const response = await api.stream({ method: 'POST', path: `${path}/${action}`, query, signal })
+    if (isSuccess(response.statusCode)) return response
+    throw engineRefusedError('follow the container', await readEngineAnswer(response))
+  }
+  return {
+    output,
+    endOutput: async (): Promise<void> => {
+      await copying
+      output.stdout.end()
+      output.stderr.end()
+    },
+    /** Starts to copy the output. Returns the answer whose body arrives when the container has exited. */
+    follow: async (condition: 'next-exit' | 'not-running'): Promise<IncomingMessage> => {
+      const exit = await open('wait', { condition })
+      const frames = await open('attach', { stream: '1', stdout: '1', stderr: '1' }).catch((error: unknown) => {
+        exit.destroy()
+        throw error
+      })
+      copying = copying.then(async () => {
+        await splitOutput(frames, output, signal)
+      })
+      return exit
+    },
+    /** Returns the container's state; null if the engine no longer has the container. */
+    inspect: async (): Promise<unknown> => {
+      const answer = await api.call({ method: 'GET', path: `${path}/json`, signal })
+      if (answer.status === NOT_FOUND) return null
+      if (!isSuccess(answer.status)) throw engineRefusedError('inspect the container', answer)
+      return fieldOf(answer.body, 'State')
+    },
+    /** Resolves to whether the signal was delivered, or is no longer needed. */
+    send: async (sent: string): Promise<boolean> =>
+      await api.call({ method: 'POST', path: `${path}/kill`, query: { signal: sent }, signal }).then(
+        ({ status }) => isSuccess(status) || status === NOT_FOUND || status === CONFLICT,
+        () => false,
+      ),
+  }
+}
+
+type ContainerLink = ReturnType<typeof createContainerLink>
+
+/** Waits for a container's exit. If the engine restarts, the container may have survived, so it is followed again. */
+async function waitForExit(
+  link: ContainerLink,
+  first: IncomingMessage,
+  { clock, onEngineLost, signal }: Pick<RunOptions, 'clock' | 'onEngineLost' | 'signal'>,
+): Promise<ContainerExit> {
+  let exit: IncomingMessage | null = first
+  let absentSince: number | null = null
+  for (;;) {
+    try {
+      if (exit === null) {
+        if (fieldOf(await link.inspect(), 'Running') !== true)
+          return unknownExit('its container ended while the container engine was away')
+        exit = await link.follow('not-running')
+        absentSince = null
+      }
+      const code = fieldOf((await readEngineAnswer(exit)).body, 'StatusCode')
+      if (typeof code === 'number' && code >= 0) return { code, signal: null, message: '' }
+      throw engineUnreachableError('it reports no exit code')
+    } catch (error) {
+      signal.throwIfAborted()
+      exit = null
+      if (absentSince === null) onEngineLost(error)
+      absentSince ??= clock.now()
+      if (clock.now() - absentSince >= MAX_ENGINE_ABSENCE_MS)
+        return unknownExit('the container engine was away for a minute')
+      await clock.sleep(RETRY_PAUSE_MS, { signal })
+    }
+  }
+}
+
+/**
+ * Creates and starts a container.
+ *
+ * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`. The container is removed in that case.
+ */
+export async function runContainer(options: RunOptions): Promise<RunningContainer> {
+  const { api, name, config, stopSignal, remove, clock, signal, closed } = options
+  const connected = createSharedAbort()
+  const waiting = createSharedAbort()
+  const disconnect = (): void => {
+    closed.removeEventListener('abort', disconnect)
+    waiting.abort()
+    connected.abort()
+  }
+  closed.addEventListener('abort', disconnect)
+  const link = createContainerLink(options, connected.signal)
+  const start = async () => {
+    // A cancelled request could still create the container after its removal. So the answer is always awaited.
+    const creation = { method: 'POST', path: '/containers/create', query: { name }, body: config } as const
+    const created = await api.call({ ...creation, signal: closed }, START_TIMEOUT_MS)
+    if (!isSuccess(created.status)) throw engineRefusedError('create the container', created)
+    // The container is followed before it starts, since it may print and end at once.
+    const exit = await link.follow('next-exit')
+    const started = await api.call({ method: 'POST', path: `/containers/${name}/start`, signal }, START_TIMEOUT_MS)
+    if (!isSuccess(started.status)) throw engineRefusedError('start the container', started)
+    const pid = fieldOf(await link.inspect().catch(() => null), 'Pid')
+    return { exit, id: String(fieldOf(created.body, 'Id')), pid: typeof pid === 'number' ? pid : 0 }
+  }
+  const { exit, id, pid } = await start().catch(async (error: unknown) => {
+    disconnect()
+    await remove()
+    throw error
+  })
+
+  let isKilled = false
+  const kill = async (): Promise<void> => {
+    isKilled = true
+    // The task ends now also if the engine is away. The removal, which is retried, kills the container then.
+    if (!(await link.send('SIGKILL'))) waiting.abort()
+  }
+  const terminate = async (): Promise<void> => {
+    while (!(await link.send(stopSignal))) await clock.sleep(RETRY_PAUSE_MS, { signal: waiting.signal })
+  }
+  const abandoned = new Promise<ContainerExit>((resolve) => {
+    waiting.signal.addEventListener('abort', () => {
+      resolve(unknownExit('stopped while the container engine was away'))
+    })
+  })
+  const ended = waitForExit(link, exit, { ...options, signal: waiting.signal }).catch(async () => await abandoned)
+  const exited = Promise.race([ended, abandoned]).then(async (end): Promise<ContainerExit> => {
+    waiting.abort()
+    const drained = link.endOutput().then(disconnect)
+    if (end.code === null) disconnect()
+    else clock.sleep(OUTPUT_TIMEOUT_MS, { signal: connected.signal }).then(disconnect, () => drained)
+    const removed = remove()
+    // An engine that does not answer must not delay the wiping of the task's secrets.
+    if (end.code !== null) await removed
+    return isKilled && end.code === KILLED_EXIT_CODE ? { code: null, signal: 'SIGKILL', message: '' } : end
+  })
+  return {
+    pid,
+    exited,
+    output: link.output,
+    hasEnded: () => waiting.signal.aborted,
+    signal: (sent) => {
+      if (!waiting.signal.aborted && !isKilled) (sent === 'SIGKILL' ? kill() : terminate()).catch(() => undefined)
+    },
+    reload: (sent) => createContainerReload({ id, pid }, sent, async () => await link.send(sent)),
+  }
+}

@@ -1,0 +1,269 @@
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { AssignmentChange, ContainerSpec, Task } from '@leastwise/swarm'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { ContainerOptions } from '../../../../packages/cluster/src/worker/containers/container-options.ts'
+import { connectContainerEngine } from '../../../../packages/cluster/src/worker/containers/container-runtime.ts'
+import { openMount } from '../../../../packages/cluster/src/worker/secrets/mount.ts'
+import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { MockEngine, mockDigestOf } from '../../../support/mock-engine.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { secret, startExecutor, task } from '../../support/executor-support.ts'
+
+const NAME = 'registry.test/shop/app'
+const DIGEST = mockDigestOf('first')
+const VALUE = 'a-long-password'
+const password = (value = VALUE, version = 1): AssignmentChange => secret(Buffer.from(value), version)
+const removal = (id: string): AssignmentChange => ({ action: 'remove', item: { kind: 'task', id } })
+
+function imageTask(id: string, container: Partial<ContainerSpec> = {}, more: Partial<Task> = {}): AssignmentChange {
+  const { task: plain } = task(id, []).item as { readonly task: Task }
+  const changed = { ...plain, ...more, container: { ...plain.container, image: `${NAME}:1`, ...container } }
+  return { action: 'update', item: { kind: 'task', task: changed } }
+}
+
+async function startWorker(options: Partial<ContainerOptions> = {}, more: Parameters<typeof startExecutor>[1] = {}) {
+  const engine = await MockEngine.start()
+  engine.registry.set(`${NAME}:1`, DIGEST)
+  const clock = manualClock()
+  const warnings: string[] = []
+  const outer = openMount(`test-${process.pid}`)
+  const open = await connectContainerEngine(
+    { socket: engine.socket, ...options },
+    { announce: (event) => warnings.push(JSON.stringify(event)), clock, signal: new AbortController().signal },
+  )
+  const containers = await open('node', outer)
+  onTestFinished(async () => {
+    containers.close()
+    await outer.remove()
+  })
+  const worker = await startExecutor(tempDir(), { mount: containers.mount, containers, clock, ...more })
+  const run = async (change: AssignmentChange, id = 't') => {
+    await worker.apply(password(), change)
+    await worker.saw('task-started', id)
+    return await engine.containerOf(id)
+  }
+  const refusalOf = async (change: AssignmentChange): Promise<string> => {
+    await worker.apply(password(), change)
+    const { state, error } = await worker.endOf('t')
+    expect([state, engine.containers.size, await containers.mount.list()]).toEqual(['rejected', 0, []])
+    return error
+  }
+  /** Moves the clock in steps of a second until the condition holds. */
+  const tickUntil = async (what: string, holds: () => boolean): Promise<void> => {
+    await until(what, async () => {
+      if (!holds()) await clock.advance(1000)
+      return holds()
+    })
+  }
+  return { ...worker, engine, clock, warnings, run, refusalOf, tickUntil }
+}
+
+describe.skipIf(tmpfsMissing() !== null)('a task with an image', () => {
+  it('runs by digest, with its secret mounted read-only from a directory that other users cannot enter', async () => {
+    const { run, engine, endOf } = await startWorker()
+    const container = await run(imageTask('t', { command: ['serve'], args: ['--fast'], env: ['A=b'] }))
+    expect(container.config).toMatchObject({
+      Image: `${NAME}@${DIGEST}`,
+      Cmd: ['serve', '--fast'],
+      Env: expect.arrayContaining(['A=b', 'LEASTWISE_SECRETS_DIR=/run/secrets/..data']) as unknown,
+      HostConfig: { Mounts: [{ Type: 'bind', Target: '/run/secrets', ReadOnly: true }] },
+    })
+    const file = join(container.secrets, 'db')
+    expect(readFileSync(file, 'utf8')).toBe(VALUE)
+    const modes = [file, container.secrets, dirname(container.secrets)].map((path) => statSync(path).mode & 0o777)
+    expect(modes).toEqual([0o444, 0o555, 0o700])
+    container.exit(3)
+    expect(await endOf('t')).toMatchObject({ state: 'failed', exitCode: 3, error: 'exit code 3' })
+    expect([existsSync(container.secrets), engine.containers.size]).toEqual([false, 0])
+    expect(engine.requests.at(-1)).toMatch(/^DELETE .*\?force=1&v=1/)
+  })
+
+  it('keeps the mode that the task gives a secret file', async () => {
+    const { run } = await startWorker()
+    const secrets = [{ secretId: 's1', secretName: 'db', target: 'db', uid: '', gid: '', mode: 0o600 }]
+    expect(statSync(join((await run(imageTask('t', { secrets }))).secrets, 'db')).mode & 0o777).toBe(0o600)
+  })
+
+  it('gives the engine no secret, and switches off its log, health checks and core dumps', async () => {
+    const { run, engine } = await startWorker()
+    const labels = { 'leastwise.templates': JSON.stringify({ 'a.conf': ['pw=', { file: 'db', as: 'none' }] }) }
+    const container = await run(imageTask('t', { labels }))
+    expect(readFileSync(join(container.secrets, 'a.conf'), 'utf8')).toBe(`pw=${VALUE}`)
+    expect(engine.requests.join()).not.toContain(VALUE)
+    expect(container.config).toMatchObject({
+      Healthcheck: { Test: ['NONE'] },
+      HostConfig: { LogConfig: { Type: 'none' }, Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }] },
+    })
+  })
+
+  it('is refused with a secret in a variable', async () => {
+    const { refusalOf, engine } = await startWorker()
+    const labels = { 'leastwise.env': JSON.stringify({ PW: [{ file: 'db', as: 'none' }] }) }
+    expect(await refusalOf(imageTask('t', { labels }))).toMatch(/^TASK_INVALID: .*writes variables to its disk/)
+    expect(engine.pulls).toEqual([])
+  })
+
+  it.each<[string, Partial<ContainerSpec>, Partial<Task>]>([
+    ['mounts', { unsupported: ['mounts'] }, {}],
+    ['privileges', { unsupported: ['privileges'] }, {}],
+    ['user', { user: '0' }, {}],
+    ['networks', {}, { networks: [{ id: 'host', name: 'host', driver: 'host' }] }],
+    ['no valid name', { image: '../../containers/other/kill?signal=9&' }, {}],
+  ])('is refused when a manager asks for more: %s', async (reason, container, more) => {
+    const { refusalOf, engine } = await startWorker()
+    expect(await refusalOf(imageTask('t', container, more))).toMatch(new RegExp(`^TASK_INVALID: .*${reason}`))
+    expect(engine.requests.filter((request) => !request.startsWith('GET /containers/json'))).toEqual([])
+  })
+
+  it('gets its labels, network and ports from the worker alone', async () => {
+    const ports = ['db=127.0.0.1:3307:3306', 'db=[::1]:3307:3306', 'dns=53:53/udp']
+    const { run } = await startWorker({ network: 'inner', ports })
+    const labels = { 'leastwise.node': 'another', 'traefik.enable': 'true' }
+    const { config } = await run(imageTask('t', { labels, env: ['LEASTWISE_NODE_ID=another'] }, { serviceName: 'db' }))
+    expect(JSON.stringify(config)).not.toMatch(/another|traefik|udp/)
+    expect(config.HostConfig).toMatchObject({ NetworkMode: 'inner', SecurityOpt: ['no-new-privileges'] })
+    expect(config.HostConfig?.['PortBindings']).toEqual({
+      '3306/tcp': ['127.0.0.1', '::1'].map((HostIp) => ({ HostIp, HostPort: '3307' })),
+    })
+  })
+
+  it('has its output masked, also when a frame ends inside a secret', async () => {
+    const { run, endOf, worker } = await startWorker()
+    const container = await run(imageTask('t'))
+    container.print(1, `it is ${VALUE.slice(0, 5)}`)
+    container.print(2, 'a warning\n')
+    container.print(1, `${VALUE.slice(5)}\n`)
+    container.exit(0)
+    expect(await endOf('t')).toMatchObject({ state: 'complete', exitCode: 0 })
+    const printed = { stdout: '', stderr: '' }
+    for await (const outputs of worker.taskOutput!('t', {
+      follow: false,
+      since: 0,
+      signal: new AbortController().signal,
+    })!)
+      for (const { stream, data } of outputs) printed[stream] += Buffer.from(data).toString()
+    expect(printed).toEqual({ stdout: 'it is ***\n', stderr: 'a warning\n' })
+  })
+
+  it('gets a new value in its file, and then its signal', async () => {
+    const { run, apply } = await startWorker()
+    const container = await run(imageTask('t', { labels: { 'leastwise.signal': 'SIGHUP' } }))
+    expect(container.config.HostConfig).toMatchObject({ Init: false })
+    await apply(password('the-next-password', 2))
+    await until('the signal', () => container.signals.length > 0)
+    expect(readFileSync(join(container.secrets, 'db'), 'utf8')).toBe('the-next-password')
+    expect(container.signals).toEqual(['SIGHUP'])
+  })
+
+  it('gets the stop signal of its image, and SIGKILL after its grace period', async () => {
+    const { run, apply, engine, clock, saw } = await startWorker()
+    engine.images.set(`${NAME}@${DIGEST}`, { StopSignal: 'SIGQUIT', Entrypoint: ['/init'] })
+    const container = await run(imageTask('t', { stopGraceMs: 30_000 }))
+    expect(container.config.HostConfig).toMatchObject({ Init: false })
+    await apply(removal('t'))
+    await until('the signal', () => container.signals.length > 0)
+    await clock.advance(29_000)
+    expect([container.signals, existsSync(container.secrets)]).toEqual([['SIGQUIT'], true])
+    await clock.advance(1000)
+    await saw('task-ended', 't')
+    expect([container.signals, existsSync(container.secrets)]).toEqual([['SIGQUIT', 'SIGKILL'], false])
+  })
+
+  it('is rejected with the reason of the engine if it cannot start', async () => {
+    const { refusalOf, engine } = await startWorker()
+    engine.startError = 'port is already allocated'
+    expect(await refusalOf(imageTask('t'))).toMatch(/^CONTAINER_REFUSED: .*port is already allocated/)
+  })
+
+  it('is rejected if its pull fails', async () => {
+    const { refusalOf } = await startWorker()
+    expect(await refusalOf(imageTask('t', { image: `${NAME}:2` }))).toMatch(/^IMAGE_UNAVAILABLE: .*manifest unknown/)
+  })
+
+  it('runs the local image of a tag that cannot be pulled, with a warning', async () => {
+    const { run, engine, warnings } = await startWorker()
+    engine.images.set('docker.io/library/local:latest', {})
+    const { config } = await run(imageTask('t', { image: 'local' }))
+    expect(config.Image).toBe(mockDigestOf('docker.io/library/local:latest'))
+    expect(warnings.join()).toContain('IMAGE_UNAVAILABLE')
+  })
+
+  it('delays no other task while its pull hangs, and is rejected after two minutes without progress', async () => {
+    const { apply, run, engine, clock, endOf, told } = await startWorker()
+    await apply(password(), imageTask('slow', { image: 'registry.test/hangs' }))
+    await run(imageTask('t'))
+    const pull = await until('the pull', () => engine.pulls.find(({ image }) => image.includes('hangs')) ?? null)
+    await clock.advance(119_000)
+    expect(told.findLast(({ taskId }) => taskId === 'slow')?.state).toBe('preparing')
+    await clock.advance(1000)
+    expect((await endOf('slow')).error).toMatch(/^IMAGE_UNAVAILABLE: .*no progress/)
+    await until('the pull is cancelled', () => pull.response.destroyed)
+  })
+
+  it('cancels its pull when it is removed', async () => {
+    const { apply, engine } = await startWorker()
+    await apply(password(), imageTask('t', { image: 'registry.test/hangs' }))
+    const pull = await until('the pull', () => engine.pulls[0] ?? null)
+    await apply(removal('t'))
+    await until('the pull is cancelled', () => pull.response.destroyed)
+    expect(engine.containers.size).toBe(0)
+  })
+
+  it('is pulled with the login of its own registry, and with no other', async () => {
+    const registryAuth = join(tempDir(), 'config.json')
+    const auths = { 'https://registry.test/v2/': { auth: btoa('shop:pass:word') } }
+    writeFileSync(registryAuth, JSON.stringify({ auths }), { mode: 0o600 })
+    const { run, engine } = await startWorker({ registryAuth })
+    engine.registry.set('registry.test.example/app:1', DIGEST)
+    await run(imageTask('t'))
+    await run(imageTask('other', { image: 'registry.test.example/app:1' }), 'other')
+    const login = { username: 'shop', password: 'pass:word', serveraddress: 'registry.test' }
+    expect(engine.pulls.map((pull) => pull.login)).toEqual([login, null])
+  })
+
+  it('is rejected while the engine is away', async () => {
+    const { refusalOf, engine } = await startWorker()
+    await engine.goAway()
+    expect(await refusalOf(imageTask('t'))).toMatch(/^CONTAINER_ENGINE_UNREACHABLE/)
+  })
+
+  it('is followed again when its container survives a restart of the engine', async () => {
+    const { run, engine, warnings, tickUntil, endOf } = await startWorker()
+    const container = await run(imageTask('t'))
+    await engine.goAway()
+    await until('the warning', () => warnings.length > 0)
+    await engine.listen()
+    await tickUntil('the new connection', () => container.attached.length > 0)
+    container.exit(0)
+    expect(await endOf('t')).toMatchObject({ state: 'complete' })
+    expect(warnings).toHaveLength(1)
+  })
+
+  it('fails when its container does not survive a restart of the engine', async () => {
+    const { run, engine, tickUntil, endOf, told } = await startWorker()
+    await run(imageTask('t'))
+    await engine.goAway()
+    engine.containers.clear()
+    await engine.listen()
+    await tickUntil('the end', () => told.at(-1)?.state === 'failed')
+    expect((await endOf('t')).error).toBe('its container ended while the container engine was away')
+  })
+
+  it.each(['it is removed', 'a minute passes'])(
+    'loses its secrets when the engine is away and %s, and its container when the engine returns',
+    async (cause) => {
+      const { run, engine, tickUntil, apply, saw } = await startWorker()
+      const container = await run(imageTask('t'))
+      await engine.goAway()
+      if (cause === 'it is removed') await apply(removal('t'))
+      else await tickUntil('the wipe', () => !existsSync(container.secrets))
+      await saw('task-ended', 't')
+      expect([existsSync(container.secrets), container.isRunning]).toEqual([false, true])
+      await engine.listen()
+      await tickUntil('the removal', () => engine.containers.size === 0)
+    },
+  )
+})

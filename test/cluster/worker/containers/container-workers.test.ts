@@ -1,0 +1,142 @@
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { splitOutput } from '../../../../packages/cluster/src/worker/containers/container-output.ts'
+import { tmpfsMissing } from '../../../secrets/tmpfs-root.ts'
+import { MockContainer, MockEngine, mockDigestOf } from '../../../support/mock-engine.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { until } from '../../../support/until.ts'
+import { Sandbox } from '../../support/cluster-processes.ts'
+
+const IMAGE = 'registry.test/app:1'
+
+async function startCluster() {
+  const directory = tempDir()
+  const engine = await MockEngine.start()
+  engine.registry.set(IMAGE, mockDigestOf('app'))
+  const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
+  onTestFinished(manager.close)
+  await manager.secrets.create({ name: 'db', value: 'a-long-password' })
+  const optionsOf = async (name: string): Promise<NodeOptions> => {
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    return { directory: join(directory, name), managers: [manager.address], token }
+  }
+  const open = async (name: string, more: Partial<NodeOptions> = { containers: engine.socket }) => {
+    const node = await openNode({ ...(await optionsOf(name)), ...more })
+    onTestFinished(node.close)
+    return node
+  }
+  const run = async (nodeId: string) => {
+    const { id } = await manager.tasks.create({ nodeId, image: IMAGE, secrets: { db: 'db' }, stopGraceMs: 0 })
+    return await engine.containerOf(id)
+  }
+  return { directory, engine, manager, optionsOf, open, run }
+}
+
+/** Adds a container of a worker whose directory is on a file system that this process does not see. */
+function addContainer(engine: MockEngine, name: string, node: string, task = 'task'): void {
+  const labels = {
+    'leastwise.node': node,
+    'leastwise.run': 'run',
+    'leastwise.task': task,
+    'leastwise.root': '/dev/shm/unseen',
+    'leastwise.device': '0',
+  }
+  engine.containers.set(name, new MockContainer({ Labels: labels }))
+}
+
+describe.skipIf(tmpfsMissing() !== null)('a node with a container engine', () => {
+  it('gets the tasks with an image', async () => {
+    const { manager, open, engine } = await startCluster()
+    await open('plain', {})
+    await expect(manager.tasks.create({ image: IMAGE })).rejects.toThrowCode('NO_NODE_READY')
+    const node = await open('node')
+    const task = { image: IMAGE, secrets: { db: 'db' } }
+    const { id, nodeId } = await manager.tasks.create({ ...task, env: { PW_FILE: '/run/secrets/db' } })
+    const container = await engine.containerOf(id)
+    container.exit(0)
+    expect([nodeId, container.config['Env']]).toEqual([node.id, expect.arrayContaining(['PW_FILE=/run/secrets/db'])])
+    expect(await manager.tasks.ended(id)).toMatchObject({ state: 'complete' })
+  })
+
+  it('kills its containers and wipes their secrets when it is evicted, and leaves those of another node', async () => {
+    const { manager, open, run, engine } = await startCluster()
+    const stays = await run((await open('other')).id)
+    const node = await open('node')
+    const container = await run(node.id)
+    await manager.nodes.evict(node.id)
+    expect(await node.closed).toBe('evicted')
+    expect([container.signals, existsSync(container.secrets)]).toEqual([['SIGKILL'], false])
+    expect([[...engine.containers.values()], stays.isRunning]).toEqual([[stays], true])
+  })
+
+  it('removes the containers of its earlier run, and no others that have such labels', async () => {
+    const { open, engine } = await startCluster()
+    const node = await open('node')
+    await node.close()
+    addContainer(engine, 'leastwise-task-run', node.id)
+    addContainer(engine, 'from-a-committed-image', node.id)
+    addContainer(engine, 'leastwise-elsewhere-run', 'a-node-with-other-mounts', 'elsewhere')
+    await open('node')
+    expect([...engine.containers.keys()]).toEqual(['from-a-committed-image', 'leastwise-elsewhere-run'])
+  })
+
+  it('fails before it joins if the engine or an option is wrong', async () => {
+    const { directory, engine, optionsOf } = await startCluster()
+    const options = await optionsOf('node')
+    const { socket } = engine
+    const withHelper = join(directory, 'config.json')
+    writeFileSync(withHelper, '{"auths":{"registry.test":{}},"credsStore":"pass"}', { mode: 0o600 })
+    for (const [containers, code] of [
+      [join(directory, 'missing.sock'), 'CONTAINER_ENGINE_UNREACHABLE'],
+      ['tcp://127.0.0.1:1', 'USAGE'],
+      [{ socket, ports: ['3306:3306'] }, 'USAGE'],
+      [{ socket, ports: ['db=70000:1'] }, 'USAGE'],
+      [{ socket, ports: ['db=1:1'], network: 'host' }, 'USAGE'],
+      [{ socket, registryAuth: withHelper }, 'USAGE'],
+    ] as const)
+      await expect(openNode({ ...options, containers })).rejects.toThrowCode(code)
+    for (const containers of ['', null, { socket, privileged: true }])
+      await expect(openNode({ ...options, containers: containers as never })).rejects.toThrow(TypeError)
+    expect(existsSync(options.directory)).toBe(false)
+  })
+
+  it('takes its containers along when its process is killed, and the next worker removes what is left', async () => {
+    await using sandbox = new Sandbox()
+    const { manager, engine, optionsOf, run, open } = await startCluster()
+    const { token = '' } = await optionsOf('unused')
+    const words = ['--data', sandbox.path('w'), '--join', manager.address, '--token-file', sandbox.tokenFile(token)]
+    const worker = sandbox.start(['worker', ...words, '--containers', engine.socket])
+    const nodeId = String((await worker.wait('joined'))['nodeId'])
+    await worker.wait('session')
+    const container = await run(nodeId)
+    const [name = ''] = engine.containers.keys()
+    await worker.kill('SIGKILL')
+    const lists = (): number => engine.requests.filter((one) => one.includes('leastwise.run%3D')).length
+    await until('the keeper has ended', () => lists() >= 3)
+    expect(engine.containers.size).toBe(0)
+    // The container is put back, as if the keeper had been killed, too.
+    engine.containers.set(name, container)
+    await open('next')
+    expect([engine.containers.size, existsSync(container.secrets)]).toEqual([0, false])
+  })
+})
+
+it('a testbed refuses the option containers', async () => {
+  await using testbed = createTestbed()
+  const options = { directory: 'node', managers: ['127.0.0.1:1'], containers: '/nowhere.sock' }
+  await expect(testbed.openNode(options)).rejects.toThrow('containers')
+})
+
+it('the output of a container is split the same wherever its chunks end', async () => {
+  const frames = Buffer.from('\x01\0\0\0\0\0\0\x03one\x02\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\x03two\x01\0\0\0\0\0\0\x01!')
+  for (let at = 0; at <= frames.length; at += 1) {
+    const [stdout, stderr] = [new PassThrough(), new PassThrough()]
+    const chunks = PassThrough.from([frames.subarray(0, at), frames.subarray(at)])
+    await splitOutput(chunks, { stdout, stderr }, new AbortController().signal)
+    expect([String(stdout.read()), String(stderr.read())]).toEqual(['one!', 'two'])
+  }
+})

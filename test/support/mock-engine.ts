@@ -1,0 +1,151 @@
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { onTestFinished } from 'vitest'
+import { tempDir } from './temp-dir.ts'
+import { until } from './until.ts'
+
+/** The fields of a container's configuration that tests read. */
+export interface MockConfig {
+  readonly Image?: string
+  readonly Labels: Readonly<Record<string, string>>
+  readonly HostConfig?: { readonly Mounts: readonly { readonly Source: string }[]; readonly [name: string]: unknown }
+  readonly [name: string]: unknown
+}
+
+/** A container without a process. The test prints and exits for it, and SIGKILL ends it. */
+export class MockContainer {
+  readonly signals: string[] = []
+  readonly attached: Socket[] = []
+  readonly waiting: ServerResponse[] = []
+  readonly config: MockConfig
+  isRunning = false
+
+  constructor(config: MockConfig) {
+    this.config = config
+  }
+  /** The directory that is mounted at `/run/secrets`. */
+  get secrets(): string {
+    return this.config.HostConfig?.Mounts[0]?.Source ?? ''
+  }
+  print(stream: 1 | 2, printed: string): void {
+    const header = Buffer.from([stream, 0, 0, 0, 0, 0, 0, 0])
+    header.writeUInt32BE(Buffer.byteLength(printed), 4)
+    for (const socket of this.attached) socket.write(Buffer.concat([header, Buffer.from(printed)]))
+  }
+  exit(code: number): void {
+    this.isRunning = false
+    for (const socket of this.attached.splice(0)) socket.end()
+    for (const response of this.waiting.splice(0)) response.end(JSON.stringify({ StatusCode: code }))
+  }
+}
+
+export const mockDigestOf = (content: string): string => `sha256:${createHash('sha256').update(content).digest('hex')}`
+
+const answer = (response: ServerResponse, status: number, body?: unknown): void => {
+  response.writeHead(status).end(JSON.stringify(body))
+}
+
+/** The part of the Docker Engine API that a worker uses, on a socket of the test. */
+export class MockEngine {
+  readonly socket = join(tempDir(), 'engine.sock')
+  readonly containers = new Map<string, MockContainer>()
+  /** The digests that can be pulled, by `NAME:TAG` and by `NAME:DIGEST`. */
+  readonly registry = new Map<string, string>()
+  /** The configurations of the images that the engine has, by reference. */
+  readonly images = new Map<string, object>()
+  readonly pulls: { readonly image: string; readonly login: unknown; readonly response: ServerResponse }[] = []
+  /** Each request as `METHOD URL BODY`. */
+  readonly requests: string[] = []
+  /** The error with which each start fails; null for none. */
+  startError: string | null = null
+  readonly #sockets = new Set<Socket>()
+  readonly #server = createServer((request, response) => void this.#serve(request, response)).on(
+    'connection',
+    (socket) => this.#sockets.add(socket.on('error', () => undefined)),
+  )
+
+  static async start(): Promise<MockEngine> {
+    const engine = new MockEngine()
+    await engine.listen()
+    onTestFinished(async () => {
+      await engine.goAway()
+    })
+    return engine
+  }
+  async listen(): Promise<void> {
+    await once(this.#server.listen(this.socket), 'listening')
+  }
+  /** Cuts all connections, and refuses new ones until `listen`. The containers stay. */
+  async goAway(): Promise<void> {
+    const closed = new Promise((resolve) => this.#server.close(resolve))
+    for (const socket of this.#sockets) socket.destroy()
+    for (const { attached, waiting } of this.containers.values()) attached.length = waiting.length = 0
+    await closed
+  }
+  /** Resolves when the container of this task runs. */
+  async containerOf(taskId: string): Promise<MockContainer> {
+    const isMeant = ({ config, isRunning }: MockContainer): boolean =>
+      isRunning && config.Labels['leastwise.task'] === taskId
+    return await until(`the container of ${taskId}`, () => [...this.containers.values()].find(isMeant) ?? null)
+  }
+
+  #pull(query: URLSearchParams, request: IncomingMessage, response: ServerResponse): void {
+    const [name, auth] = [query.get('fromImage') ?? '', request.headers['x-registry-auth']]
+    const image = `${name}:${query.get('tag') ?? ''}`
+    const login: unknown = typeof auth === 'string' ? JSON.parse(Buffer.from(auth, 'base64url').toString()) : null
+    this.pulls.push({ image, login, response })
+    response.writeHead(200).write('{"status":"Pulling"}\r\n')
+    if (name.endsWith('/hangs')) return
+    const digest = this.registry.get(image)
+    if (digest !== undefined && !this.images.has(`${name}@${digest}`)) this.images.set(`${name}@${digest}`, {})
+    const last =
+      digest === undefined ? { errorDetail: { message: 'manifest\nunknown' } } : { status: `Digest: ${digest}` }
+    response.end(`${JSON.stringify(last)}\r\n`)
+  }
+  #list(query: URLSearchParams): readonly object[] {
+    const { label } = JSON.parse(query.get('filters') ?? '') as { readonly label: readonly [string] }
+    const [key = '', value] = label[0].split('=')
+    return [...this.containers]
+      .filter(([, { config }]) => key in config.Labels && (value === undefined || config.Labels[key] === value))
+      .map(([name, { config }]) => ({ Id: name, Names: [`/${name}`], Labels: config.Labels }))
+  }
+  #act(name: string, action: string, query: URLSearchParams, response: ServerResponse): void {
+    const container = this.containers.get(name)
+    if (container === undefined) answer(response, 404, { message: 'No such container' })
+    else if (action === 'json') answer(response, 200, { State: { Running: container.isRunning, Pid: 0 } })
+    else if (action === 'start' && this.startError !== null) answer(response, 400, { message: this.startError })
+    else if (action === 'wait') {
+      response.flushHeaders()
+      container.waiting.push(response)
+    } else if (action === 'attach') {
+      response.socket!.write('HTTP/1.1 200 OK\r\nContent-Type: application/vnd.docker.raw-stream\r\n\r\n')
+      container.attached.push(response.socket!)
+    } else {
+      if (action === 'start') container.isRunning = true
+      if (action === 'kill') container.signals.push(query.get('signal') ?? '')
+      if (action === '' || query.get('signal') === 'SIGKILL') container.exit(137)
+      if (action === '') this.containers.delete(name)
+      answer(response, 204)
+    }
+  }
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const body = await text(request).catch(() => '')
+    this.requests.push(`${request.method ?? ''} ${request.url ?? ''} ${body}`)
+    const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://engine')
+    const [, kind, name = '', action = ''] = pathname.split('/')
+    if (pathname === '/images/create') this.#pull(query, request, response)
+    else if (kind === 'images') {
+      const reference = pathname.slice('/images/'.length, -'/json'.length)
+      const config = this.images.get(reference)
+      answer(response, config === undefined ? 404 : 200, config && { Id: mockDigestOf(reference), Config: config })
+    } else if (name === 'json') answer(response, 200, this.#list(query))
+    else if (name === 'create') {
+      this.containers.set(query.get('name') ?? '', new MockContainer(JSON.parse(body) as MockConfig))
+      answer(response, 201, { Id: mockDigestOf(body).slice('sha256:'.length) })
+    } else this.#act(name, action, query, response)
+  }
+}
