@@ -75,7 +75,7 @@ export async function runNode(settings: NodeSettings): Promise<'evicted' | 'stop
       share,
       maxTasks,
       ...(handlers === undefined ? {} : { handlers }),
-      ...(policy === null ? {} : { admission: createAdmission(policy) }),
+      ...(policy === null ? {} : { admission: createAdmission(policy, containers?.loginFor) }),
       dataDirectory: home.path,
       nodeId: credentials.nodeId,
       zone: zoneOfNode(credentials.certificateChain),

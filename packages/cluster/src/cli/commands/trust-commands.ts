@@ -17,19 +17,16 @@ import { describeSystemError } from '../../system/data-directory.ts'
 import { escapeAnswerStrings, printAndFlush, toTerminalSafeJson } from '../../system/print.ts'
 import { readLimitedFile } from '../../system/read-file.ts'
 import { decodeText } from '../../system/typed-text.ts'
-import {
-  describeUsageProblem,
-  type OutputStyle,
-  type ParsedArguments,
-  readListOption,
-  readStringOption,
-} from '../flags/command.ts'
+import { readRegistryLogins } from '../../worker/containers/registry-logins.ts'
+import { describeUsageProblem, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readSecretLineOption } from '../flags/file-flags.ts'
 import { trustCommandHelp } from '../help/trust-help.ts'
 import { createOutputStyle } from '../output/style.ts'
 import { formatTable } from '../output/table.ts'
 import type { CommandProfile } from '../profile.ts'
 import { lockOperatorDirectory } from '../take-turn.ts'
+import { listUnsignedFlags, readWorkToSign, TASK_RUN_OPTIONS } from '../trust/sign-flags.ts'
+import { formatSignedWork } from '../trust/work-table.ts'
 
 /** A draft that needs the signatures of other operators; null when everything is published. */
 type Waiting = DraftFacts | null
@@ -39,6 +36,8 @@ interface TrustCommand {
   /** The minimum and maximum number of arguments after the directory. */
   readonly words: readonly [least: number, most: number]
   readonly takesRest?: boolean
+  /** Returns the given flags that have no effect on what is published. */
+  readonly listUnsigned?: (given: ParsedArguments) => readonly string[]
   readonly act: (publisher: Publisher, words: readonly string[], given: ParsedArguments) => Promise<Waiting>
 }
 
@@ -77,14 +76,12 @@ function readPolicyFile(path: string): Policy {
 
 const TRUST_COMMANDS: Readonly<Record<string, TrustCommand>> = {
   sign: {
-    options: { ...roleOption, secret: { type: 'string', multiple: true } },
+    options: { ...roleOption, ...TASK_RUN_OPTIONS, 'registry-auth': { type: 'string' } },
     words: [1, 1],
     takesRest: true,
-    act: async (publisher, [name = ''], given) => {
-      const secrets = readListOption(given, 'secret')
-      const may = secrets.length === 0 ? {} : { may: { secrets } }
-      return await publisher.sign({ [name]: { command: given.rest, ...may } }, readStringOption(given, 'role'))
-    },
+    listUnsigned: listUnsignedFlags,
+    act: async (publisher, [name = ''], given) =>
+      await publisher.sign({ [name]: await readWorkToSign(given) }, readStringOption(given, 'role')),
   },
   revoke: {
     options: roleOption,
@@ -126,9 +123,12 @@ const formatPublisherStatus = ({ root, roles, draft }: PublisherStatus, { instan
 
 function readPublisherOptions(directory: string, given: ParsedArguments): PublisherOptions {
   const passphrase = readSecretLineOption(given, 'passphrase-file')
-  if (passphrase === null) return { directory, wrapper: clearWrapper }
+  const logins = readStringOption(given, 'registry-auth')
+  const credentials =
+    logins === undefined ? [] : [...readRegistryLogins(logins)].map(([host, one]) => ({ ...one, host }))
+  if (passphrase === null) return { directory, credentials, wrapper: clearWrapper }
   try {
-    return { directory, wrapper: passphraseWrapper(passphrase) }
+    return { directory, credentials, wrapper: passphraseWrapper(passphrase) }
   } catch {
     throw new ClusterError('USAGE', 'the passphrase must have 1 to 1024 bytes')
   }
@@ -151,11 +151,11 @@ export async function runTrustCommand(
   const { options = {}, words: [least, most] = [0, 0], takesRest = false } = command ?? {}
   const given = read({ ...options, 'passphrase-file': { type: 'string' }, json: { type: 'boolean' } })
   const [place, ...words] = given.positionals
-  if (place === undefined || words.length < least || words.length > most || given.rest.length > 0 !== takesRest) {
-    const lacksRest = takesRest && given.rest.length === 0
+  if (place === undefined || words.length < least || words.length > most || (given.rest.length > 0 && !takesRest)) {
+    const lacksDashes = takesRest && words.length > most && given.rest.length === 0
     throw new ClusterError(
       'USAGE',
-      `${lacksRest ? 'put the command after --; ' : describeUsageProblem(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
+      `${lacksDashes ? 'put the command after --; ' : describeUsageProblem(given, [], least + 1)}usage: ${profile.command} ${help.usage}`,
     )
   }
   const directory = resolve(place)
@@ -172,6 +172,14 @@ export async function runTrustCommand(
       )
       return 0
     }
+    if (name === 'ls') {
+      const all = await (await openPublisher(settings)).list()
+      await printAndFlush(
+        isJson ? toTerminalSafeJson(all) : formatSignedWork(all, createOutputStyle(profile, stdout)),
+        stdout,
+      )
+      return 0
+    }
     const leave = await lockOperatorDirectory(directory)
     let waiting: Waiting = null
     try {
@@ -180,7 +188,11 @@ export async function runTrustCommand(
     } finally {
       leave()
     }
-    if (isJson) await printAndFlush(toTerminalSafeJson({ draft: waiting }), stdout)
+    const unsigned = command?.listUnsigned?.(given) ?? []
+    if (unsigned.length > 0 && !isJson)
+      await printAndFlush(`not signed, since managers decide that: ${unsigned.join(', ')}`, stdout)
+    if (isJson)
+      await printAndFlush(toTerminalSafeJson({ draft: waiting, ...(unsigned.length > 0 ? { unsigned } : {}) }), stdout)
     else
       await printAndFlush(
         waiting === null ? `published in ${escapeAnswerStrings(`${place}/public`)}` : formatWaitingDraft(waiting),

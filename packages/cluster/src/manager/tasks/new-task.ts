@@ -2,6 +2,7 @@ import { parseService } from '@leastwise/secrets'
 import { HANDLER_NAME_RULE, isHandlerName } from '../../contract/abilities.ts'
 import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { parseSignal } from '../../contract/secret-signal.ts'
+import { parseTaskEnvironment, parseTaskTemplates } from '../../contract/tasks/task-templates.ts'
 import { ClusterError } from '../../errors.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { parseSourcedReference, type SourcedReference } from '../secrets/sources/sourced-reference.ts'
@@ -9,7 +10,6 @@ import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { checkTaskWork, type TaskWork } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
-import { parseTaskEnvironment, parseTaskTemplates } from './task-templates.ts'
 
 /** A validated task that has no id and no node yet. It is plain data. */
 export interface ParsedTask extends TaskWork, Pick<TaskRecord, 'service'> {

@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/identity'
 import type { AnnounceNode } from '../../contract/events.ts'
-import { toPublicError } from '../../errors.ts'
+import { errorCodeOf, toPublicError } from '../../errors.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import type { SecretUseTracker } from './secret-uptake.ts'
 import type { TaskSecrets, VersionsBySecretId, WipeFormerFiles } from './task-secrets.ts'
@@ -22,6 +22,8 @@ const FORMER_FILES_RETENTION_MS = 2_000
  */
 const MAX_FORMER_FILE_SETS = 4
 const RETRY_PAUSE_MS = 2_000
+/** The longest time between two checks whether a revoked task is signed again. */
+const MAX_SIGNATURE_PAUSE_MS = 60_000
 /** How often to check a program that does not handle its signal yet. The program may have just started. */
 const POLL_INTERVAL_MS = 100
 const SIGNAL_UNHANDLED_AFTER_MS = 2_000
@@ -62,6 +64,8 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
   let isBusy = false
   let isAllWiped = true
   let turn = 0
+  /** The pause before the next check of a revoked task; null while such a pause runs. */
+  let signaturePauseMs: number | null = RETRY_PAUSE_MS
   /** The versions that the task can read now, through any path to its files. */
   let readable: VersionsBySecretId = secrets.versions()
   let reported: ReadonlySet<string> = new Set()
@@ -133,10 +137,23 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     readable = versions
     tell()
   }
+  const retryWhileRevoked = (): void => {
+    const pauseMs = signaturePauseMs
+    if (pauseMs === null || !secrets.unfit().some(({ error }) => errorCodeOf(error) === 'TASK_UNTRUSTED')) return
+    signaturePauseMs = null
+    pause(pauseMs).then(
+      () => {
+        signaturePauseMs = Math.min(2 * pauseMs, MAX_SIGNATURE_PAUSE_MS)
+        requestRenewal()
+      },
+      () => undefined,
+    )
+  }
   const renew = async (): Promise<void> => {
     const wipeFormer = await secrets.renew()
     over.throwIfAborted()
     announceUnfit()
+    retryWhileRevoked()
     if (wipeFormer === null) return
     const versions = secrets.versions()
     reporter.held(taskId, versions)
@@ -162,14 +179,12 @@ export function createSecretUpdater(options: UpdaterOptions): SecretUpdater {
     }
     isBusy = false
   }
-  announceUnfit()
-  return {
-    tell,
-    renew: () => {
-      isDue = true
-      if (isBusy) return
-      isBusy = true
-      void run()
-    },
+  const requestRenewal = (): void => {
+    isDue = true
+    if (isBusy) return
+    isBusy = true
+    void run()
   }
+  announceUnfit()
+  return { tell, renew: requestRenewal }
 }

@@ -68,6 +68,8 @@ interface TaskSecretsOptions {
   readonly reader: SecretReader
   /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => VersionsBySecretId
+  /** Rejects if the running task must get no new values. */
+  readonly checkRenewal?: (() => Promise<void>) | undefined
   readonly signal: AbortSignal
 }
 
@@ -86,6 +88,28 @@ const doNothing = async (): Promise<void> => {
 
 const toVersionMap = (values: HeldValues): VersionsBySecretId =>
   new Map([...values].map(([id, { version }]) => [id, version]))
+
+/** Returns the values that a task keeps if it must get no new ones, and the versions that it misses. */
+async function withholdNewValues(
+  wanted: HeldValues,
+  former: HeldValues,
+  checkRenewal: TaskSecretsOptions['checkRenewal'],
+): Promise<{ readonly values: HeldValues; readonly unfit: readonly RefusedVersion[] } | null> {
+  // A manager can send another value under the same version.
+  const fresh = [...wanted].filter(
+    ([id, { value, version }]) => former.get(id)?.value !== value || former.get(id)?.version !== version,
+  )
+  try {
+    if (fresh.length > 0) await checkRenewal?.()
+    return null
+  } catch (error) {
+    const missed = fresh.filter(([id]) => !id.endsWith('.previous'))
+    return {
+      values: new Map([...former].filter(([id]) => wanted.has(id))),
+      unfit: missed.map(([id, { version }]) => ({ secretId: baseSecretId(id), version, error })),
+    }
+  }
+}
 
 /** @throws the reader's error for a missing value, or a template's error. The task cannot start in that case. */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
@@ -140,7 +164,11 @@ export async function openTaskSecrets(options: TaskSecretsOptions): Promise<Task
   }
   /** Delivers the newest values that the templates accept. */
   const take = async (): Promise<WipeFormerFiles | null> => {
-    const fitting = contents.fit(await read(), now.values)
+    const wanted = await read()
+    // The check follows the read. So no value that arrives during the check is delivered by it.
+    const kept = now === NOTHING_DELIVERED ? null : await withholdNewValues(wanted, now.values, options.checkRenewal)
+    checkOpen()
+    const fitting = kept ?? contents.fit(wanted, now.values)
     const { values } = fitting
     unfit = fitting.unfit
     const rendered = new Map([...contents.render(values)].map(([name, one]) => [name, shared.share(`/${name}`, one)]))

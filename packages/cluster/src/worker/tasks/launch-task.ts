@@ -40,6 +40,8 @@ export interface LaunchCallbacks {
   readonly prepared: PreparedContainer | null
   /** Returns the versions of the values that the secret reader returns now. */
   readonly versions: () => ReadonlyMap<string, number>
+  /** Rejects if the running task must get no new values. Undefined on a node without content trust. */
+  readonly checkRenewal: (() => Promise<void>) | undefined
   readonly openOutput: () => OutputWriter
   /** Called when the secret files exist, with a function that restores them. */
   readonly delivered: (restoreFiles: RestoreFiles) => void
@@ -68,7 +70,7 @@ const FILES_LOST_MESSAGE =
 export async function launchTask(
   task: Task,
   options: LaunchOptions,
-  { reader, prepared, versions, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
+  { reader, prepared, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal }: LaunchCallbacks,
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { announce, reporter, clock } = options
@@ -86,7 +88,16 @@ export async function launchTask(
   const { files, templates, variables, planProgram } = planTask(task, options, reader)
   if (handlerName !== null && handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
-  const secrets = await openTaskSecrets({ mount, plan: files, templates, variables, reader, versions, signal })
+  const secrets = await openTaskSecrets({
+    mount,
+    plan: files,
+    templates,
+    variables,
+    reader,
+    versions,
+    checkRenewal,
+    signal,
+  })
   let tracked: TrackedTask | null = null
   let hasLostFiles = false
   const restoreFiles: RestoreFiles = async () => {

@@ -2,6 +2,7 @@ import type { TaskState } from '@leastwise/swarm'
 import { WORKER_STOPPING_MESSAGE } from '../../contract/task-message.ts'
 import { toPublicError } from '../../errors.ts'
 import { describeSystemError } from '../../system/data-directory.ts'
+import { UnsignedWorkError } from '../trust/refusal.ts'
 import type { LaunchOptions } from './launch-task.ts'
 import type { TaskStatusStore } from './status-board.ts'
 import { isInt32ExitCode, type StopReason } from './task-end.ts'
@@ -60,7 +61,8 @@ export function createTaskReports({ history, board, isStopping, dataDirectory, a
         : { state: stopReason === 'worker' ? 'failed' : 'shutdown', exitCode: null, error: 'stopped before it began' }
     await store(taskId, end)
     report(taskId, end)
-    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message })
+    const remedy = error instanceof UnsignedWorkError ? { signWith: error.signWith } : {}
+    if (stopReason === null) announce({ event: 'task-rejected', taskId, code, message, ...remedy })
   }
 
   return { post, store, report, reject }

@@ -116,11 +116,11 @@ function createLauncher(
     const { id } = task
     // Removes the files of an earlier run. This also cancels pending retries, which would wipe the new files.
     await files.remove(id)
-    await options.admission?.(task)
+    const admitted = await options.admission?.(task)
     checkSecretRestrictions(task, options.zone)
     // An invalid limit refuses the task before it starts.
     timeLimitOf(task)
-    const image = options.admission === undefined ? task.container.image : null
+    const image = admitted === undefined ? task.container.image : admitted.image
     const prepared = await prepareContainer(task, { containers: options.containers, image, post, signal })
     return await launchTask(
       task,
@@ -129,6 +129,7 @@ function createLauncher(
         reader: hold.reader(id),
         prepared,
         versions: () => hold.versions(id),
+        checkRenewal: admitted?.checkRenewal,
         openOutput: () => outputs.open(id),
         delivered: (place) => {
           fileWatch.add(id, place)
@@ -143,6 +144,7 @@ function createLauncher(
             // The assignment is confirmed again. This sends a second request only if writing to the disk took a long
             // time.
             await check.confirmed(setNumber, signal)
+            await admitted?.checkStart()
             signal.throwIfAborted()
           } catch (error) {
             await history.cancel(id)

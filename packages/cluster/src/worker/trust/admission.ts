@@ -1,71 +1,167 @@
-import { readTemplates, type Template } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
-import { admit, type Denial, type Verdict } from '@leastwise/trust'
-import { ENV_LABEL, SPEC_LABEL, TEMPLATES_LABEL } from '../../contract/labels.ts'
+import { admit, type ImageSignatures, parseImage, type Task as SignedTask, type Verdict } from '@leastwise/trust'
+import type { Credentials } from '@leastwise/trust/node'
 import { ClusterError } from '../../errors.ts'
 import type { SignedPolicy } from '../../trust/node-trust.ts'
 import { hashFiles } from './file-digests.ts'
+import { formatReasons, refusalOf } from './refusal.ts'
+import { describeForSignatures } from './signed-texts.ts'
+import { readTaskWork, type TaskWork } from './task-fields.ts'
+
+/** A task that the operators have signed. */
+export interface AdmittedTask {
+  /** The verified image as `NAME@sha256:HEX`. Start exactly this reference. Null for a program or a function. */
+  readonly image: string | null
+  /**
+   * Call it just before the start. It checks the task again if the start was delayed, for example by the manager.
+   *
+   * @throws ClusterError `TASK_UNTRUSTED`
+   */
+  readonly checkStart: () => Promise<void>
+  /**
+   * Call it before the running task gets new values. Metadata that has only expired revokes nothing.
+   *
+   * @throws ClusterError `TASK_UNTRUSTED` if the newest verified metadata does not allow the task.
+   */
+  readonly checkRenewal: () => Promise<void>
+}
 
 /**
  * Resolves if the operators have signed the task.
  *
  * @throws ClusterError `TASK_UNTRUSTED` with the reasons if they have not.
  */
-export type Admission = (task: Task) => Promise<void>
+export type Admission = (task: Task) => Promise<AdmittedTask>
 
-const DENIAL_REASON_TEXTS: Readonly<Partial<Record<Denial['code'], string>>> = {
-  NOT_VERIFIED: 'this node has no signed metadata that it could verify',
-  NOT_SIGNED: 'the operators have not signed this command with these arguments',
-  NO_RULE: 'the policy has no rule for it',
-  SIGNERS_MISSING: 'not all signers that the policy requires have signed it',
-  SIGNED_TOO_LONG_AGO: 'its signature is older than the policy allows',
-  SIGNED_IN_FUTURE: 'its signature is dated later than the clock of this machine shows',
-  OTHER_ZONE: 'the policy allows it in certain zones only',
-  NOT_PERMITTED: 'it was not signed with this right',
-  FILE_UNKNOWN: 'a file that was signed with it cannot be read here',
-  FILE_DIFFERS: 'a file differs from its signed version',
-  METADATA_EXPIRED: 'the signed metadata has expired',
+/** Returns the login for the registry of an image. */
+export type LoginFor = (image: string) => Credentials | undefined
+
+/** The facts that a verdict needs from this machine and from the registry. They are fetched when `admit` asks. */
+interface Facts {
+  files: Readonly<Record<string, string>>
+  signatures?: ImageSignatures | null
 }
 
-const formatDenial = ({ code, subject }: Denial): string =>
-  `${code}: ${DENIAL_REASON_TEXTS[code] ?? 'the signed metadata is not valid now'}${subject === null ? '' : ` (${subject})`}`
+/** How long a verdict is valid for the start of its task. */
+const VERDICT_VALID_MS = 1_000
+/** How long a registry has to resolve a tag. After that, the signed digest runs. */
+const RESOLVE_TIMEOUT_MS = 5_000
 
-/** Formats an environment variable with its secret placeholders, as the user wrote it. */
-const formatVariable = ([name, value]: readonly [string, Template]): string =>
-  `${name}=${value.map((part) => (typeof part === 'string' ? part : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`)).join('')}`
+/** The code for registries is large, and most nodes run no images. */
+const loadImages = async () => await import('@leastwise/trust/node/images')
 
-/**
- * Returns the rights that a task requests in addition to its command. A right that is missing here is not checked
- * against the signed policy.
- */
-const requestedRightsOf = ({ container: { env, labels, secrets } }: Task) => ({
-  environment: [...env, ...[...readTemplates(labels[ENV_LABEL] ?? '{}')].map(formatVariable)],
-  // The program finds a secret by the name of its file.
-  secrets: [
-    ...new Set([
-      ...secrets.flatMap(({ secretName, target }) => [secretName, target]),
-      ...readTemplates(labels[TEMPLATES_LABEL] ?? '{}').keys(),
-    ]),
-  ],
-})
+/** Returns a function that waits for a refresh which starts after the call. Callers share refreshes. */
+function createRefresher(policy: SignedPolicy): () => Promise<void> {
+  let last = Promise.resolve()
+  let next: Promise<void> | null = null
+  return async () => {
+    next ??= last.then(async () => {
+      next = null
+      await policy.refresh()
+    })
+    last = next.catch(() => undefined)
+    await next
+  }
+}
+
+const reasonCount = (verdict: Verdict): number => (verdict.allowed ? 0 : verdict.reasons.length)
 
 /** Admits only the tasks that the node's operators have signed. */
-export const createAdmission =
-  (policy: SignedPolicy): Admission =>
-  async (task) => {
-    if (task.container.labels[SPEC_LABEL] !== undefined)
-      throw new ClusterError(
-        'TASK_UNTRUSTED',
-        'NOT_SIGNED: this node runs signed commands only; a spec cannot be signed',
-      )
-    await policy.refresh()
-    const { command, args } = task.container
-    const asked = { image: null, command: [...command, ...args], wants: requestedRightsOf(task) }
-    const ask = (files: Readonly<Record<string, string>>): Verdict =>
-      admit(policy.repository(), { ...asked, files }, { zone: policy.zone ?? null }, policy.now())
-    const first = ask({})
-    const unknown = first.allowed ? [] : first.reasons.filter(({ code }) => code === 'FILE_UNKNOWN')
-    const verdict = unknown.length === 0 ? first : ask(await hashFiles(unknown.map(({ subject }) => subject ?? '')))
-    if (verdict.allowed) return
-    throw new ClusterError('TASK_UNTRUSTED', `${verdict.reasons.map(formatDenial).join('; ')}${policy.failure()}`)
+export function createAdmission(policy: SignedPolicy, loginFor?: LoginFor): Admission {
+  const refresh = createRefresher(policy)
+  const accessTo = (image: string) => {
+    const credentials = loginFor?.(image)
+    const [host = ''] = parseImage(image)?.name.split('/') ?? []
+    return credentials === undefined ? {} : { credentials: { ...credentials, host } }
   }
+
+  const fetchSignatures = async (image: string): Promise<ImageSignatures | null> => {
+    const { imageSignatures } = await loadImages()
+    return await imageSignatures(policy.repository(), image, { ...accessTo(image), now: policy.now })
+  }
+
+  /** Fetches the metadata again, and the signatures outside it. An unreachable server changes nothing. */
+  const update = async ({ image }: TaskWork, facts: Facts): Promise<void> => {
+    await refresh()
+    const known = facts.signatures
+    if (image === undefined || known === undefined) return
+    const fresh = await fetchSignatures(image).catch(() => known)
+    // A tag that led to the digest at the start may have moved since.
+    facts.signatures = fresh === null || known?.tag === undefined ? fresh : { ...fresh, tag: known.tag }
+  }
+
+  /** Returns the verdict on a task. It adds the facts that are missing for that. */
+  const judge = async (work: TaskWork, facts: Facts, state: Pick<SignedTask, 'isRunning'> = {}): Promise<Verdict> => {
+    const repository = policy.repository()
+    const descriptions = await describeForSignatures(repository, work)
+    const node = { zone: policy.zone ?? null }
+    const askAll = () =>
+      descriptions.map((task) => admit(repository, { ...task, ...facts, ...state }, node, policy.now()))
+    let verdicts = askAll()
+    const subjectsOf = (wanted: string): readonly string[] =>
+      verdicts.flatMap((verdict) =>
+        verdict.allowed ? [] : verdict.reasons.flatMap(({ code, subject }) => (code === wanted ? (subject ?? '') : [])),
+      )
+    if (work.image !== undefined && subjectsOf('SIGNATURES_UNKNOWN').length > 0) {
+      facts.signatures = await fetchSignatures(work.image)
+      verdicts = askAll()
+    }
+    const paths = subjectsOf('FILE_UNKNOWN')
+    if (paths.length > 0) {
+      facts.files = { ...facts.files, ...(await hashFiles(paths)) }
+      verdicts = askAll()
+    }
+    return verdicts.reduce((best, verdict) => (reasonCount(verdict) < reasonCount(best) ? verdict : best))
+  }
+
+  /** Returns the digest of the task's image, or null for other work. */
+  const requireSignature = async (work: TaskWork, facts: Facts): Promise<string | null> => {
+    const verdict = await judge(work, facts)
+    if (verdict.allowed) return verdict.sha256
+    throw refusalOf(work, verdict.reasons, policy.failure())
+  }
+
+  /** Fixes the digest of an admitted image. The registry is asked only now, so an unsigned name causes no request. */
+  const pinImage = async (work: TaskWork, signed: string, facts: Facts) => {
+    const { image = '' } = work
+    const { name = '', tag = null, sha256: given } = parseImage(image) ?? {}
+    const resolve = async (): Promise<string> => {
+      const { resolveImage } = await loadImages()
+      return (await resolveImage(image, { ...accessTo(image), timeoutMs: RESOLVE_TIMEOUT_MS })).sha256
+    }
+    // The signed digest is safe to run without an answer of the registry. The engine may have that image.
+    const sha256 = given ?? facts.signatures?.sha256 ?? (await resolve().catch(() => signed))
+    const pinned = { ...work, image: `${name}${tag === null ? '' : `:${tag}`}@sha256:${sha256}` }
+    if (sha256 !== signed && !(await judge(pinned, facts)).allowed)
+      throw refusalOf(work, [{ code: 'TAG_MOVED', subject: `sha256:${sha256}` }], policy.failure())
+    return { work: pinned, image: `${name}@sha256:${sha256}` }
+  }
+
+  return async (task) => {
+    const asked = readTaskWork(task)
+    await refresh()
+    const facts: Facts = { files: {} }
+    const digest = await requireSignature(asked, facts)
+    const { work, image } = digest === null ? { work: asked, image: null } : await pinImage(asked, digest, facts)
+    const admittedAt = policy.now()
+    return {
+      image,
+      checkStart: async () => {
+        if (Math.abs(policy.now() - admittedAt) <= VERDICT_VALID_MS) return
+        await update(work, facts)
+        facts.files = {}
+        await requireSignature(work, facts)
+      },
+      checkRenewal: async () => {
+        await update(work, facts)
+        // The task runs the files that it started with, even if a deployment has replaced them since.
+        const verdict = await judge(work, facts, { isRunning: true })
+        if (verdict.allowed) return
+        throw new ClusterError(
+          'TASK_UNTRUSTED',
+          `the task is not signed any more, so it gets no new values; sign it again, or remove it: ${formatReasons(verdict.reasons, work)}`,
+        )
+      },
+    }
+  }
+}

@@ -8,8 +8,9 @@ import {
   type Template,
   type TemplateFormat,
 } from '@leastwise/secrets'
-import type { TaskRequest } from '../../contract/operations/tasks.ts'
 import { ClusterError } from '../../errors.ts'
+import type { TemplateSource } from '../field-kinds.ts'
+import type { TaskRequest } from '../operations/tasks.ts'
 
 /** The default format of a template, by its file extension. */
 const FORMAT_BY_EXTENSION: ReadonlyMap<string, TemplateFormat> = new Map(
@@ -52,7 +53,8 @@ function isSourcedOnlyByShell(command: readonly string[], file: string): boolean
   return false
 }
 
-function detectTemplateFormat(file: string, command: readonly string[]): TemplateFormat | undefined {
+/** Returns the format of a template that names none. */
+export function detectTemplateFormat(file: string, command: readonly string[]): TemplateFormat | undefined {
   const format = FORMAT_BY_EXTENSION.get(file.split('.').at(-1)?.toLowerCase() ?? '')
   if (format !== undefined || !ENV_FILE_PATTERN.test(file)) return format
   return isSourcedOnlyByShell(command, file) ? 'shell' : 'env'
@@ -64,6 +66,27 @@ async function parseNamedTemplate(name: string, text: string, format: TemplateFo
     throw error instanceof SecretsError ? new SecretsError(error.code, `${name}: ${error.message}`) : error
   })
 }
+
+/**
+ * Parses one template. A manager does that for a task, and a worker for a signature. The two results must be equal, or
+ * the signed task is refused.
+ */
+export async function parseTemplateSource(
+  file: string,
+  source: TemplateSource,
+  command: readonly string[],
+): Promise<Template> {
+  const { text, format = detectTemplateFormat(file, command) } = typeof source === 'string' ? { text: source } : source
+  if (!isTemplateFormat(format))
+    throw new ClusterError(
+      'USAGE',
+      `the template ${file} needs a format, which its name does not tell; give one of ${TEMPLATE_FORMATS.join(', ')}`,
+    )
+  return await parseNamedTemplate(file, text, format)
+}
+
+export const parseVariableValue = async (name: string, value: string): Promise<Template> =>
+  value.includes('{{') ? await parseNamedTemplate(name, value, 'none') : [value]
 
 function checkTemplateSecrets(template: Template, what: string, secretFiles: readonly string[]): void {
   const unknown = filesOf(template).find((name) => !secretFiles.includes(name))
@@ -97,13 +120,7 @@ export async function parseTaskTemplates(
   )
   const templates: (readonly [string, Template])[] = []
   for (const [file, one] of entries) {
-    const { text, format = detectTemplateFormat(file, command) } = typeof one === 'string' ? { text: one } : one
-    if (!isTemplateFormat(format))
-      throw new ClusterError(
-        'USAGE',
-        `the template ${file} needs a format, which its name does not tell; give one of ${TEMPLATE_FORMATS.join(', ')}`,
-      )
-    const template = await parseNamedTemplate(file, text, format)
+    const template = await parseTemplateSource(file, one, command)
     checkTemplateSecrets(template, `the template ${file}`, secretFiles)
     templates.push([file, template])
   }
@@ -154,7 +171,7 @@ export async function parseTaskEnvironment(
   const env: (readonly [string, Template])[] = []
   for (const [name, one] of entries) {
     const value = checkVariable(name, one, names, [...files.secrets, ...files.templates])
-    const template = value.includes('{{') ? await parseNamedTemplate(name, value, 'none') : [value]
+    const template = await parseVariableValue(name, value)
     checkTemplateSecrets(template, `the variable ${name}`, files.secrets)
     env.push([name, template])
   }

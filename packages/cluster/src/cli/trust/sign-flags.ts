@@ -1,0 +1,78 @@
+import type { WorkToSign } from '@leastwise/trust/node'
+import { listOperationFields } from '../../contract/operation.ts'
+import { runTask, type TaskRequest } from '../../contract/operations/tasks.ts'
+import { ClusterError } from '../../errors.ts'
+import { parseSourcedReference } from '../../manager/secrets/sources/sourced-reference.ts'
+import { parseTask } from '../../manager/tasks/new-task.ts'
+import { type ParsedArguments, readListOption } from '../flags/command.ts'
+import { flagName, isRepeatableField, readFields } from '../flags/field-flags.ts'
+import { readTaskWork } from '../flags/work-flags.ts'
+
+/**
+ * The fields of a task that are the manager's word. Each other field must be a member of `WorkToSign`. So a new field
+ * does not compile until it is classed.
+ */
+const UNSIGNED_FLAGS: Readonly<Record<Exclude<keyof TaskRequest, keyof WorkToSign>, string>> = {
+  nodeId: '--node',
+  zone: '--zone',
+  key: '--key',
+  spec: '--spec',
+}
+
+/** The options of `task run`. */
+export const TASK_RUN_OPTIONS = {
+  ...Object.fromEntries(
+    listOperationFields(runTask).flatMap(([, field]) =>
+      field.flag === undefined
+        ? []
+        : [[flagName(field.flag), { type: 'string', multiple: isRepeatableField(field) }] as const],
+    ),
+  ),
+  wait: { type: 'boolean' },
+} as const
+
+const isPattern = (secret: string): boolean => !/[=,]/.test(secret)
+
+/** Validates the work as a manager would, so that no signature is published for a task that cannot be created. */
+async function validateWork(request: TaskRequest, patterns: readonly string[]): Promise<void> {
+  const { secrets = [], templates, env, ...rest } = request
+  const files = secrets.map((secret) => parseSourcedReference(secret).target)
+  const permitted = [...new Set(patterns)].filter((file) => !files.includes(file) && !(file in (templates ?? {})))
+  // With a wildcard, the files that templates and variables may name are not known.
+  if (permitted.some((pattern) => !/^\w[\w.-]*$/.test(pattern))) await parseTask({ ...rest, secrets })
+  else if (Object.keys({ ...templates, ...env }).length === 0) await parseTask(request)
+  else await parseTask({ ...request, secrets: [...secrets, ...permitted.map((file) => `source=any,target=${file}`)] })
+}
+
+/**
+ * Reads the flags of `task run` as work to sign. A bare `--secret PATTERN` is a permission, and all else is exact.
+ *
+ * @throws ClusterError `USAGE` or `TASK_INVALID`
+ */
+export async function readWorkToSign(given: ParsedArguments): Promise<WorkToSign> {
+  const patterns = readListOption(given, 'secret').filter(isPattern)
+  const input = readFields(runTask, given, false) as TaskRequest
+  const request = await readTaskWork(
+    { ...input, secrets: (input.secrets ?? []).filter((one) => !isPattern(one)) },
+    given,
+  )
+  if (request.spec !== undefined && request.handler === undefined)
+    throw new ClusterError('USAGE', 'only a function with a name can be signed; add --handler NAME')
+  await validateWork(request, patterns)
+  const secrets = request.secrets.map(parseSourcedReference).map(({ source, from, target, uid, gid, mode }) => {
+    const owner = { ...(uid === null ? {} : { uid }), ...(gid === null ? {} : { gid }) }
+    return [target, { name: from ?? source, mode, ...owner }] as const
+  })
+  const signed = Object.entries(request).filter(([name]) => !Object.hasOwn(UNSIGNED_FLAGS, name))
+  return {
+    ...Object.fromEntries(signed),
+    secrets: Object.fromEntries(secrets),
+    ...(patterns.length === 0 ? {} : { may: { secrets: patterns } }),
+  }
+}
+
+/** Returns the flags that were given, and that a signature does not cover. */
+export const listUnsignedFlags = (given: ParsedArguments): readonly string[] => [
+  ...Object.values(UNSIGNED_FLAGS).filter((flag) => given.options[flagName(flag)] !== undefined),
+  ...(readListOption(given, 'secret').some((one) => /(?:^|,)version=/.test(one)) ? ['the version of a secret'] : []),
+]

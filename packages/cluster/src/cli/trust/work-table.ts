@@ -1,0 +1,26 @@
+import type { ListedWork, WorkToSign } from '@leastwise/trust/node'
+import { escapeToOneLine } from '../../system/print.ts'
+import { formatSigningFlags } from '../../trust/signing-flags.ts'
+import type { OutputStyle } from '../flags/command.ts'
+
+/** Formats work as the flags that sign it. The parts that have no flag follow as a comment. */
+function formatWork(name: string, { image, files = {}, may = {}, ...fields }: WorkToSign): string {
+  const { secrets: patterns, ...otherKinds } = may
+  const reference = typeof image === 'object' ? `${name}@sha256:${image.sha256}` : image
+  const flags = formatSigningFlags({ ...fields, ...(reference === undefined ? {} : { image: reference }) }, patterns)
+  const others = Object.entries({ ...otherKinds, files: Object.keys(files) }).flatMap(([kind, items]) =>
+    items.length === 0 ? [] : `${kind}: ${items.join(', ')}`,
+  )
+  return others.length === 0 ? flags : `${flags}  # ${others.join('; ')}`
+}
+
+export const formatSignedWork = (all: readonly ListedWork[], { list, instant }: OutputStyle): string =>
+  list(
+    ['NAME', 'ROLE', 'SIGNED', 'WORK'],
+    all.map(({ name, role, signedAt, work }) =>
+      [name, role, instant(signedAt), work === null ? '# this release cannot read it' : formatWork(name, work)].map(
+        escapeToOneLine,
+      ),
+    ),
+    'Nothing is signed.',
+  )

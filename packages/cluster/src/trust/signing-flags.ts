@@ -1,0 +1,80 @@
+import type { ExactFields } from '@leastwise/trust'
+
+/** Work as the flags of `trust sign` describe it. */
+export interface FlaggedWork extends ExactFields {
+  readonly handler?: string
+  readonly image?: string
+  readonly command?: readonly string[]
+}
+
+type Flag = readonly [name: string, value: string]
+type Fields = Required<Omit<FlaggedWork, 'command'>>
+
+const PLAIN_WORD = /^[\w%+,./:@-][\w%+,./:=@-]*$/
+/** Characters that a terminal interprets or hides. */
+const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/u
+
+const toOctalEscapes = (character: string): string =>
+  [...Buffer.from(character)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
+
+/**
+ * Quotes one word for a POSIX shell, on one line. A word with unprintable characters needs the quotes `$'…'`. It has no
+ * apostrophe inside them, so a shell that does not know these quotes still runs no part of it.
+ */
+export function quoteForShell(word: string): string {
+  if (PLAIN_WORD.test(word)) return word
+  if (!UNPRINTABLE.test(word)) return `'${word.replaceAll("'", `'"'"'`)}'`
+  const escaped = word.replace(/['\\!\p{C}\p{Zl}\p{Zp}]/gu, (one) => (one === '\n' ? '\\n' : toOctalEscapes(one)))
+  return `$'${escaped}'`
+}
+
+/** Joins the parts of a flag such as `source=db,mode=0444`. */
+const joinParts = (parts: Readonly<Record<string, number | string | undefined>>): string =>
+  Object.entries(parts)
+    .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
+    .join(',')
+
+function toSecretFlag([file, given]: readonly [string, Fields['secrets'][string]]): Flag {
+  const { name, uid, gid, mode = 0o400 } = typeof given === 'string' ? { name: given } : given
+  const octal = mode === 0o400 ? undefined : mode.toString(8).padStart(4, '0')
+  return ['secret', joinParts({ source: name, target: file === name ? undefined : file, uid, gid, mode: octal })]
+}
+
+/** The flag names a file of the operator. So a pasted line never signs a text that the operator has not seen. */
+const toTemplateFlag = ([file, given]: readonly [string, Fields['templates'][string]]): Flag => [
+  'template',
+  joinParts({ source: file, format: typeof given === 'string' ? undefined : given.format }),
+]
+
+const inSeconds = (ms: number): string => `${ms / 1000}s`
+
+const FLAGS: { readonly [Name in keyof Fields]: (value: Fields[Name]) => readonly Flag[] } = {
+  handler: (name) => [['handler', name]],
+  image: (name) => [['image', name]],
+  secrets: (secrets) => Object.entries(secrets).map(toSecretFlag),
+  templates: (templates) => Object.entries(templates).map(toTemplateFlag),
+  env: (env) => Object.entries(env).map(([name, value]) => ['env', `${name}=${value}`]),
+  secretSignal: (signal) => [['secret-signal', signal]],
+  service: (name) => [['service', name]],
+  stopGraceMs: (ms) => [['stop-grace', inSeconds(ms)]],
+  timeoutMs: (ms) => [['timeout', inSeconds(ms)]],
+}
+
+const flagsOf = <Name extends keyof Fields>(name: Name, value: Fields[Name] | undefined): readonly Flag[] =>
+  value === undefined ? [] : FLAGS[name](value)
+
+/**
+ * Returns the flags and the command that sign work, quoted for a shell.
+ *
+ * @param patterns - The patterns of the secrets that the work may have besides.
+ */
+export function formatSigningFlags(work: FlaggedWork, patterns: readonly string[] = []): string {
+  const { command = [] } = work
+  const flags = [
+    ...(Object.keys(FLAGS) as (keyof Fields)[]).flatMap((name) => flagsOf(name, work[name])),
+    ...patterns.map((pattern): Flag => ['secret', pattern]),
+  ]
+  // A value that begins with a dash would be read as another flag.
+  const words = flags.flatMap(([name, value]) => (value.startsWith('-') ? `--${name}=${value}` : [`--${name}`, value]))
+  return [...words, ...(command.length === 0 ? [] : ['--', ...command])].map(quoteForShell).join(' ')
+}

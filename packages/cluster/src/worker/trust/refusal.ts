@@ -1,0 +1,124 @@
+import type { Template } from '@leastwise/secrets'
+import type { Denial } from '@leastwise/trust'
+import { MAX_MESSAGE_CHARS } from '../../contract/task-message.ts'
+import { detectTemplateFormat } from '../../contract/tasks/task-templates.ts'
+import { ClusterError } from '../../errors.ts'
+import { formatSigningFlags } from '../../trust/signing-flags.ts'
+import { formatVariableValue } from './signed-texts.ts'
+import type { TaskWork } from './task-fields.ts'
+
+/** A reason against a task. */
+export interface Reason extends Pick<Denial, 'subject'> {
+  readonly code: Denial['code'] | 'TAG_MOVED'
+}
+
+/** The refusal of work that a signature would allow. */
+export class UnsignedWorkError extends ClusterError {
+  /** The command line that signs the work. */
+  readonly signWith: string
+
+  constructor(message: string, signWith: string) {
+    super('TASK_UNTRUSTED', message)
+    this.signWith = signWith
+  }
+}
+
+const REASON_TEXTS: Readonly<Partial<Record<Reason['code'], string>>> = {
+  NOT_VERIFIED: 'this node has no signed metadata that it could verify',
+  NO_RULE: 'the policy has no rule for it',
+  SIGNERS_MISSING: 'not all signers that the policy requires have signed it',
+  SIGNED_TOO_LONG_AGO: 'its signature is older than the policy allows',
+  SIGNED_IN_FUTURE: 'its signature is dated later than the clock of this machine shows',
+  OTHER_ZONE: 'the policy allows it in certain zones only',
+  NOT_PERMITTED: 'it was not signed with this right',
+  FIELD_DIFFERS: 'a signed field is missing or has another value',
+  FILE_UNKNOWN: 'a file that was signed with it cannot be read here',
+  FILE_DIFFERS: 'a file differs from its signed version',
+  METADATA_EXPIRED: 'the signed metadata has expired',
+  TAG_MOVED: 'the tag now leads to an image that is not signed',
+}
+
+/** The reasons that a new signature can remove. */
+const SIGNABLE_CODES: ReadonlySet<Reason['code']> = new Set([
+  'FIELD_DIFFERS',
+  'NOT_PERMITTED',
+  'NOT_SIGNED',
+  'SIGNED_TOO_LONG_AGO',
+  'SIGNERS_MISSING',
+  'TAG_MOVED',
+])
+
+const MAX_SUBJECTS = 4
+/** A manager keeps this much of the message, after the error's code. */
+const KEPT_CHARS = MAX_MESSAGE_CHARS - 'TASK_UNTRUSTED: '.length
+
+function describeUnsigned({ handler, image }: TaskWork): string {
+  if (handler !== undefined) return 'this function'
+  return image === undefined ? 'this command with these arguments' : 'this image with this command'
+}
+
+/** Lists each code once, with its first subjects. */
+export function formatReasons(reasons: readonly Reason[], work: TaskWork): string {
+  const format = (code: Reason['code']): string => {
+    const subjects = [...new Set(reasons.flatMap((one) => (one.code === code ? (one.subject ?? []) : [])))]
+    const shown = subjects.length > MAX_SUBJECTS ? [...subjects.slice(0, MAX_SUBJECTS), 'and more'] : subjects
+    const text = code === 'NOT_SIGNED' ? `the operators have not signed ${describeUnsigned(work)}` : REASON_TEXTS[code]
+    return `${code}: ${text ?? 'the signed metadata is not valid now'}${shown.map((one) => ` (${one})`).join('')}`
+  }
+  const codes = [...new Set(reasons.map(({ code }) => code))]
+  // The names that do not match at all say nothing if another name nearly does.
+  const specific = codes.filter((code) => code !== 'NOT_SIGNED' && code !== 'NO_RULE')
+  return (specific.length > 0 ? specific : codes).map(format).join('; ')
+}
+
+/** Returns the format that a template was parsed in; undefined if its file name gives the same result. */
+function inferFormat(file: string, template: Template, command: readonly string[]): string | undefined {
+  const byName = detectTemplateFormat(file, command)
+  const places = template.filter((part) => typeof part !== 'string')
+  const formats = places.flatMap(({ as, env, orShell, percent }) => {
+    if (env !== undefined || orShell === true) return 'env'
+    if (percent !== undefined) return percent === 'doubled' ? 'configparser' : 'ini'
+    if (as === 'url' || as === 'ini-quoted') return []
+    return as === 'ini' ? 'cnf' : as
+  })
+  const isIni = places.some(({ as }) => as === 'ini-quoted') && byName !== 'cnf'
+  const format = formats.includes('env') ? 'env' : (formats[0] ?? (isIni ? 'ini' : byName))
+  if (format === undefined) return places.length === 0 ? 'none' : 'url'
+  return format === byName ? undefined : format
+}
+
+/** Returns the command line that signs exactly this work, with `DIR` and `NAME` to fill in. */
+function formatSigningLine(work: TaskWork): string {
+  // These three fields need no signature.
+  const { service: _service, stopGraceMs: _grace, timeoutMs: _limit, templates = [], variables = [], ...rest } = work
+  const sources = [...templates].map(([file, template]) => {
+    const format = inferFormat(file, template, work.command ?? [])
+    return [file, format === undefined ? '' : { text: '', format }] as const
+  })
+  const env = [...variables].map(
+    ([name, value]) => [name, formatVariableValue(value, (text) => text.replaceAll('{{', '{{ "{{" }}'))] as const,
+  )
+  const flags = formatSigningFlags({ ...rest, templates: Object.fromEntries(sources), env: Object.fromEntries(env) })
+  return `leastwise trust sign DIR NAME ${flags}`
+}
+
+/** A path in place of a file name would make the operator's command read and publish any file. */
+const hasPlainFileNames = ({ templates = new Map() }: TaskWork): boolean =>
+  [...templates.keys()].every((file: string) => !/[/,]/.test(file))
+
+/**
+ * Returns the error for a task that may not run. If a signature would help, its message ends with the line that signs
+ * the work.
+ *
+ * @param failure - The reason why the metadata may be outdated, or an empty string.
+ */
+export function refusalOf(work: TaskWork, reasons: readonly Reason[], failure: string): ClusterError {
+  const why = `${formatReasons(reasons, work)}${failure}`
+  if (!reasons.some(({ code }) => SIGNABLE_CODES.has(code)) || !hasPlainFileNames(work))
+    return new ClusterError('TASK_UNTRUSTED', why)
+  const line = formatSigningLine(work)
+  const whole = `${why}; to sign it: ${line}`
+  // A line that a manager has truncated could sign other work.
+  const pointer = `${why}; to sign it, give trust sign the flags of the task, or see the worker's event task-rejected`
+  return new UnsignedWorkError(whole.length <= KEPT_CHARS ? whole : pointer, line)
+}

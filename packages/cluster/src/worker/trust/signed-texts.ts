@@ -1,0 +1,87 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Template } from '@leastwise/secrets'
+import { type ExactFields, type Repository, type Task as SignedTask, signedFieldsFor } from '@leastwise/trust'
+import { parseTemplateSource, parseVariableValue } from '../../contract/tasks/task-templates.ts'
+import type { TaskWork } from './task-fields.ts'
+
+/** The signed templates and variables that can be parsed, by name. */
+interface ParsedTexts {
+  readonly templates: ReadonlyMap<string, Template>
+  readonly variables: ReadonlyMap<string, Template>
+}
+
+/** No signature has an empty text. */
+const UNSIGNED_TEMPLATE = ''
+
+const parsed = new WeakMap<ExactFields, Promise<ParsedTexts>>()
+
+/** Formats a variable with its secret placeholders, as permissions match it. */
+export const formatVariableValue = (value: Template, formatText = (text: string) => text): string =>
+  value
+    .map((part) =>
+      typeof part === 'string' ? formatText(part) : `{{ ${part.file}${part.as === 'url' ? ' | url' : ''} }}`,
+    )
+    .join('')
+
+async function parseEach<Source>(
+  sources: Readonly<Record<string, Source>> | undefined,
+  parse: (name: string, source: Source) => Promise<Template>,
+): Promise<ReadonlyMap<string, Template>> {
+  const all = new Map<string, Template>()
+  for (const [name, source] of Object.entries(sources ?? {})) {
+    // A text that cannot be parsed matches no task.
+    const template = await parse(name, source).catch(() => null)
+    if (template !== null) all.set(name, template)
+  }
+  return all
+}
+
+const parseTexts = async ({ templates, env }: ExactFields, command: readonly string[]): Promise<ParsedTexts> => ({
+  templates: await parseEach(templates, async (file, source) => await parseTemplateSource(file, source, command)),
+  variables: await parseEach(env, parseVariableValue),
+})
+
+/** Describes a task with each signed text that parses to the task's own template or variable. */
+function describeTask(work: TaskWork, signed: ExactFields, texts: ParsedTexts | null): SignedTask {
+  const { image = null, handler, command = [], templates = [], variables = [], ...fields } = work
+  const sources = [...templates].map(([file, template]) => {
+    const source = isDeepStrictEqual(texts?.templates.get(file), template) ? signed.templates?.[file] : undefined
+    return [file, source ?? UNSIGNED_TEMPLATE] as const
+  })
+  const env: (readonly [string, string])[] = []
+  const environment: string[] = []
+  for (const [name, value] of variables) {
+    const text = isDeepStrictEqual(texts?.variables.get(name), value) ? signed.env?.[name] : undefined
+    if (text === undefined) environment.push(`${name}=${formatVariableValue(value)}`)
+    else env.push([name, text])
+  }
+  return {
+    image,
+    ...(handler === undefined ? {} : { handler }),
+    command,
+    wants: { environment },
+    fields: { ...fields, templates: Object.fromEntries(sources), env: Object.fromEntries(env) },
+  }
+}
+
+/**
+ * Returns the descriptions of a task that `admit` can compare with signatures; at least one.
+ *
+ * Operators sign the text of a template, and a manager sends its parsed form. This node parses the signed text itself.
+ * So a manager can change neither the text nor the escaping of a secret in it.
+ */
+export async function describeForSignatures(
+  repository: Repository | null,
+  work: TaskWork,
+): Promise<readonly SignedTask[]> {
+  const plain = describeTask(work, {}, null)
+  const hasTexts = (work.templates?.size ?? 0) + (work.variables?.size ?? 0) > 0
+  const descriptions = new Map<string, SignedTask>()
+  for (const signed of hasTexts && repository !== null ? signedFieldsFor(repository, plain) : []) {
+    const texts = parsed.get(signed) ?? parseTexts(signed, plain.command)
+    parsed.set(signed, texts)
+    const description = describeTask(work, signed, await texts)
+    descriptions.set(JSON.stringify(description), description)
+  }
+  return descriptions.size === 0 ? [plain] : [...descriptions.values()]
+}

@@ -1,0 +1,142 @@
+import { readTemplates, type Template } from '@leastwise/secrets'
+import type { ContainerSpec, SecretFile, Task } from '@leastwise/swarm'
+import type { ExactFields } from '@leastwise/trust'
+import { isContainerTask } from '../../contract/container-task.ts'
+import * as labels from '../../contract/labels.ts'
+import { parseSignal } from '../../contract/secret-signal.ts'
+import { ClusterError } from '../../errors.ts'
+import { timeLimitOf } from '../tasks/time-limit.ts'
+
+/** Everything in a task that its signature is compared with. Templates and variables are as the manager parsed them. */
+export interface TaskWork extends Omit<ExactFields, 'env' | 'templates'> {
+  readonly image?: string
+  readonly handler?: string
+  readonly command?: readonly string[]
+  readonly templates?: ReadonlyMap<string, Template>
+  readonly variables?: ReadonlyMap<string, Template>
+}
+
+/**
+ * Decides what one field of a task means for its signature. A rule returns the part of the work that has to be signed,
+ * or is `refused`, `unchecked` or `readWith`.
+ */
+type FieldRule<Value> = (value: Value, task: Task, name: string) => TaskWork
+
+/** Each field needs a rule. So a new field of a task does not compile until it is classed in this file. */
+type FieldRules<Fields> = { readonly [Name in keyof Required<Fields>]: FieldRule<Required<Fields>[Name]> }
+
+type Label = (typeof labels)[Extract<keyof typeof labels, `${string}_LABEL`>]
+
+const unsignableError = (what: string): ClusterError =>
+  new ClusterError('TASK_UNTRUSTED', `NOT_SIGNED: this node runs signed work only, and ${what} cannot be signed`)
+
+/** The field cannot be signed, so it has to be empty. */
+const refused: FieldRule<string | readonly unknown[]> = (value, _, name) => {
+  if (value.length > 0) throw unsignableError(`a task with ${name}`)
+  return {}
+}
+
+/** The field does not change what runs, or which rights it has. */
+const unchecked = (): TaskWork => ({})
+
+/** The rule of another field includes this field. */
+const readWith = unchecked
+
+function toMap<Value>(entries: readonly (readonly [string, Value])[], what: string): ReadonlyMap<string, Value> {
+  const map = new Map(entries)
+  if (map.size < entries.length) throw unsignableError(`two ${what} with one name`)
+  return map
+}
+
+function readOwner(field: 'gid' | 'uid', text: string): { readonly gid?: number; readonly uid?: number } {
+  if (!/^\d{0,10}$/.test(text)) throw unsignableError('an owner that is not a number')
+  return text === '' ? {} : { [field]: Number(text) }
+}
+
+function readSecretFile(file: SecretFile) {
+  // The id stands for the secret's value, which a manager can change in any case. Each other field is signed.
+  const { target, secretName, mode, uid, gid } = {
+    target: file.target,
+    secretName: file.secretName,
+    mode: file.mode,
+    uid: readOwner('uid', file.uid),
+    gid: readOwner('gid', file.gid),
+  } satisfies Record<Exclude<keyof SecretFile, 'secretId'>, unknown>
+  return [target, { name: secretName, mode, ...uid, ...gid }] as const
+}
+
+function readPlainVariable(text: string): readonly [string, Template] {
+  const at = text.indexOf('=')
+  if (at < 1) throw unsignableError('a variable without a name or a value')
+  return [text.slice(0, at), [text.slice(at + 1)]]
+}
+
+const LABEL_RULES: Readonly<Record<Label, FieldRule<string>>> = {
+  [labels.HANDLER_LABEL]: (handler, { container: { image, command, args } }) => {
+    if (image !== '' || command.length + args.length > 0) throw unsignableError('a handler with an image or a command')
+    return { handler }
+  },
+  // The input of a signed function is the manager's word.
+  [labels.SPEC_LABEL]: (_, { container }) => {
+    if (container.labels[labels.HANDLER_LABEL] === undefined) throw unsignableError('a spec without a named handler')
+    return {}
+  },
+  [labels.TEMPLATES_LABEL]: (json) => ({ templates: readTemplates(json) }),
+  [labels.ENV_LABEL]: readWith,
+  [labels.SIGNAL_LABEL]: (signal) => ({ secretSignal: parseSignal(signal) }),
+  [labels.TIMEOUT_LABEL]: (_, task) => ({ timeoutMs: timeLimitOf(task) ?? 0 }),
+  // Restrictions can only refuse a task.
+  [labels.RESTRICTIONS_LABEL]: unchecked,
+  // This label belongs to secrets.
+  [labels.VERSION_LABEL]: refused,
+}
+
+/** Applies the rule of each field. A field without a rule refuses the task. */
+function readFields(fields: object, rules: object, task: Task, kind: string): TaskWork {
+  let work: TaskWork = {}
+  for (const [name, value] of Object.entries(fields)) {
+    const field = `the ${kind} ${JSON.stringify(name.slice(0, 64))}`
+    if (!Object.hasOwn(rules, name)) throw unsignableError(`a task with ${field}`)
+    const rule = Reflect.get(rules, name) as FieldRule<unknown>
+    work = { ...work, ...rule(value, task, field) }
+  }
+  return work
+}
+
+const CONTAINER_RULES: FieldRules<ContainerSpec> = {
+  image: (image, task) => (isContainerTask(task) ? { image } : {}),
+  labels: (given, task) => readFields(given, LABEL_RULES, task, 'label'),
+  command: (command, { container: { args } }) => ({ command: [...command, ...args] }),
+  args: readWith,
+  env: (env, { container }) => {
+    const withSecrets = readTemplates(container.labels[labels.ENV_LABEL] ?? '{}')
+    return { variables: toMap([...env.map(readPlainVariable), ...withSecrets], 'variables') }
+  },
+  secrets: (files) => ({ secrets: Object.fromEntries(toMap(files.map(readSecretFile), 'secret files')) }),
+  stopGraceMs: (stopGraceMs) => ({ stopGraceMs }),
+  hostname: refused,
+  dir: refused,
+  user: refused,
+  unsupported: (names, task) => refused(names, task, names.join(', ')),
+}
+
+const TASK_RULES: FieldRules<Task> = {
+  container: (container, task) => readFields(container, CONTAINER_RULES, task, 'field'),
+  serviceName: (service) => (service === '' ? {} : { service }),
+  serviceId: readWith,
+  // The manager decides where, when and how often signed work runs.
+  id: unchecked,
+  nodeId: unchecked,
+  slot: unchecked,
+  state: unchecked,
+  desiredState: unchecked,
+  // The worker's own options decide the network.
+  networks: unchecked,
+}
+
+/**
+ * Returns the parts of a task that have to be signed.
+ *
+ * @throws ClusterError `TASK_UNTRUSTED` if the task has a part that cannot be signed.
+ */
+export const readTaskWork = (task: Task): TaskWork => readFields(task, TASK_RULES, task, 'field')

@@ -1,0 +1,124 @@
+import { readFileSync } from 'node:fs'
+import type { ContainerSpec } from '@leastwise/swarm'
+import { describe, expect, it } from 'vitest'
+import { TEMPLATES_LABEL } from '../../../../packages/cluster/src/contract/labels.ts'
+import { sha256Of, startRegistry } from '../../../support/image-registry.ts'
+import { openSignedWork, secretFile, wireTask } from '../../support/signed-work-support.ts'
+
+const [TEN, ELEVEN] = ['{"version":10}', '{"version":11}']
+const secrets = [secretFile('password', 'root-password')]
+
+const cosign = JSON.parse(readFileSync(new URL('../../../vectors/trust/cosign.json', import.meta.url), 'utf8')) as {
+  readonly manifests: Readonly<Record<string, string>>
+  readonly blobs: Readonly<Record<string, string>>
+  readonly keys: { readonly p256: string }
+}
+
+async function signMariadb() {
+  const [registry, signed] = [await startRegistry({ 10: TEN, 11: ELEVEN }), await openSignedWork()]
+  const name = `${registry.host}/mariadb`
+  const work = { image: `${name}:10`, secrets: { 'root-password': 'password' } }
+  await signed.publisher.sign({ mysql: work })
+  const ask = async (image: string, change: Partial<ContainerSpec> = {}): Promise<string> =>
+    await signed.outcome(wireTask({ image, secrets, ...change }))
+  return { ...signed, registry, name, work, ask, ten: `${name}@sha256:${sha256Of(TEN)}` }
+}
+
+describe('an image that the operators have signed', () => {
+  it('is admitted by the digest that its tag had at the signing', async () => {
+    const { ask, name, ten, registry, outcome } = await signMariadb()
+    for (const image of [`${name}:10`, ten, `${name}:10@sha256:${sha256Of(TEN)}`]) expect(await ask(image)).toBe(ten)
+    registry.requests.length = 0
+    const digests = [`${name}:10@sha256:${sha256Of(ELEVEN)}`, `${name}-other@sha256:${sha256Of(TEN)}`]
+    for (const image of [`${name}:11`, name, ...digests, `mysql@sha256:${sha256Of(TEN)}`, 'no image'])
+      expect(await ask(image)).toMatch(/^NOT_SIGNED: the operators have not signed this image/)
+    expect(await ask(`${name}:10`, { command: ['sh'] })).toContain('NOT_SIGNED')
+    expect(await ask(`${name}:10`, { secrets: [] })).toContain('FIELD_DIFFERS')
+    expect(await outcome(wireTask({ image: `${name}:10`, secrets }, { serviceId: 'of-docker' }))).toContain(
+      'NOT_SIGNED',
+    )
+    expect(registry.requests).toEqual([])
+  })
+
+  it('is refused when its tag has moved, until the new digest is signed', async () => {
+    const { ask, name, ten, registry, publisher, work } = await signMariadb()
+    registry.manifests.set('10', ELEVEN)
+    expect(await ask(`${name}:10`)).toMatch(
+      /^TAG_MOVED: .*trust sign DIR NAME --image \S+:10 --secret source=password,/,
+    )
+    expect(await ask(ten)).toBe(ten)
+    await publisher.sign({ newer: work })
+    expect(await ask(`${name}:10`)).toBe(`${name}@sha256:${sha256Of(ELEVEN)}`)
+  })
+
+  it('runs by its signed digest while the registry is down', async () => {
+    const { ask, name, ten, registry, publisher, work } = await signMariadb()
+    await expect(publisher.sign({ other: { image: `${name}:12` } })).rejects.toMatchObject({ code: 'NAME_INVALID' })
+    registry.state.isDown = true
+    expect(await ask(`${name}:10`)).toBe(ten)
+    await expect(publisher.sign({ other: work })).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' })
+  })
+
+  it('has to satisfy the rule for its image, under whichever name it is signed', async () => {
+    const { ask, name, ten, publisher, work } = await signMariadb()
+    await publisher.delegate('audit', ['mysql'])
+    await publisher.setPolicy({
+      rules: [{ names: [`${name}:*`], signers: ['targets', 'audit'] }, { signers: ['targets'] }],
+    })
+    for (const image of [`${name}:10`, ten]) expect(await ask(image)).toContain('SIGNERS_MISSING')
+    await publisher.sign({ mysql: work }, 'audit')
+    expect(await ask(`${name}:10`)).toBe(ten)
+  })
+
+  it('is resolved with the login of its registry', async () => {
+    const registry = await startRegistry({ 10: TEN })
+    registry.state.login = 'ci:secret'
+    const credentials = { username: 'ci', password: 'secret' }
+    const { publisher, outcome } = await openSignedWork(() => credentials, {
+      credentials: { ...credentials, host: registry.host },
+    })
+    const image = `${registry.host}/mariadb:10`
+    await publisher.sign({ mysql: { image } })
+    registry.manifests.set('10', ELEVEN)
+    expect(await outcome(wireTask({ image }))).toContain('TAG_MOVED')
+  })
+})
+
+describe('an image that cosign has signed', () => {
+  const { p256 } = cosign.keys
+  const digest = sha256Of(cosign.manifests['text']!)
+
+  it('is admitted with the permissions of its rule, and gets no new values once its signature is gone', async () => {
+    const registry = await startRegistry(cosign.manifests, cosign.blobs)
+    const { publisher, outcome, admission } = await openSignedWork()
+    const name = `${registry.host}/shop/app`
+    await publisher.setPolicy({ rules: [{ names: [name], signers: [p256], may: { secrets: ['*password'] } }] })
+    const task = wireTask({ image: `${name}:text`, secrets })
+    const admitted = await admission(task)
+    expect(admitted.image).toBe(`${name}@sha256:${digest}`)
+    expect(await outcome(wireTask({ image: `${name}:unsigned` }))).toContain('NOT_SIGNED')
+    const labels = { [TEMPLATES_LABEL]: '{"password":["exit 7"]}' }
+    expect(await outcome(wireTask({ image: `${name}:text`, labels }))).toContain('(templates: password)')
+
+    registry.state.isDown = true
+    await admitted.checkRenewal()
+    await expect(admission(task)).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' })
+    registry.state.isDown = false
+    registry.manifests.delete(`sha256-${digest}.sig`)
+    await expect(admitted.checkRenewal()).rejects.toMatchObject({ code: 'TASK_UNTRUSTED' })
+  })
+
+  it('counts beside a role for named work, and a role outside the rule cannot name it', async () => {
+    const registry = await startRegistry(cosign.manifests, cosign.blobs)
+    const { publisher, outcome } = await openSignedWork()
+    const name = `${registry.host}/shop/app`
+    await publisher.delegate('other', ['app'])
+    await publisher.setPolicy({ rules: [{ names: ['app'], signers: ['targets', p256], atLeast: 1 }] })
+    await publisher.sign({ app: { image: `${name}:text` } }, 'other')
+    expect(await outcome(wireTask({ image: `${name}:text` }))).toMatch(/NOT_SIGNED|NO_RULE/)
+    await publisher.setPolicy({ rules: [{ names: ['app*'], signers: ['targets', p256] }] })
+    await publisher.sign({ app: { image: `${name}:text` }, app2: { image: `${name}:unsigned` } })
+    expect(await outcome(wireTask({ image: `${name}:text` }))).toBe(`${name}@sha256:${digest}`)
+    expect(await outcome(wireTask({ image: `${name}:unsigned` }))).toContain('SIGNERS_MISSING')
+  })
+})
